@@ -10,7 +10,7 @@ import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
 
 /** What a fetch request contains for this partition. The response is ignored if the log or the leader has changed since
  *  the request was sent (see isSame). */
-export interface FetchAsk {
+export interface FetchPosition {
   readonly leaderEpoch: LeaderEpoch
   readonly fetchOffset: Offset
   /** Epoch of the last record, -1 if there is none. The leader compares this epoch with its own log to find out whether
@@ -56,7 +56,7 @@ export interface EpochEnd {
 export type Input =
   | {
       readonly kind: 'answered'
-      readonly ask: FetchAsk
+      readonly position: FetchPosition
       readonly errorCode: number
       readonly highWatermark: Offset
       readonly logStartOffset: Offset
@@ -118,7 +118,7 @@ export function follow(options: FollowerOptions): Follower {
 
 /** Returns the next fetch; null while the log is busy or has unsynced records, because the fetch offset tells the
  *  leader that everything before it is synced. */
-export function askOf({ status, leaderEpoch, log }: Follower): FetchAsk | null {
+export function fetchPositionOf({ status, leaderEpoch, log }: Follower): FetchPosition | null {
   if (status !== 'fetching' || log.syncedEndOffset < log.logEndOffset) return null
   const { logEndOffset: fetchOffset, lastEpoch: lastFetchedEpoch, logStartOffset } = log
   return { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
@@ -196,8 +196,8 @@ export function checkInvariants(
 }
 
 function answered(follower: Follower, input: Input & { kind: 'answered' }, effects: Effect[]): void {
-  const now = askOf(follower)
-  if (now === null || !isSame(now, input.ask)) return
+  const now = fetchPositionOf(follower)
+  if (now === null || !isSame(now, input.position)) return
   if (input.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
     follower.status = 'locating'
     effects.push({ kind: 'locate' })
@@ -227,7 +227,7 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
 /** Whether the request `ask` still matches the follower's state `now`. If not, the response is stale: the request was
  *  sent in an earlier leader epoch or before a truncation. The last epoch is compared too, because a truncated log can
  *  grow back to the same end offset. */
-function isSame(now: FetchAsk, position: FetchAsk): boolean {
+function isSame(now: FetchPosition, position: FetchPosition): boolean {
   const isSamePlace = now.fetchOffset === position.fetchOffset && now.lastFetchedEpoch === position.lastFetchedEpoch
   return isSamePlace && now.leaderEpoch === position.leaderEpoch
 }

@@ -20,7 +20,8 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   scripts: ['protocol', 'storage', 'replication', 'broker', 'clients']
 }
 
-/** Packages and Node modules that only some folders may import. An entry is a path, or the beginning of one. */
+/** Packages and Node modules that only some folders may import. An entry is a path, or the beginning of one. A
+ *  package includes its subpaths, such as node:fs/promises. */
 const ROOMS: Record<string, readonly string[]> = {
   fastify: ['broker/http/', 'clients/console/'],
   preact: ['clients/console/page/'],
@@ -29,7 +30,6 @@ const ROOMS: Record<string, readonly string[]> = {
   msgpackr: ['storage/'],
   kafkajs: ['clients/'],
   'node:fs': ['storage/files/files-node.ts', 'storage/files/spare-descriptors.ts', 'clients/cli.ts', 'clients/'],
-  'node:fs/promises': ['storage/files/files-node.ts', 'clients/cli.ts', 'clients/'],
   'node:net': ['broker/net/', 'broker/net/peers.ts', 'clients/'],
   'node:tls': ['broker/net/', 'broker/net/peers.ts', 'clients/'],
   'node:child_process': ['clients/']
@@ -53,7 +53,8 @@ function importsOf(text: string): Import[] {
   for (const match of text.matchAll(/^\s*(import|export)\s+(type\s)?[^'"()]*?from\s+'([^']+)'/gm)) {
     found.push({ from: match[3]!, typeOnly: match[2] !== undefined })
   }
-  for (const match of text.matchAll(/\bimport\(\s*'([^']+)'\s*\)/g)) found.push({ from: match[1]!, typeOnly: false })
+  for (const match of text.matchAll(/\b(?:import|require)\(\s*'([^']+)'\s*\)/g))
+    found.push({ from: match[1]!, typeOnly: false })
   for (const match of text.matchAll(/^import\s+'([^']+)'/gm)) found.push({ from: match[1]!, typeOnly: false })
   return found
 }
@@ -158,14 +159,34 @@ const cycles: Rule = tree => {
   return [...imports.keys()].filter(reaches).map(path => `${path} imports itself, directly or through others`)
 }
 
+/** The folders of the tests may import each other, but a file must not load itself. */
+const testCycles: Rule = tree => {
+  const loads = new Map<string, string[]>()
+  for (const [path, text] of sources(tree).filter(([path]) => folderOf(path) === 'test')) {
+    const loaded = importsOf(text).filter(each => each.from.startsWith('.') && !each.typeOnly)
+    loads.set(
+      path,
+      loaded.map(each => resolveFrom(path, each.from))
+    )
+  }
+  return [...loads]
+    .filter(([path, direct]) => {
+      const reached = new Set(direct)
+      for (const each of reached) for (const next of loads.get(each) ?? []) reached.add(next)
+      return reached.has(path)
+    })
+    .map(([path]) => `${path} imports itself, directly or through others`)
+}
+
 const rooms: Rule = tree =>
   sources(tree)
     .filter(([path]) => isProduct(path))
     .flatMap(([path, text]) =>
       importsOf(text)
         .filter(({ from, typeOnly }) => {
-          if (from === 'pino') return path !== PINO_ROOM && !(typeOnly && path.startsWith('broker/'))
-          return ROOMS[from] !== undefined && !ROOMS[from].some(room => path.startsWith(room))
+          const name = folderOf(from)
+          if (name === 'pino') return path !== PINO_ROOM && !(typeOnly && path.startsWith('broker/'))
+          return ROOMS[name] !== undefined && !ROOMS[name].some(room => path.startsWith(room))
         })
         .map(({ from }) => `${path} imports ${from}`)
     )
@@ -234,6 +255,12 @@ const noHiddenTime: Rule = tree =>
         .map(([, number]) => `${path}:${number} takes time or chance from the process`)
     )
 
+/** The real file system is excepted from `noHiddenTime`, but it sets no timers either. */
+const noTimers: Rule = tree =>
+  sources(tree)
+    .filter(([path, text]) => folderOf(path) === 'storage' && /\bset(Timeout|Interval)\(/.test(text))
+    .map(([path]) => `${path} sets a timer of the process`)
+
 const names: Rule = tree =>
   [...tree.keys()].filter(path => VAGUE.test(path)).map(path => `${path} has a name that says nothing`)
 
@@ -292,11 +319,13 @@ const RULES: Record<string, Rule> = {
   orders,
   development,
   cycles,
+  testCycles,
   rooms,
   pureMachines,
   logImports,
   logState,
   noHiddenTime,
+  noTimers,
   names,
   sizes,
   headers,
@@ -312,7 +341,9 @@ const OFFENCES: Record<string, [string, string]> = {
   orders: ['broker/net/x.ts', "// x\nimport type { A } from '../handlers/a.ts'\n"],
   development: ['clients/x.ts', "// x\nimport { a } from './launch/dev/a.ts'\n"],
   cycles: ['storage/log/x.ts', "// x\nimport type { A } from './x.ts'\n"],
-  rooms: ['broker/handlers/x.ts', "// x\nimport { readFileSync } from 'node:fs'\n"],
+  rooms: ['broker/handlers/x.ts', "// x\nimport { readFile } from 'node:fs/promises'\n"],
+  testCycles: ['test/x.ts', "// x\nimport { a } from './x.ts'\n"],
+  noTimers: ['storage/files/files-node.ts', '// x\nsetTimeout(retry, 1)\n'],
   pureMachines: ['broker/groups/x.ts', "// x\nimport { a } from '../machine.ts'\n"],
   logImports: ['broker/x.ts', "// x\nimport { a } from '../storage/log/retention.ts'\n"],
   logState: ['broker/x.ts', '// x\nconst { segments } = partition.log.state\n'],

@@ -35,7 +35,7 @@ export function rulesOf(
       const own = overrides.get('unclean.leader.election.enable')
       return own === undefined ? config.get('unclean.leader.election.enable') : own.toLowerCase() === 'true'
     },
-    configFault: (resourceType, _, configs) => configRefusal(config, resourceType, configs),
+    configRefusal: (resourceType, _, configs) => configRefusal(config, resourceType, configs),
     listDefault(resourceType, name) {
       const scope = scopeOf(resourceType, name)
       const setting = scope === null ? undefined : settingOf(scope, name)

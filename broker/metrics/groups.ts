@@ -11,7 +11,7 @@ import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { escaped, metricOf } from './exposition.ts'
 import { committedOffsets, type Position, startOffsets } from './group-positions.ts'
-import { distantEnds, type OpenLink } from './remote-end-offsets.ts'
+import { type OpenLink, remoteEndOffsets } from './remote-end-offsets.ts'
 
 export type GroupSources = Pick<
   Services,
@@ -55,7 +55,7 @@ export class GroupMetrics {
     const found = await Promise.all(reading)
     const all = found.flatMap(each => each.offsets)
     const remote = all.filter(each => each.lag === null)
-    const ends = await distantEnds(remote, openLink)
+    const ends = await remoteEndOffsets(remote, openLink)
     for (const each of remote) {
       const end = ends.get(`${each.topic}-${each.index}`)
       if (end !== undefined) each.lag = Math.max(0, end - each.offset - each.finished)

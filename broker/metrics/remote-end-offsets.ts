@@ -20,7 +20,7 @@ const VERSION = 7
 const LIMIT_MS = 1_000
 
 /** Returns the end offsets that were found. The keys have the form `topic-index`. */
-export async function distantEnds(
+export async function remoteEndOffsets(
   wanted: readonly RemotePartition[],
   openLink: OpenLink
 ): Promise<Map<string, number>> {

@@ -189,10 +189,10 @@ export class GroupMember {
     const assigned = new Map(members.map(each => [each.memberId, [] as { topic: string; partitions: number[] }[]]))
     for (const { name, partitions } of known) {
       const numbers = partitions.map(each => each.partitionIndex).sort((a, b) => a - b)
-      const takers = subscribed.filter(each => each.topics.includes(name ?? ''))
-      for (const [index, { memberId }] of takers.entries()) {
-        const from = Math.ceil((numbers.length * index) / takers.length)
-        const to = Math.ceil((numbers.length * (index + 1)) / takers.length)
+      const subscribers = subscribed.filter(each => each.topics.includes(name ?? ''))
+      for (const [index, { memberId }] of subscribers.entries()) {
+        const from = Math.ceil((numbers.length * index) / subscribers.length)
+        const to = Math.ceil((numbers.length * (index + 1)) / subscribers.length)
         const share = numbers.slice(from, to)
         if (share.length > 0) assigned.get(memberId)?.push({ topic: name ?? '', partitions: share })
       }

@@ -93,7 +93,7 @@ function changeOne(
     else all.set(name, value)
   }
   const refusal =
-    rules.configFault(resourceType, resourceName, all) ??
+    rules.configRefusal(resourceType, resourceName, all) ??
     minIsrRefusal(image, resourceType, resourceName, changes) ??
     clusterIdRefusal(resourceType, changes)
   if (refusal !== null) return refused(ErrorCode.INVALID_CONFIG, refusal)

@@ -63,7 +63,7 @@ export interface Rules {
   /** The broker's recent client traffic in bytes per second, as reported by the broker. */
   loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */
-  configFault(resourceType: number, resourceName: string, configs: ReadonlyMap<string, string>): string | null
+  configRefusal(resourceType: number, resourceName: string, configs: ReadonlyMap<string, string>): string | null
   /** The default of a list setting; null for other settings. */
   listDefault(resourceType: number, name: string): string | null
 }

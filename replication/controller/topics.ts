@@ -101,7 +101,7 @@ function createOne(
     return refused(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${list}`)
   }
   const configs = new Map(topic.configs.map(({ name, value }) => [name, value as string]))
-  const configRefusal = rules.configFault(ResourceType.TOPIC, topic.name, configs)
+  const configRefusal = rules.configRefusal(ResourceType.TOPIC, topic.name, configs)
   if (configRefusal !== null) return refused(ErrorCode.INVALID_CONFIG, configRefusal)
   const partitions = partitionsOf(image, topic, recordsMax - 1 - configs.size, rules, place)
   if ('errorCode' in partitions) return partitions

@@ -1,5 +1,5 @@
 // Runs the truncations of a log. A truncation waits for other work on the log's files, lowers the offsets in the
-// checkpoint files, and truncates the files (truncation.ts). Then the writer continues at the new end.
+// checkpoint files, and truncates the files. Then the writer continues at the new end.
 
 import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'

@@ -30,7 +30,7 @@ const AREAS: Readonly<Record<string, Area>> = {
     tests: /^test\/(replication\/|broker\/(controller\/controller|quorum\/metadata-log|rights\/acl-requests))/
   },
   log: { share: 0.25, sources: /^storage\/log\//, tests: /^test\/storage\/log\// },
-  groups: { share: 0.15, sources: /^broker\/groups\//, tests: /^test\/broker\/(share-)?groups\// },
+  groups: { share: 0.15, sources: /^broker\/groups\//, tests: /^test\/broker\/groups\// },
   transactions: { share: 0.1, sources: /^broker\/transactions\//, tests: /^test\/broker\/transactions\// },
   shares: { share: 0.1, sources: /^broker\/shares\//, tests: /^test\/broker\/shares\// },
   rights: {

@@ -2,10 +2,10 @@
 import { test } from 'tap'
 import { ErrorCode } from '../../protocol/errors.ts'
 import {
-  askOf,
   type Effect,
-  type FetchAsk,
+  type FetchPosition,
   type Follower,
+  fetchPositionOf,
   follow,
   type Input,
   step
@@ -21,7 +21,7 @@ const followerOf = (end: number, o: Parameters<typeof state>[1] & { highWatermar
   follow({ leaderId: 1, leaderEpoch: 5, log: state(end, o), highWatermark: o.highWatermark ?? 0 })
 const answer = (follower: Follower, o: Partial<Input & { kind: 'answered' }> = {}): Input => ({
   kind: 'answered',
-  ask: askOf(follower) as FetchAsk,
+  position: fetchPositionOf(follower) as FetchPosition,
   errorCode: ErrorCode.NONE,
   highWatermark: 0,
   logStartOffset: 0,
@@ -33,23 +33,23 @@ const answer = (follower: Follower, o: Partial<Input & { kind: 'answered' }> = {
 
 test('a follower fetches from the end of its synced records', async t => {
   const follower = followerOf(7, { synced: 4 })
-  t.equal(askOf(follower), null, 'no fetch before everything is synced')
+  t.equal(fetchPositionOf(follower), null, 'no fetch before everything is synced')
   step(follower, { kind: 'synced', syncedEndOffset: 6 })
-  t.equal(askOf(follower), null)
+  t.equal(fetchPositionOf(follower), null)
   step(follower, { kind: 'synced', syncedEndOffset: 7 })
-  t.strictSame(askOf(follower), { leaderEpoch: 5, fetchOffset: 7, lastFetchedEpoch: 3, logStartOffset: 0 })
+  t.strictSame(fetchPositionOf(follower), { leaderEpoch: 5, fetchOffset: 7, lastFetchedEpoch: 3, logStartOffset: 0 })
 })
 
 test('a follower appends and syncs the fetched records before it sends its next fetch', async t => {
   const follower = followerOf(7)
   t.strictSame(step(follower, answer(follower, { hasRecords: true, highWatermark: 9 })), [{ kind: 'append' }])
-  t.equal(askOf(follower), null, 'no fetch while the log appends')
+  t.equal(fetchPositionOf(follower), null, 'no fetch while the log appends')
   t.strictSame(step(follower, { kind: 'appended', log: state(8, { synced: 7 }) }), [
     { kind: 'advance-high-watermark', to: 8 }
   ])
-  t.equal(askOf(follower), null)
+  t.equal(fetchPositionOf(follower), null)
   step(follower, { kind: 'synced', syncedEndOffset: 8 })
-  t.equal(askOf(follower)?.fetchOffset, 8)
+  t.equal(fetchPositionOf(follower)?.fetchOffset, 8)
 })
 
 test("a follower adopts the leader's high watermark, capped at its own log end, and never lowers it", async t => {
@@ -66,7 +66,11 @@ test("a follower adopts the leader's log start offset, capped at the high waterm
     { kind: 'advance-high-watermark', to: 5 },
     { kind: 'advance-log-start', to: 4 }
   ])
-  t.equal(askOf(follower)?.logStartOffset, 4, 'the next fetch reports the new start, for which DeleteRecords waits')
+  t.equal(
+    fetchPositionOf(follower)?.logStartOffset,
+    4,
+    'the next fetch reports the new start, for which DeleteRecords waits'
+  )
   t.strictSame(step(follower, answer(follower, { highWatermark: 5, logStartOffset: 6 })), [
     { kind: 'advance-log-start', to: 5 }
   ])
@@ -122,10 +126,10 @@ test("a follower truncates its log where it diverges from the leader's, regardle
     const effects = step(follower, answer(follower, { divergingEpoch: leader, ownEnd: own, highWatermark: 7 }))
     t.strictSame(effects, [{ kind: 'truncate', to }], what)
     t.equal(follower.highWatermark, 2, 'the high watermark does not change before the logs agree')
-    t.equal(askOf(follower), null)
+    t.equal(fetchPositionOf(follower), null)
     step(follower, { kind: 'synced', syncedEndOffset: 9 })
     step(follower, { kind: 'cut', log: state(to, { epoch: own.leaderEpoch }) })
-    t.equal(askOf(follower)?.fetchOffset, to)
+    t.equal(fetchPositionOf(follower)?.fetchOffset, to)
   }
   const stuck = followerOf(9)
   step(
@@ -150,13 +154,13 @@ test('a follower truncates committed records if the leader from an unclean elect
 test("if its fetch offset is out of range, a follower continues at the start or end of the leader's log", async t => {
   const out = (follower: Follower) => {
     t.strictSame(step(follower, answer(follower, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })), [{ kind: 'locate' }])
-    t.equal(askOf(follower), null)
+    t.equal(fetchPositionOf(follower), null)
   }
   const behind = followerOf(9, { highWatermark: 4 })
   out(behind)
   t.strictSame(step(behind, { kind: 'located', startOffset: 20, endOffset: 30 }), [{ kind: 'restart', at: 20 }])
   step(behind, { kind: 'cut', log: state(20, { start: 20, epoch: -1 }) })
-  t.strictSame(askOf(behind), { leaderEpoch: 5, fetchOffset: 20, lastFetchedEpoch: -1, logStartOffset: 20 })
+  t.strictSame(fetchPositionOf(behind), { leaderEpoch: 5, fetchOffset: 20, lastFetchedEpoch: -1, logStartOffset: 20 })
   t.equal(behind.highWatermark, 20)
   const ahead = followerOf(9)
   out(ahead)
@@ -199,10 +203,10 @@ test('a follower waits longer after each fetch without progress', async t => {
     [backOff(5)],
     'the second batch is corrupt'
   )
-  t.equal(askOf(follower)?.fetchOffset, 11, 'the first batch is appended')
+  t.equal(fetchPositionOf(follower)?.fetchOffset, 11, 'the first batch is appended')
   step(follower, answer(follower))
   t.equal(follower.failures, 0)
   step(follower, { kind: 'failed' })
-  t.equal(askOf(follower), null)
+  t.equal(fetchPositionOf(follower), null)
   t.strictSame(step(follower, { kind: 'cut', log: state(0) }), [])
 })

@@ -220,9 +220,9 @@ test('no input makes an assertion of the follower fail', async t => {
   const property = fc.property(log, number, sequenceOf(input), (first, highWatermark, inputs) => {
     const follower = followerOf(first, highWatermark)
     for (const each of inputs) {
-      const position = followers.askOf(follower)
+      const position = followers.fetchPositionOf(follower)
       if (each.kind !== 'answered') followers.step(follower, each)
-      else if (position !== null) followers.step(follower, { ...each, ask: position })
+      else if (position !== null) followers.step(follower, { ...each, position: position })
     }
   })
   t.doesNotThrow(() => fc.assert(property, RUNS))

@@ -3,7 +3,14 @@
 // synced all committed records; no committed record is truncated; no offset is used twice in one epoch.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { askOf, type FetchAsk, type Follower, follow, type Input, step } from '../../replication/follower.ts'
+import {
+  type FetchPosition,
+  type Follower,
+  fetchPositionOf,
+  follow,
+  type Input,
+  step
+} from '../../replication/follower.ts'
 import {
   isStaleBrokerEpoch,
   type Leader,
@@ -22,7 +29,7 @@ interface Item {
 interface Request {
   readonly by: number
   readonly brokerEpoch: number
-  readonly ask: FetchAsk
+  readonly position: FetchPosition
   /** False if the disk of the follower is full. */
   readonly takesRecords: boolean
 }
@@ -165,38 +172,38 @@ export class SimulatedReplicas {
   }
 
   /** Handles a fetch as broker/handlers/records/fetch.ts does. */
-  fetch({ by, ask, brokerEpoch, takesRecords }: Request): void {
-    const from = this.nodes.find(each => each.leader && each.leader.leaderEpoch === ask.leaderEpoch)
+  fetch({ by, position, brokerEpoch, takesRecords }: Request): void {
+    const from = this.nodes.find(each => each.leader && each.leader.leaderEpoch === position.leaderEpoch)
     const node = this.node(by)
     const response = (o: Partial<Input & { kind: 'answered' }>, items: Item[] = []): void => {
       if (node.brokerEpoch !== brokerEpoch) return
       const none = { highWatermark: -1, logStartOffset: -1, divergingEpoch: null, ownEnd: null, errorCode: 0 }
-      node.inbox.push({ input: { kind: 'answered', ask, hasRecords: items.length > 0, ...none, ...o }, items })
+      node.inbox.push({ input: { kind: 'answered', position, hasRecords: items.length > 0, ...none, ...o }, items })
     }
     if (!from?.leader || isStaleBrokerEpoch(from.leader, by, brokerEpoch)) {
       response({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
       return
     }
     const highWatermark = from.leader.highWatermark
-    if (ask.lastFetchedEpoch >= 0) {
-      const { leaderEpoch: epoch, endOffset } = from.epochs.endOffsetFor(ask.lastFetchedEpoch, from.items.length)
+    if (position.lastFetchedEpoch >= 0) {
+      const { leaderEpoch: epoch, endOffset } = from.epochs.endOffsetFor(position.lastFetchedEpoch, from.items.length)
       assert.ok(epoch >= 0)
-      if (epoch < ask.lastFetchedEpoch || endOffset < ask.fetchOffset) {
+      if (epoch < position.lastFetchedEpoch || endOffset < position.fetchOffset) {
         response({ divergingEpoch: { epoch, endOffset }, highWatermark })
         return
       }
     }
-    assert.ok(ask.fetchOffset <= from.items.length)
+    assert.ok(position.fetchOffset <= from.items.length)
     this.stepLeader(from, {
       kind: 'fetched',
       by,
-      from: ask.fetchOffset,
+      from: position.fetchOffset,
       logStartOffset: 0,
       brokerEpoch,
       nowMs: this.nowMs,
       takesRecords
     })
-    const items = from.items.slice(ask.fetchOffset, ask.fetchOffset + 3)
+    const items = from.items.slice(position.fetchOffset, position.fetchOffset + 3)
     response({ highWatermark: from.leader.highWatermark, logStartOffset: 0 }, items)
   }
 
@@ -304,8 +311,8 @@ export type Move = { what: number; who: number; by: number }
 
 export function perform(cluster: SimulatedReplicas, { what, who, by }: Move): void {
   const node = cluster.node(1 + (who % 3))
-  const ask = node.follower && askOf(node.follower)
-  const request = ask && { by: node.id, brokerEpoch: node.brokerEpoch, ask, takesRecords: by !== 3 }
+  const position = node.follower && fetchPositionOf(node.follower)
+  const request = position && { by: node.id, brokerEpoch: node.brokerEpoch, position, takesRecords: by !== 3 }
   switch (what) {
     case 0:
     case 1:

@@ -181,7 +181,7 @@ export class ReplicaFetcher {
       const waitMs = backoffMs(entry.backoffFailures, SHORTEST_PARTITION_BACKOFF_MS, this.#longestBackoffMs())
       entry.retryAtMs = entry.backoffFailures === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
     }
-    const isBusy = following.status !== 'offline' && following.ask() === null
+    const isBusy = following.status !== 'offline' && following.position() === null
     if (isBusy) this.#busy.add(entry)
     else {
       this.#busy.delete(entry)
@@ -236,8 +236,8 @@ export class ReplicaFetcher {
     this.#short.clear()
     for (const entry of this.#changed) {
       const allowedBytes = this.#throttling.allowedBytes(entry, wantedBytes)
-      const ask = entry.retryAtMs > 0 || allowedBytes === 0 ? null : entry.following.ask()
-      const isShort = ask !== null && entry.following.isShortOfRoom
+      const position = entry.retryAtMs > 0 || allowedBytes === 0 ? null : entry.following.position()
+      const isShort = position !== null && entry.following.isShortOfRoom
       if (isShort) this.#short.add(entry)
       const maxBytes = isShort ? 0 : allowedBytes
       // If the byte limit has changed, remove and re-add the partition. Otherwise the session would not send the new
@@ -245,7 +245,7 @@ export class ReplicaFetcher {
       if (maxBytes !== entry.maxBytes) this.#session.set(entry, null)
       entry.maxBytes = maxBytes
       if (servesConsumers) entry.highWatermark = entry.following.highWatermark
-      this.#session.set(entry, ask)
+      this.#session.set(entry, position)
     }
     this.#changed.clear()
   }

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { fetch } from '../../../protocol/messages/fetch.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
-import type { FetchAsk } from '../../../replication/follower.ts'
+import type { FetchPosition } from '../../../replication/follower.ts'
 
 const LARGEST_EPOCH = 2 ** 31 - 1
 
@@ -14,7 +14,7 @@ export interface SessionMember {
   readonly index: number
   /** The fetch parameters that the leader's session has for this partition, or null if the partition is not in the
    *  session. Only the session writes this field. */
-  sent: FetchAsk | null
+  sent: FetchPosition | null
   /** The maximum number of bytes to fetch. The session reads this value whenever it adds the partition to a request. */
   maxBytes: number
   /** The follower's high watermark, or INT64_MAX if it is not reported (KIP-1166). The session reads this value
@@ -41,10 +41,10 @@ export class ReplicaSession {
   }
 
   /** Sets what all further requests fetch for one partition. Null removes the partition from the session. */
-  set(member: SessionMember, ask: FetchAsk | null): void {
+  set(member: SessionMember, position: FetchPosition | null): void {
     const { sent } = member
-    member.sent = ask
-    if (ask === null) {
+    member.sent = position
+    if (position === null) {
       if (sent === null) return
       this.#members.delete(member)
       this.#named.delete(member)
@@ -53,7 +53,7 @@ export class ReplicaSession {
     }
     this.#members.add(member)
     this.#gone.delete(keyOf(member))
-    if (sent === null || !isSame(sent, ask)) this.#named.add(member)
+    if (sent === null || !isSame(sent, position)) this.#named.add(member)
   }
 
   /** Removes all partitions from the session until they are set again. */
@@ -71,9 +71,9 @@ export class ReplicaSession {
     const topics = groups.map(([topicId, members]) => ({
       topicId,
       partitions: members.map(({ index, sent, maxBytes: partitionMaxBytes, highWatermark }) => {
-        const { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset } = sent as FetchAsk
-        const ask = { fetchOffset, lastFetchedEpoch, logStartOffset, partitionMaxBytes, highWatermark }
-        return { partition: index, currentLeaderEpoch: leaderEpoch, ...ask }
+        const { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset } = sent as FetchPosition
+        const position = { fetchOffset, lastFetchedEpoch, logStartOffset, partitionMaxBytes, highWatermark }
+        return { partition: index, currentLeaderEpoch: leaderEpoch, ...position }
       })
     }))
     const forgottenTopicsData = byTopic(this.#gone.values()).map(([topicId, gone]) => ({
@@ -129,7 +129,7 @@ function keyOf({ topicId, index }: { readonly topicId: Uuid; readonly index: num
   return `${topicId}:${index}`
 }
 
-function isSame(a: FetchAsk, b: FetchAsk): boolean {
+function isSame(a: FetchPosition, b: FetchPosition): boolean {
   return (
     a.fetchOffset === b.fetchOffset &&
     a.leaderEpoch === b.leaderEpoch &&

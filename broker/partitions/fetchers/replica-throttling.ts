@@ -61,7 +61,7 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
       const limit = this.#limitOf(entry)
       const { following } = entry.partition
       if (limit !== null && following?.status !== 'offline') {
-        const bytes = following?.ask() ? limit.reserve(wantedBytes) : 0
+        const bytes = following?.position() ? limit.reserve(wantedBytes) : 0
         if (bytes === 0) {
           this.#dueMs = Math.min(this.#dueMs, nowMs + limit.waitMs)
           continue

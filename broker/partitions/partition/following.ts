@@ -11,11 +11,11 @@ import { BATCH_HEADER_BYTES, baseOffset } from '../../../protocol/records/batch.
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import {
-  askOf,
   type Effect,
-  type FetchAsk,
+  type FetchPosition,
   type Follower,
   type FollowerStatus,
+  fetchPositionOf,
   follow,
   type Input,
   type LogState,
@@ -88,14 +88,14 @@ export class Following {
   }
 
   /** Returns what to fetch, or null if there is nothing to fetch now. */
-  ask(): FetchAsk | null {
+  position(): FetchPosition | null {
     // Do not fetch while a new log start offset is not yet on disk. A fetch reports that offset, and the leader relies
     // on it to complete DeleteRecords requests.
-    return this.#hasEnded || this.#startsUnderWay > 0 ? null : askOf(this.#follower)
+    return this.#hasEnded || this.#startsUnderWay > 0 ? null : fetchPositionOf(this.#follower)
   }
 
   /** Called with the leader's response to `ask`. The response is ignored if the log has changed since the request. */
-  answered(ask: FetchAsk, answer: FetchedPartition): void {
+  answered(position: FetchPosition, answer: FetchedPartition): void {
     if (this.#hasEnded || this.#cutting !== null) return
     const { log } = this.#o
     const { records, errorCode, highWatermark, logStartOffset, divergingEpoch } = answer
@@ -103,7 +103,7 @@ export class Following {
     this.#records = records
     this.#step({
       kind: 'answered',
-      ask,
+      position,
       errorCode,
       highWatermark,
       logStartOffset,

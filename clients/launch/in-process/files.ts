@@ -4,7 +4,7 @@
 
 import type { KeyStore, OpenKeyStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import type { Files } from '../../../storage/files/files.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 
 /** After a kill, code of the broker that was waiting for a promise may still run for some turns of the event loop. The
  *  broker's files stay open for this number of turns. */
@@ -13,14 +13,14 @@ const LAST_TURNS = 2
 export class Disk {
   readonly files: Files
   readonly openKeyStore: OpenKeyStore
-  readonly #life: Life
+  readonly #incarnation: Incarnation
   readonly #open = new Set<number>()
   readonly #stores = new Set<KeyStore>()
   readonly #underWay = new Set<Promise<unknown>>()
   readonly #real: Files
 
-  constructor(life: Life, real: Files, openKeyStore: OpenKeyStore) {
-    this.#life = life
+  constructor(incarnation: Incarnation, real: Files, openKeyStore: OpenKeyStore) {
+    this.#incarnation = incarnation
     this.#real = real
     this.files = this.#facade(real)
     this.openKeyStore = (directory, lockFile) =>
@@ -42,14 +42,14 @@ export class Disk {
   }
 
   #facade(real: Files): Files {
-    const life = this.#life
+    const incarnation = this.#incarnation
     const later = <T>(start: () => Promise<T>) => this.#later(start)
     const unlessDead = (fn: () => void): void => {
-      if (!life.isDead) fn()
+      if (!incarnation.isDead) fn()
     }
     return {
       open: (path, mode) => {
-        const fd = real.open(path, life.isDead ? 'read' : mode)
+        const fd = real.open(path, incarnation.isDead ? 'read' : mode)
         this.#open.add(fd)
         return fd
       },
@@ -78,18 +78,18 @@ export class Disk {
 
   /** Starts an operation. The returned promise never settles if the broker is killed. */
   #later<T>(start: () => Promise<T>): Promise<T> {
-    if (this.#life.isDead) return new Promise(() => {})
+    if (this.#incarnation.isDead) return new Promise(() => {})
     const work = start()
     this.#underWay.add(work)
     return new Promise((resolve, reject) => {
       work.then(
         value => {
           this.#underWay.delete(work)
-          this.#life.run(() => resolve(value))
+          this.#incarnation.run(() => resolve(value))
         },
         error => {
           this.#underWay.delete(work)
-          this.#life.run(() => reject(error))
+          this.#incarnation.run(() => reject(error))
         }
       )
     })

@@ -3,7 +3,7 @@
 // kept, and delivered in order afterwards.
 import type { Clock } from '../../../broker/runtime/clock.ts'
 
-export class Life {
+export class Incarnation {
   #isPaused = false
   #isDead = false
   #held: (() => void)[] = []
@@ -63,14 +63,14 @@ export class Life {
 }
 
 /** The clock for one run. It also advances while the broker is paused. */
-export function clockOf(life: Life, clock: Clock): Clock {
+export function clockOf(incarnation: Incarnation, clock: Clock): Clock {
   return {
     nowMs: () => clock.nowMs(),
     monotonicMs: () => clock.monotonicMs(),
     after(ms, fn) {
       let isCancelled = false
       const timer = clock.after(ms, () =>
-        life.run(() => {
+        incarnation.run(() => {
           if (!isCancelled) fn()
         })
       )
@@ -81,6 +81,6 @@ export function clockOf(life: Life, clock: Clock): Clock {
         }
       }
     },
-    endOfTurn: fn => clock.endOfTurn(() => life.run(fn))
+    endOfTurn: fn => clock.endOfTurn(() => incarnation.run(fn))
   }
 }

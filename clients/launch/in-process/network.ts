@@ -3,23 +3,23 @@
 // connection, the data is held back by the broker that opened the connection. The accepting broker cannot do this,
 // because it does not know which broker has connected.
 import type { ByteStream, Listening, ListenOptions, Network } from '../../../broker/net/network.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 import type { Links } from './links.ts'
-import { LifeStream } from './stream.ts'
+import { IncarnationStream } from './stream.ts'
 
-export class LifeNetwork implements Network {
-  readonly #life: Life
+export class IncarnationNetwork implements Network {
+  readonly #incarnation: Incarnation
   readonly #links: Links
   readonly #nodeId: number
   readonly #real: Network
   readonly #listening = new Set<Listening>()
 
-  constructor(life: Life, nodeId: number, links: Links, real: Network) {
-    this.#life = life
+  constructor(incarnation: Incarnation, nodeId: number, links: Links, real: Network) {
+    this.#incarnation = incarnation
     this.#nodeId = nodeId
     this.#links = links
     this.#real = real
-    life.onEnd(() => {
+    incarnation.onEnd(() => {
       for (const each of this.#listening) each.close()
     })
   }
@@ -29,13 +29,13 @@ export class LifeNetwork implements Network {
     onStream: (stream: ByteStream) => void,
     onError: (error: Error) => void
   ): Promise<Listening> {
-    if (this.#life.isDead) return await new Promise(() => {})
+    if (this.#incarnation.isDead) return await new Promise(() => {})
     const accept = (real: ByteStream) => {
-      const stream = new LifeStream(this.#life, () => real, null)
-      this.#life.run(() => onStream(stream))
+      const stream = new IncarnationStream(this.#incarnation, () => real, null)
+      this.#incarnation.run(() => onStream(stream))
     }
-    const listening = await this.#real.listen(options, accept, error => this.#life.run(() => onError(error)))
-    if (this.#life.isDead) listening.close()
+    const listening = await this.#real.listen(options, accept, error => this.#incarnation.run(() => onError(error)))
+    if (this.#incarnation.isDead) listening.close()
     this.#listening.add(listening)
     this.#links.learn(listening.port, this.#nodeId)
     return {
@@ -50,6 +50,6 @@ export class LifeNetwork implements Network {
   connect(host: string, port: number): ByteStream {
     const peer = this.#links.nodeAt(port)
     const way = peer === null ? null : { links: this.#links, from: this.#nodeId, to: peer }
-    return new LifeStream(this.#life, () => this.#real.connect(host, port), way)
+    return new IncarnationStream(this.#incarnation, () => this.#real.connect(host, port), way)
   }
 }

@@ -10,9 +10,9 @@ import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cach
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { withUnixRules } from '../../../storage/files/files-windows.ts'
 import { Disk } from './files.ts'
-import { clockOf, Life } from './life.ts'
+import { clockOf, Incarnation } from './life.ts'
 import type { Links } from './links.ts'
-import { LifeNetwork } from './network.ts'
+import { IncarnationNetwork } from './network.ts'
 import type { RequestFaults } from './request-faults.ts'
 
 export interface NodeOptions {
@@ -37,7 +37,7 @@ export class InProcessNode {
   readonly bootstrap: string
   readonly dataDirectory: string
   readonly #options: NodeOptions
-  #life: Life | null = null
+  #incarnation: Incarnation | null = null
   #disk: Disk | null = null
   #broker: Broker | null = null
   #state: InProcessState = 'down'
@@ -66,25 +66,25 @@ export class InProcessNode {
     if (this.#state !== 'down') return
     this.#state = 'starting'
     const { nodeId, links, logger, settings, dataClock, faults } = this.#options
-    const life = new Life()
+    const incarnation = new Incarnation()
     const before = this.#released
-    const disk = new Disk(life, new NodeFiles(), openLevelStore)
-    this.#life = life
+    const disk = new Disk(incarnation, new NodeFiles(), openLevelStore)
+    this.#incarnation = incarnation
     this.#disk = disk
     const died = new Promise<never>((_, reject) => {
-      life.onEnd(() => reject(new Error(`node ${nodeId} was killed before it was ready`)))
+      incarnation.onEnd(() => reject(new Error(`node ${nodeId} was killed before it was ready`)))
     })
     died.catch(() => {})
     await Promise.race([before, died])
     const starting = startBroker({
       config: loadConfig({ set: settings, setOrigin: 'settings' }).config,
       logger,
-      clock: clockOf(life, systemClock),
-      dataClock: clockOf(life, dataClock),
+      clock: clockOf(incarnation, systemClock),
+      dataClock: clockOf(incarnation, dataClock),
       handlers: faults.wrap(HANDLERS),
       random: systemRandom,
-      files: withUnixRules(disk.files, clockOf(life, systemClock)),
-      network: new LifeNetwork(life, nodeId, links, nodeNetwork),
+      files: withUnixRules(disk.files, clockOf(incarnation, systemClock)),
+      network: new IncarnationNetwork(incarnation, nodeId, links, nodeNetwork),
       openKeyStore: disk.openKeyStore,
       onFatal: error => {
         logger.fatal({ err: error, nodeId }, 'broker-failed')
@@ -94,7 +94,7 @@ export class InProcessNode {
     try {
       this.#broker = await Promise.race([starting, died])
     } catch (error) {
-      if (!life.isDead) await this.kill()
+      if (!incarnation.isDead) await this.kill()
       throw error
     }
     if (this.#state === 'starting') this.#state = 'running'
@@ -107,7 +107,7 @@ export class InProcessNode {
     if (this.#state === 'down' || disk === null) return this.#released
     this.#state = 'down'
     this.#broker = null
-    this.#life?.end()
+    this.#incarnation?.end()
     this.#released = Promise.all([this.#released, disk.released()]).then(() => {})
     return this.#released
   }
@@ -116,36 +116,36 @@ export class InProcessNode {
   pause(): void {
     if (this.#state !== 'running') return
     this.#state = 'paused'
-    this.#life?.pause()
+    this.#incarnation?.pause()
   }
 
   resume(): void {
     if (this.#state !== 'paused') return
     this.#state = 'running'
-    this.#life?.resume()
+    this.#incarnation?.resume()
   }
 
   /** Stops the broker cleanly: it moves its leaderships and finishes accepted requests. Resolves when the broker has
    *  ended, even if it is killed during the stop. */
   async stop(): Promise<void> {
     this.resume()
-    const [broker, life] = [this.#broker, this.#life]
+    const [broker, incarnation] = [this.#broker, this.#incarnation]
     if (this.#state === 'stopping') return await this.#stopping
-    if (broker === null || life === null || this.#state !== 'running') return await this.kill()
+    if (broker === null || incarnation === null || this.#state !== 'running') return await this.kill()
     this.#state = 'stopping'
-    this.#stopping = this.#endInOrder(broker, life)
+    this.#stopping = this.#endInOrder(broker, incarnation)
     await this.#stopping
   }
 
-  async #endInOrder(broker: Broker, life: Life): Promise<void> {
+  async #endInOrder(broker: Broker, incarnation: Incarnation): Promise<void> {
     // If the broker is killed while it stops, the result of the stop does not matter.
     const died = new Promise<void>(resolve => {
-      life.onEnd(resolve)
+      incarnation.onEnd(resolve)
     })
     try {
       await keepingAlive(Promise.race([broker.stop(), died]))
     } finally {
-      await (life.isDead ? this.#released : this.kill())
+      await (incarnation.isDead ? this.#released : this.kill())
     }
   }
 }

@@ -3,7 +3,7 @@
 // ends.
 import { EventEmitter } from 'node:events'
 import type { ByteStream } from '../../../broker/net/network.ts'
-import type { Life } from './life.ts'
+import type { Incarnation } from './life.ts'
 import type { Links } from './links.ts'
 
 export interface Way {
@@ -17,8 +17,8 @@ type CloseMethod = 'end' | 'destroySoon'
 
 const EVENTS = ['connect', 'drain', 'end', 'close', 'error'] as const
 
-export class LifeStream implements ByteStream {
-  readonly #life: Life
+export class IncarnationStream implements ByteStream {
+  readonly #incarnation: Incarnation
   readonly #way: Way | null
   readonly #open: () => ByteStream
   readonly #events = new EventEmitter()
@@ -37,13 +37,13 @@ export class LifeStream implements ByteStream {
   /** Socket events that are held back because the incoming direction is cut. */
   #unseen: (() => void)[] = []
 
-  constructor(life: Life, open: () => ByteStream, way: Way | null) {
-    this.#life = life
+  constructor(incarnation: Incarnation, open: () => ByteStream, way: Way | null) {
+    this.#incarnation = incarnation
     this.#open = open
     this.#way = way
     this.#unsubscribe.push(
-      life.onEnd(() => this.#end(real => real.resetAndDestroy())),
-      life.onPause(() => this.#flow())
+      incarnation.onEnd(() => this.#end(real => real.resetAndDestroy())),
+      incarnation.onPause(() => this.#flow())
     )
     if (way !== null) this.#unsubscribe.push(way.links.onChange(() => this.#onChange()))
     if (this.#isWayOut && this.#isWayBack) this.#start()
@@ -78,7 +78,7 @@ export class LifeStream implements ByteStream {
   }
 
   write(bytes: Uint8Array | string, done?: (error?: Error | null) => void): boolean {
-    if (this.#life.isDead || this.#isDestroyed) return false
+    if (this.#incarnation.isDead || this.#isDestroyed) return false
     if (this.#real !== null && this.#isWayOut && this.#held.length === 0) return this.#write(this.#real, bytes, done)
     this.#held.push([bytes, done])
     this.#heldBytes += bytes.length
@@ -162,7 +162,7 @@ export class LifeStream implements ByteStream {
 
   /** Delivers an event of the socket. If the incoming direction is cut or the broker is paused, the event waits. */
   #see(fn: () => void): void {
-    if (this.#isWayBack && this.#unseen.length === 0) this.#life.run(fn)
+    if (this.#isWayBack && this.#unseen.length === 0) this.#incarnation.run(fn)
     else this.#unseen.push(fn)
   }
 
@@ -181,7 +181,7 @@ export class LifeStream implements ByteStream {
       if (this.#isDestroyed) this.#leaveAlone()
       else if (this.#isWayOut && this.#isWayBack) this.#start()
     }
-    if (this.#isWayBack) for (const fn of this.#unseen.splice(0)) this.#life.run(fn)
+    if (this.#isWayBack) for (const fn of this.#unseen.splice(0)) this.#incarnation.run(fn)
     this.#sendHeld()
     this.#flow()
   }
@@ -196,14 +196,14 @@ export class LifeStream implements ByteStream {
   }
 
   #write(real: ByteStream, bytes: Uint8Array | string, done: ((error?: Error | null) => void) | undefined): boolean {
-    return done === undefined ? real.write(bytes) : real.write(bytes, error => this.#life.run(() => done(error)))
+    return done === undefined ? real.write(bytes) : real.write(bytes, error => this.#incarnation.run(() => done(error)))
   }
 
   /** Starts or stops reading from the socket. Data is read only while the broker runs and wants data, and the incoming
    *  direction is not cut. */
   #flow(): void {
     const isWanted = !this.#isPaused && this.#events.listenerCount('data') > 0
-    const flows = isWanted && this.#isWayBack && !this.#life.isPaused
+    const flows = isWanted && this.#isWayBack && !this.#incarnation.isPaused
     if (this.#real === null || flows === this.#isFlowing) return
     this.#isFlowing = flows
     if (flows) this.#real.resume()
@@ -211,7 +211,7 @@ export class LifeStream implements ByteStream {
   }
 
   #leave(how: CloseMethod): void {
-    if (this.#life.isDead || this.#isDestroyed) return
+    if (this.#incarnation.isDead || this.#isDestroyed) return
     if (this.#real !== null && this.#isWayOut && this.#held.length === 0) this.#real[how]()
     else this.#pendingClose = how
   }
@@ -233,7 +233,7 @@ export class LifeStream implements ByteStream {
         close(real)
       })
     }
-    queueMicrotask(() => this.#life.run(() => this.#tell('close', new Error('closed'))))
+    queueMicrotask(() => this.#incarnation.run(() => this.#tell('close', new Error('closed'))))
   }
 
   #leaveAlone(): void {

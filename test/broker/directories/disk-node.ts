@@ -10,9 +10,9 @@ import { wholeBatches } from '../../../broker/partitions/whole-batches.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { connect } from '../../../clients/connection.ts'
-import { clockOf, Life } from '../../../clients/launch/in-process/life.ts'
+import { clockOf, Incarnation } from '../../../clients/launch/in-process/life.ts'
 import { Links } from '../../../clients/launch/in-process/links.ts'
-import { LifeNetwork } from '../../../clients/launch/in-process/network.ts'
+import { IncarnationNetwork } from '../../../clients/launch/in-process/network.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
@@ -44,7 +44,7 @@ export class DiskNode {
   fatal: Error | null = null
   readonly #settings: readonly string[]
   readonly #stores = new MemoryKeyStores()
-  #life = new Life()
+  #life = new Incarnation()
   #broker: Broker | null = null
 
   constructor(t: Test, ...settings: string[]) {
@@ -64,12 +64,12 @@ export class DiskNode {
     const { config } = loadConfig({ set: [...SETTINGS, ...this.#settings, ...more] })
     const events: string[] = []
     this.events = events
-    this.#life = new Life()
+    this.#life = new Incarnation()
     this.#broker = await startBroker({
       config,
       logger: createLogger({ level: 'info', to: { write: line => events.push(JSON.parse(line).msg) } }),
       clock: clockOf(this.#life, systemClock),
-      network: new LifeNetwork(this.#life, config.nodeId, new Links(), nodeNetwork),
+      network: new IncarnationNetwork(this.#life, config.nodeId, new Links(), nodeNetwork),
       files: this.files,
       openKeyStore: this.#stores.open,
       onFatal: error => {

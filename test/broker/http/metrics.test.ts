@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { Metrics } from '../../../broker/metrics/metrics.ts'
 import { writeWhole } from '../../../broker/metrics/partitions.ts'
 import { quantile, Recent } from '../../../broker/metrics/recent.ts'
-import { distantEnds, type OpenLink } from '../../../broker/metrics/remote-end-offsets.ts'
+import { type OpenLink, remoteEndOffsets } from '../../../broker/metrics/remote-end-offsets.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -168,7 +168,7 @@ test('for lag metrics, a broker gets the end offsets of remote partitions with o
     { topic: 'b', index: 0, leaderId: 3 },
     { topic: 'b', index: 1, leaderId: -1 }
   ]
-  t.strictSame([...(await distantEnds(wanted, openLink))], [['a-0', 7]])
+  t.strictSame([...(await remoteEndOffsets(wanted, openLink))], [['a-0', 7]])
   t.equal(asked.length, 4, 'one request and one connection for each leader')
 })
 

@@ -27,10 +27,10 @@ test('a leader that violates an invariant ends its leadership, and keeps the che
 test('a follower whose step fails an assertion fetches no more', async t => {
   const two = (await clusterOf(t)).node(2)
   const following = two.partition().following!
-  const position = Object.defineProperty(following.ask()!, 'fetchOffset', { get: planted })
+  const position = Object.defineProperty(following.position()!, 'fetchOffset', { get: planted })
   const answer = { records: null, divergingEpoch: { epoch: -1 } } as FetchedPartition
   t.throws(() => following.answered(position, answer), FAILED)
-  t.strictSame([two.partition().isFollower, following.ask(), violations(two)], [false, null, 1])
+  t.strictSame([two.partition().isFollower, following.position(), violations(two)], [false, null, 1])
 })
 
 test('an assertion that fails in the middle of an append takes the log offline', async t => {

@@ -155,3 +155,23 @@ test('lowering share.version to 0 closes the share sessions, and further share r
   t.equal(await a.take(), 'UNSUPPORTED_VERSION')
   t.equal(await a.acknowledge(0, 0, ACCEPT), 'UNSUPPORTED_VERSION')
 })
+
+test('while one fetch reads records from the disk, a second fetch does not read them too', async t => {
+  const { worker, add, shares, untilWaiting } = await queueOf(t)
+  const [a, b] = [await worker('a'), await worker('b')]
+  const waiting = [a.take(LONG), b.take(LONG)]
+  await untilWaiting(2)
+  const { log } = [...shares.partitions.all()][0]!.partition
+  const read = log.read.bind(log)
+  const offsets: number[] = []
+  log.read = async (from, options) => {
+    offsets.push(from)
+    await new Promise(setImmediate)
+    return read(from, options)
+  }
+  await add(1)
+  const first = await Promise.race(waiting)
+  await add(1)
+  t.strictSame([first, (await Promise.all(waiting)).sort()], ['0-0#1', ['0-0#1', '1-1#1']])
+  t.strictSame(offsets, [0, 1])
+})

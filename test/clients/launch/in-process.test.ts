@@ -8,9 +8,9 @@ import { nodeNetwork } from '../../../broker/net/network.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { startBroker, startCluster } from '../../../clients/index.ts'
 import { Disk } from '../../../clients/launch/in-process/files.ts'
-import { clockOf, Life } from '../../../clients/launch/in-process/life.ts'
+import { clockOf, Incarnation } from '../../../clients/launch/in-process/life.ts'
 import { Links } from '../../../clients/launch/in-process/links.ts'
-import { LifeNetwork } from '../../../clients/launch/in-process/network.ts'
+import { IncarnationNetwork } from '../../../clients/launch/in-process/network.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
@@ -21,8 +21,8 @@ import { TestClock } from '../../harness/clock.ts'
  *  cut. */
 async function twoLives(t: Test) {
   const links = new Links()
-  const [near, far] = [new Life(), new Life()]
-  const network = new LifeNetwork(near, 1, links, nodeNetwork)
+  const [near, far] = [new Incarnation(), new Incarnation()]
+  const network = new IncarnationNetwork(near, 1, links, nodeNetwork)
   const received: string[] = []
   const seen: string[] = []
   const accepted: { write(text: string): unknown; resetAndDestroy(): unknown }[] = []
@@ -31,7 +31,7 @@ async function twoLives(t: Test) {
     list.push(what)
     for (const each of [...changed]) each()
   }
-  const listening = await new LifeNetwork(far, 2, links, nodeNetwork).listen(
+  const listening = await new IncarnationNetwork(far, 2, links, nodeNetwork).listen(
     { host: '127.0.0.1', port: 0, backlog: 9 },
     stream => {
       accepted.push(stream)
@@ -210,25 +210,25 @@ test('a killed broker resets its connections and refuses new ones', async t => {
 })
 
 test('after a broker is killed, its timers and file operations have no effect', async t => {
-  const life = new Life()
+  const incarnation = new Incarnation()
   const outer = new TestClock()
-  const clock = clockOf(life, outer)
+  const clock = clockOf(incarnation, outer)
   const ran: string[] = []
   const fire = () => {
     outer.advance(5)
     outer.endTurn()
   }
   clock.after(5, () => ran.push('a'))
-  life.pause()
+  incarnation.pause()
   clock.endOfTurn(() => ran.push('b'))
   const late = clock.after(5, () => ran.push('c'))
   fire()
   t.strictSame(ran, [], 'a paused run executes no callbacks')
   late.cancel()
-  life.resume()
+  incarnation.resume()
   t.strictSame(ran, ['a', 'b'], 'the callbacks run in order after the pause, without cancelled ones')
 
-  const disk = new Disk(life, new NodeFiles(), openLevelStore)
+  const disk = new Disk(incarnation, new NodeFiles(), openLevelStore)
   const directory = t.testdir()
   const fd = disk.files.open(`${directory}/log`, 'create')
   disk.files.writev(fd, [Buffer.from('kept')], 0)
@@ -238,7 +238,7 @@ test('after a broker is killed, its timers and file operations have no effect', 
   })
   clock.after(5, () => ran.push('d'))
   clock.endOfTurn(() => ran.push('e'))
-  life.end()
+  incarnation.end()
   fire()
   disk.files.writev(fd, [Buffer.from('lost')], 0)
   disk.files.rename(`${directory}/log`, `${directory}/other`)

@@ -35,7 +35,7 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
       loadOf: () => 0,
       minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? 1),
       mayElectUnclean: overrides => overrides.get('unclean.leader.election.enable') === 'true',
-      configFault: (_type, _name, configs) => (configs.has('bad') ? 'bad is not good' : null),
+      configRefusal: (_type, _name, configs) => (configs.has('bad') ? 'bad is not good' : null),
       listDefault: (_type, name) => (name === 'cleanup.policy' ? 'delete' : null),
       ...rules
     }

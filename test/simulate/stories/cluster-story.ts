@@ -40,7 +40,7 @@ const PARTITIONS = 3
 const PAUSE_MS = { usual: 200, beforeFault: 10 }
 const LIMIT_MS = 60_000
 
-export async function tellOfCluster(o: StoryOptions): Promise<ClusterStory> {
+export async function runWithFaults(o: StoryOptions): Promise<ClusterStory> {
   const story = new Story(o)
   try {
     return await story.tell()

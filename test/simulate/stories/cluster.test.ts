@@ -4,8 +4,8 @@
 import { test } from 'tap'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { byForm } from '../../form.ts'
-import { tellOfCluster } from './cluster-story.ts'
-import { tellOfStop } from './gap-story.ts'
+import { runWithFaults } from './cluster-story.ts'
+import { measureStopGaps } from './gap-story.ts'
 
 /** These faults end or refuse connections, so they are noticed at once. The other faults are only noticed after the
  *  session timeout of 6 seconds or another timeout of 2 seconds. */
@@ -28,7 +28,7 @@ test('three simulated nodes form a cluster', async t => {
 
 test('failures that close connections lose no acknowledged record, and delay clients by under a second', async t => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const story = await tellOfCluster({ seed, rounds: 3, faults: NOTICED, longestMs: 3000 })
+    const story = await runWithFaults({ seed, rounds: 3, faults: NOTICED, longestMs: 3000 })
     t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 1000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
     t.ok(story.acked > 100)
@@ -37,14 +37,14 @@ test('failures that close connections lose no acknowledged record, and delay cli
 
 test('a controlled shutdown makes partitions and the controller unavailable for only a few round trips', async t => {
   for (const isController of [false, true]) {
-    const { gapsMs, stoppedMs } = await tellOfStop({ seed: 7, isController })
+    const { gapsMs, stoppedMs } = await measureStopGaps({ seed: 7, isController })
     t.ok(Math.max(...gapsMs) < 30, `controller: ${isController}: gaps of ${gapsMs} ms`)
     t.ok(stoppedMs < 100, `stopped after ${stoppedMs} ms`)
   }
   // The slow node is the last one that learns about the new leader. Some producers wait for a response of this node.
   // They must get an error, and not a timeout.
   for (const seed of [1, 6]) {
-    const { gapsMs, stoppedMs } = await tellOfStop({ seed, isController: false, slowness: 20 })
+    const { gapsMs, stoppedMs } = await measureStopGaps({ seed, isController: false, slowness: 20 })
     t.ok(Math.max(...gapsMs) < 30, `with a slow disk: gaps of ${gapsMs} ms`)
     t.ok(stoppedMs < 1500, `seed ${seed}: stopped after ${stoppedMs} ms`)
   }
@@ -94,7 +94,7 @@ test('a topic that is requested while the controller changes is created, or repo
 
 test('silent node failures lose no acknowledged record, and writes resume once the broker sessions expire', async t => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const story = await tellOfCluster({ seed, rounds: 3, faults: SILENT })
+    const story = await runWithFaults({ seed, rounds: 3, faults: SILENT })
     t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 15_000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
   }

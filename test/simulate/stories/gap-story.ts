@@ -27,7 +27,7 @@ const LIMIT_MS = 30_000
 
 /** Stops the node that leads all partitions of a topic. `isController` says whether this node is also the
  *  controller. */
-export async function tellOfStop(o: {
+export async function measureStopGaps(o: {
   seed: number
   isController: boolean
   partitions?: number
