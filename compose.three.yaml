@@ -1,8 +1,9 @@
 # Three brokers with replicas: docker compose -f compose.three.yaml up
 # Clients on this machine use localhost:19092,localhost:29092,localhost:39092; other containers use moldau-1:9092.
+# The brokers have no logins, so their ports are published only on the loopback address.
+# Each service builds an image of its own name, because builds of the same name at the same time can fail.
 x-broker: &broker
   build: .
-  image: moldau
   read_only: true
   tmpfs:
     - /tmp
@@ -22,7 +23,7 @@ services:
   moldau-1:
     <<: *broker
     hostname: moldau-1
-    ports: ["19092:19092"]
+    ports: ["127.0.0.1:19092:19092"]
     volumes: ["data-1:/data"]
     environment:
       <<: *settings
@@ -32,7 +33,7 @@ services:
   moldau-2:
     <<: *broker
     hostname: moldau-2
-    ports: ["29092:19092"]
+    ports: ["127.0.0.1:29092:19092"]
     volumes: ["data-2:/data"]
     environment:
       <<: *settings
@@ -42,7 +43,7 @@ services:
   moldau-3:
     <<: *broker
     hostname: moldau-3
-    ports: ["39092:19092"]
+    ports: ["127.0.0.1:39092:19092"]
     volumes: ["data-3:/data"]
     environment:
       <<: *settings

@@ -2,20 +2,40 @@
 groups:
   - name: moldau
     rules:
+      # Every other rule reads metrics of living nodes. A job with another name is recognized by its earlier metrics.
+      - alert: MoldauNodeDown
+        expr: up{job=~".*moldau.*"} == 0 or (up == 0 and on (job, instance) last_over_time(moldau_heap_used_bytes[1d]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer. Start it, or check its HTTP listener and the login of Prometheus."
+      # Service discovery removes dead targets, and `up` with them.
+      - alert: MoldauAllNodesDown
+        expr: (group by (job, namespace) (last_over_time(moldau_heap_used_bytes[1d]) or up{job=~".*moldau.*"}) unless group by (job, namespace) (moldau_heap_used_bytes)) or on () absent(moldau_heap_used_bytes)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: No node of the cluster answers.
+      - alert: MoldauBrokersFenced
+        expr: kafka_controller_kafkacontroller_fencedbrokercount > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} registered brokers are out of service. Start them, or remove them with moldau cluster drain --remove."
       - alert: MoldauNoController
-        expr: sum(kafka_controller_kafkacontroller_activecontrollercount) != 1
+        expr: sum by (job, namespace) (kafka_controller_kafkacontroller_activecontrollercount) != 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: The cluster has {{ $value }} active controllers instead of 1.
       - alert: MoldauPartitionsWithoutLeader
-        expr: sum(kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        expr: sum by (job, namespace) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions have no leader. Start the brokers that have their replicas."
       - alert: MoldauWritesRefused
-        expr: sum(kafka_server_replicamanager_underminisrpartitioncount) > 0
+        expr: sum by (job, namespace) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -44,19 +64,19 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.instance }} is busy for more than 90 % of the time.
       - alert: MoldauGroupBehind
-        expr: max by (consumergroup, topic) (moldau_group_lag_seconds) > 600
+        expr: max by (job, namespace, consumergroup, topic) (moldau_group_lag_seconds) > 600
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: Group {{ $labels.consumergroup }} reads records of {{ $labels.topic }} that are {{ $value | humanizeDuration }} old.
       - alert: MoldauDeadLettersNotWritten
-        expr: sum by (consumergroup, topic) (rate(moldau_share_dead_letter_failures_total[2m])) > 0
+        expr: sum by (job, namespace, consumergroup, topic) (rate(moldau_share_dead_letter_failures_total[2m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log has the reason.
       - alert: MoldauQueueRecordsFail
-        expr: sum by (consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0
+        expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: Records of {{ $labels.topic }} have reached the limit of deliveries in group {{ $labels.consumergroup }}.

@@ -26,6 +26,7 @@ import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
 import { upgrade, upgradeFromFirst } from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
+import { alerts } from './container/alerts.ts'
 import { container } from './container/container.ts'
 import { differential } from './differential/differential.ts'
 import { differentialRights } from './differential/rights.ts'
@@ -86,6 +87,7 @@ const suites: Suite[] = [
   upgradeFromFirst,
   securing,
   container,
+  alerts,
   wine,
   librdkafka,
   librdkafkaNoAutoCreate,
