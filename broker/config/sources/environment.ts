@@ -1,6 +1,7 @@
 // Settings from environment variables, as in Kafka's container images. KAFKA_LOG_DIRS sets log.dirs: `_` stands for a
 // dot, `__` for an underscore, `___` for a dash. MOLDAU_HTTP_LISTENER sets moldau.http.listener. Bitnami's images use
 // KAFKA_CFG_LOG_DIRS. In names of this form, each `_` stands for a dot.
+import { unescapedVariable } from './variable-escapes.ts'
 
 export interface Variable {
   readonly name: string
@@ -40,7 +41,8 @@ export function settingVariables(env: Environment): Variable[] {
     if (text === undefined || !/^(KAFKA|MOLDAU)_[A-Z]/.test(name)) continue
     if (name === BOOTSTRAP_VARIABLE || IMAGE_VARIABLES.test(name) || CLUSTER_ID_VARIABLES.includes(name)) continue
     if (SERVICE_VARIABLES.test(name) || (name.endsWith('_PORT') && SERVICE_ADDRESS.test(text))) continue
-    found.push({ name, key: keyOf(name), text })
+    const key = keyOf(name)
+    found.push({ name, key, text: name.startsWith('KAFKA_') ? unescapedVariable(key, text) : text })
   }
   return [...found.filter(({ name }) => BITNAMI.test(name)), ...found.filter(({ name }) => !BITNAMI.test(name))]
 }

@@ -61,11 +61,16 @@ function keyEnd(content: string): number {
 
 function unescaped(escaped: string, at: string): string {
   return escaped.replace(/\\(u[\da-fA-F]{4}|[\s\S])/g, (_, sequence: string) => {
-    if (sequence.length === 5) return String.fromCharCode(Number.parseInt(sequence.slice(1), 16))
     if (sequence === 'u') {
       const advice = 'in a path, write / or \\\\ instead of a single backslash'
       throw new MoldauError('ERR_CONFIG', `${at}: \\u must be followed by four hexadecimal digits; ${advice}`)
     }
-    return ESCAPES[sequence] ?? sequence
+    return unescapedSequence(sequence)
   })
+}
+
+/** `sequence` follows a backslash: one character, or `u` and four hexadecimal digits. */
+export function unescapedSequence(sequence: string): string {
+  if (sequence.length === 5) return String.fromCharCode(Number.parseInt(sequence.slice(1), 16))
+  return ESCAPES[sequence] ?? sequence
 }
