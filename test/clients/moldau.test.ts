@@ -4,7 +4,6 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Script } from 'node:vm'
 import { test } from 'tap'
 
 const command = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'clients', 'moldau.cjs')
@@ -24,7 +23,9 @@ test('the moldau command uses its V8 code cache, or loads the modules if Node re
   const said = (...flags: string[]) => execFileSync(process.execPath, [...flags, join(bin, 'moldau.cjs')]).toString()
   const cache = join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`)
   t.equal(said(), 'modules', 'without a cache the modules are loaded')
-  const code = new Script(source, { filename: 'whole.cjs' }).createCachedData()
+  // Compiled in another process, because this one runs with flags for V8.
+  const compile = "process.stdout.write(new vm.Script(process.argv[1], { filename: 'whole.cjs' }).createCachedData())"
+  const code = execFileSync(process.execPath, ['-e', compile, source])
   writeFileSync(cache, together(code, source))
   t.equal(said(), `whole object ${bin}/whole.cjs`)
   t.equal(

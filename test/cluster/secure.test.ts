@@ -20,6 +20,7 @@ import {
   type Settings,
   TRUST
 } from '../broker/security/login-fixture.ts'
+import { variant } from '../form.ts'
 import { shows } from '../harness/shows.ts'
 
 const ACCOUNT = 'username="service" password="its"'
@@ -42,49 +43,55 @@ function settingsFor(protocol: string, mechanism: string): Settings {
   }
 }
 
-for (const [protocol, mechanism] of [
-  ['SSL', 'PLAIN'],
-  ['SASL_SSL', 'SCRAM-SHA-512'],
-  ['SASL_PLAINTEXT', 'PLAIN'],
-  ['SASL_PLAINTEXT', 'OAUTHBEARER']
-] as const) {
-  test(`${protocol === 'SSL' ? 'mutual TLS' : `${protocol} with ${mechanism}`}: records survive a killed leader and a restart of all nodes`, async t => {
-    const settings = { ...settingsFor(protocol, mechanism), ...(await identityProvider(t, systemClock)).settings }
-    const cluster = await startCluster({ settings, topics: ['orders:1:3'] })
-    const network = await networkOf({ ...settings, 'security.protocol': protocol, 'sasl.mechanism': mechanism })
-    const remote = await Remote.connect({
-      addresses: cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port })),
-      network
-    })
-    t.teardown(async () => {
-      remote.close()
-      await cluster.stop()
-    })
-    const write = (value: string): Promise<number> =>
-      remote.persist(async () => {
-        const { leaderId } = (await remote.metadata(['orders'])).topics[0]!.partitions[0]!
-        const records = buildBatch({ records: [{ timestamp: Date.now(), key: null, value: Buffer.from(value) }] })
-        const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
-        const { responses } = await remote.to(
-          leaderId,
-          produce,
-          { acks: -1, timeoutMs: 20_000, topicData },
-          { upTo: 9 }
-        )
-        const { errorCode } = responses[0]!.partitionResponses[0]!
-        if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'orders')
-        return leaderId
+for (const [index, [protocol, mechanism]] of (
+  [
+    ['SSL', 'PLAIN'],
+    ['SASL_SSL', 'SCRAM-SHA-512'],
+    ['SASL_PLAINTEXT', 'PLAIN'],
+    ['SASL_PLAINTEXT', 'OAUTHBEARER']
+  ] as const
+).entries()) {
+  test(
+    `${protocol === 'SSL' ? 'mutual TLS' : `${protocol} with ${mechanism}`}: records survive a killed leader and a restart of all nodes`,
+    variant(index, 4),
+    async t => {
+      const settings = { ...settingsFor(protocol, mechanism), ...(await identityProvider(t, systemClock)).settings }
+      const cluster = await startCluster({ settings, topics: ['orders:1:3'] })
+      const network = await networkOf({ ...settings, 'security.protocol': protocol, 'sasl.mechanism': mechanism })
+      const remote = await Remote.connect({
+        addresses: cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port })),
+        network
       })
-    await cluster.kill(await write('first'))
-    await write('second')
-    await Promise.all(cluster.nodes.map(each => each.kill()))
-    await Promise.all(cluster.nodes.map(each => cluster.restart(each.nodeId)))
-    await write('third')
-    t.strictSame(
-      new Set((await cluster.records('orders')).map(each => String(each.value))),
-      new Set(['first', 'second', 'third'])
-    )
-  })
+      t.teardown(async () => {
+        remote.close()
+        await cluster.stop()
+      })
+      const write = (value: string): Promise<number> =>
+        remote.persist(async () => {
+          const { leaderId } = (await remote.metadata(['orders'])).topics[0]!.partitions[0]!
+          const records = buildBatch({ records: [{ timestamp: Date.now(), key: null, value: Buffer.from(value) }] })
+          const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
+          const { responses } = await remote.to(
+            leaderId,
+            produce,
+            { acks: -1, timeoutMs: 20_000, topicData },
+            { upTo: 9 }
+          )
+          const { errorCode } = responses[0]!.partitionResponses[0]!
+          if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'orders')
+          return leaderId
+        })
+      await cluster.kill(await write('first'))
+      await write('second')
+      await Promise.all(cluster.nodes.map(each => each.kill()))
+      await Promise.all(cluster.nodes.map(each => cluster.restart(each.nodeId)))
+      await write('third')
+      t.strictSame(
+        new Set((await cluster.records('orders')).map(each => String(each.value))),
+        new Set(['first', 'second', 'third'])
+      )
+    }
+  )
 }
 
 test('a delegation token is valid on every broker, but cannot be used to create another token', async t => {

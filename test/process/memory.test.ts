@@ -326,7 +326,7 @@ async function live(connection: Connection, member: MemberIdentity): Promise<voi
   }
 }
 
-test('memory stays within its limit with 1,000 groups of one member', ON_LINUX, async t => {
+test('memory stays within its limit with 1,000 groups of one member', LONG_ON_LINUX, async t => {
   // Because of this delay, most of the JoinGroup requests wait in the broker at the same time.
   const { broker, connection, end, figure } = await watchedBroker(t, {
     set: { 'group.initial.rebalance.delay.ms': 1000 }

@@ -4,10 +4,9 @@ import { promises, readFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
-// A test runs much of the broker's code, but each function only briefly. V8 then spends more time on optimizing
-// functions than the optimized code saves.
+// A test runs much of the broker's code, but each function only briefly. V8 then spends more time on inlining
+// functions than the inlined code saves.
 setFlagsFromString('--max-inlined-bytecode-size-cumulative=100')
-if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1500000')
 
 // tap follows every promise with an async hook, only to know which test an uncaught error belongs to. That can double
 // the time of a test that makes many promises. Without the hook, such an error fails the file.

@@ -20,7 +20,7 @@ function clone(t: Test): string {
       'moldau.cts': "void import('./cli.ts')\n",
       console: {
         'console-worker.ts': 'export {}\n',
-        page: { 'main.ts': '', 'console.css': '', 'console.html': '', 'console.svg': '' }
+        page: { 'main.tsx': '', 'console.css': '', 'console.html': '', 'console.svg': '' }
       }
     },
     broker: { partitions: { 'validation-worker.ts': 'export {}\n' } },

@@ -10,6 +10,7 @@ import type { Connection } from '../../../clients/connection.ts'
 import { APIS } from '../../../protocol/apis.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import type { Api, RequestDraft } from '../../../protocol/schema.ts'
+import { longOnly } from '../../form.ts'
 import { securedCluster } from './fixture.ts'
 import type { Need, Sample } from './sample.ts'
 import { samplesOf } from './samples.ts'
@@ -95,7 +96,7 @@ handler({
 })
 
 for (const brokers of [1, 3]) {
-  test(`authorization of every API on ${brokers} broker(s)`, async t => {
+  test(`authorization of every API on ${brokers} broker(s)`, brokers > 1 ? longOnly : {}, async t => {
     const { admin, nodes, onEachBroker, onController } = await securedCluster(t, brokers)
     const topicId = await createResources(await onEachBroker('admin'), NAME)
     const alice = { broker: await onEachBroker('alice'), controller: [await onController('alice')] }

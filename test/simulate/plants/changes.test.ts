@@ -17,15 +17,19 @@ function faultsOf(kinds: readonly FaultKind[], firstMs: number): Fault[] {
   return kinds.map((kind, index) => ({ atMs: firstMs + EVERY_MS * index, kind, node: 2, other: 0, ms: 3000, dice: 0 }))
 }
 
-test('no invariant is violated while voters change, replicas move, and disks and directories fail', async t => {
-  const faults = faultsOf(['failed-directory', 'wipe', 'isolate', 'wipe', 'power-loss-all'], 1001)
-  const options = { seed: 2, ms: 20_000, brokers: 3, features: FEATURES, kinds: [], faults }
-  const { violation, statistics } = await simulate({ ...options, clients: ['basic'] })
-  t.equal(violation?.message, undefined)
-  for (const name of ['voterChanges', 'directoryMoves', 'followerReads', 'ackedRecords'] as const) {
-    t.ok(statistics[name] > 0, `${name}: ${statistics[name]}`)
+test(
+  'no invariant is violated while voters change, replicas move, and disks and directories fail',
+  longOnly,
+  async t => {
+    const faults = faultsOf(['failed-directory', 'wipe', 'isolate', 'wipe', 'power-loss-all'], 1001)
+    const options = { seed: 2, ms: 20_000, brokers: 3, features: FEATURES, kinds: [], faults }
+    const { violation, statistics } = await simulate({ ...options, clients: ['basic'] })
+    t.equal(violation?.message, undefined)
+    for (const name of ['voterChanges', 'directoryMoves', 'followerReads', 'ackedRecords'] as const) {
+      t.ok(statistics[name] > 0, `${name}: ${statistics[name]}`)
+    }
   }
-})
+)
 
 test(
   'no invariant is violated with 30 brokers under load while voters change and a directory fails',

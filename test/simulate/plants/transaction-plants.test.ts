@@ -2,7 +2,7 @@
 // runs find the bugs even after a change of the program has changed the events of each seed.
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
-import { variant } from '../../form.ts'
+import { longOnly, variant } from '../../form.ts'
 import type { Plant } from './planted.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
@@ -24,7 +24,7 @@ for (const [index, words] of QUICK.entries()) {
   })
 }
 
-test('the unchanged program completes a commit after all nodes have lost power', async t => {
+test('the unchanged program completes a commit after all nodes have lost power', longOnly, async t => {
   const { seeds, message } = await search(TRANSACTION_PLANTS[0]!, BUILD, { ...SEARCH, seeds: 1 })
   t.equal(seeds, null, message)
 })
