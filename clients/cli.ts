@@ -96,7 +96,7 @@ program
     if (options.withParent) (await import('./launch/processes/process-control.ts')).acceptControlMessages()
     const { startMachine, startUnderParent } = await import('./launch/machine/start.ts')
     const { serveConsole } = await import('./console/serve.ts')
-    const topics = options.topic.length === 0 ? [] : [`moldau.topics=${options.topic.join(',')}`]
+    const topics = options.topic.length === 0 ? [] : [`moldau.topics=${options.topic.join('\n')}`]
     const brokers = options.brokers === undefined ? [] : [`moldau.brokers=${options.brokers}`]
     const sources = {
       file: file === undefined ? undefined : settingsFile(file),

@@ -89,7 +89,7 @@ async function brokerIn(
   dataClock: MovingClock,
   faults: RequestFaults
 ): Promise<Broker> {
-  const created = topics === undefined ? {} : { 'moldau.topics': topics.join(',') }
+  const created = topics === undefined ? {} : { 'moldau.topics': topics.join('\n') }
   const all = { ...DEFAULTS, 'log.dirs': directory, ...created, ...settings }
   const set = Object.entries(all).map(([key, value]) => `${key}=${value}`)
   const { config } = loadConfig({ set, setOrigin: 'settings' })

@@ -1,11 +1,13 @@
 // Resets the committed offsets of a group, either to an offset or time, or by a number of records or a duration.
+
+import { parseAge } from '../../broker/config/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { positionsOf } from '../remote/groups.ts'
-import { type Bounds, boundsOf, offsetsOf, type Place, parseAge, parsePartitions } from '../remote/places.ts'
+import { type Bounds, boundsOf, offsetsOf, type Place, parsePartitions } from '../remote/places.ts'
 import { hasErrorCode, type Remote, ResponseError } from '../remote/remote.ts'
 import { setShareOffsets } from '../remote/share-offsets.ts'
 import { keyOf, offsetsAt, partitionOf, topicsOf } from '../remote/topics.ts'

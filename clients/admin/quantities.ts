@@ -1,23 +1,4 @@
-// Amounts as people type and read them, such as durations, sizes and counts.
-import { parseAge } from '../remote/places.ts'
-
-const UNIT_BYTES: Readonly<Record<string, number>> = { k: 1024, m: 1024 ** 2, g: 1024 ** 3, t: 1024 ** 4 }
-
-/** Converts units: 7d becomes 604800000 for a setting in milliseconds, and 1GB becomes 1073741824 for a setting in
- *  bytes. */
-export function plainValue(name: string, text: string): string {
-  if (name.endsWith('.ms')) {
-    const ms = parseAge(text)
-    return ms === null ? text : String(Math.round(ms))
-  }
-  return name.endsWith('.bytes') ? plainBytes(text) : text
-}
-
-/** Converts a size with a unit to bytes. Any other text is returned unchanged. */
-export function plainBytes(text: string): string {
-  const [, amount, unit = ''] = /^(\d+(?:\.\d+)?)\s*([kmgt])i?b?$/i.exec(text) ?? []
-  return amount === undefined ? text : String(Math.round(Number(amount) * (UNIT_BYTES[unit.toLowerCase()] ?? 1)))
-}
+// Amounts as people read them, such as durations, sizes and counts.
 
 export function bytesText(bytes: number): string {
   const units = ['B', 'KB', 'MB', 'GB', 'TB']

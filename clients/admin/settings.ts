@@ -1,11 +1,12 @@
 // Checks names before settings are read or changed. A cluster accepts any name for a broker setting, because a plugin
 // may read the setting. So a misspelled name would cause no error, and the setting would have no effect.
+
+import { plainValue } from '../../broker/config/units.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { type Resource, settingsOf } from '../remote/configs.ts'
 import type { Remote } from '../remote/remote.ts'
 import { hintFor, topicsOf } from '../remote/topics.ts'
-import { plainValue } from './quantities.ts'
 
 /** Throws ERR_UNKNOWN_NAME for an unknown topic or broker. Groups may have settings before they exist. */
 export async function checkResource(remote: Remote, { type, name }: Resource): Promise<void> {

@@ -1,5 +1,6 @@
 // Places in a topic as people type them: an offset, the last N records, a time, an age, the start or the end. A place
 // becomes one offset for each partition.
+import { parseAge } from '../../broker/config/units.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import type { Remote } from './remote.ts'
@@ -14,15 +15,6 @@ export type Place =
 
 export const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000
-}
-const AGE = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d|w))+$/
 const TIME =
   /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,3})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
 
@@ -36,15 +28,6 @@ export function parsePlace(text: string, nowMs: TimestampMs = Date.now()): Place
   const ageMs = parseAge(word)
   if (ageMs !== null) return { kind: 'time', timestamp: Math.max(0, Math.round(nowMs - ageMs)) }
   return { kind: 'time', timestamp: parseTime(text.trim(), nowMs) }
-}
-
-/** Returns the milliseconds of a duration such as 90s, 2h or 1h30m, or null if the text is not a duration. */
-export function parseAge(text: string): number | null {
-  if (!AGE.test(text)) return null
-  let total = 0
-  for (const [, amount, unit] of text.matchAll(/([\d.]+)(ms|s|m|h|d|w)/g))
-    total += Number(amount) * (UNIT_MS[unit ?? ''] ?? 0)
-  return total
 }
 
 function parseTime(text: string, nowMs: TimestampMs): TimestampMs {

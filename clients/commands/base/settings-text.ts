@@ -1,6 +1,6 @@
 // Settings as people type them: name=value, where times and sizes may have a unit.
 import { InvalidArgumentError } from 'commander'
-import { plainValue } from '../../admin/quantities.ts'
+import { plainValue } from '../../../broker/config/units.ts'
 
 export interface TypedSetting {
   readonly name: string

@@ -1,6 +1,7 @@
 // moldau cluster balance, drain and replace: move partitions between brokers while clients work.
 import { randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
+import { parseAge, plainBytes } from '../../../broker/config/units.ts'
 import { keepingAlive, systemClock } from '../../../broker/runtime/clock.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
@@ -9,8 +10,7 @@ import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts
 import { checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
 import { stopRun } from '../../admin/balance/run-state.ts'
-import { bytesText, plainBytes, plural } from '../../admin/quantities.ts'
-import { parseAge } from '../../remote/places.ts'
+import { bytesText, plural } from '../../admin/quantities.ts'
 import type { Remote } from '../../remote/remote.ts'
 import {
   type ConnectionFlags,

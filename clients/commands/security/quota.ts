@@ -1,8 +1,9 @@
 // moldau quota: list, set, remove.
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { plainBytes } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { bytesText, plainBytes } from '../../admin/quantities.ts'
+import { bytesText } from '../../admin/quantities.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../remote/quotas.ts'
 import {
   type ConnectionFlags,

@@ -1,8 +1,9 @@
 // A clock that a test can move forward. Retention, the sessions of group members and the expiry of offsets use this
 // clock. Brokers detect the failure of other brokers with the system's clock, so moving this clock causes no such
 // failures.
+
+import { parseAge } from '../../../broker/config/units.ts'
 import { type Clock, systemClock, type Timer } from '../../../broker/runtime/clock.ts'
-import { parseAge } from '../../remote/places.ts'
 
 interface Waiting {
   readonly dueMs: number

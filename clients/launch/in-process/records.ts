@@ -63,7 +63,7 @@ async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T
 
 /** Creates the topics that do not exist. */
 export async function createTopicsIn(access: Access, list: readonly string[]): Promise<void> {
-  const topics = parseFirstTopics(list.join(','), 'topics').map(({ name, partitions, replicas, settings }) => ({
+  const topics = parseFirstTopics(list.join('\n'), 'topics').map(({ name, partitions, replicas, settings }) => ({
     name,
     numPartitions: partitions,
     replicationFactor: replicas,

@@ -34,6 +34,45 @@ test('the list in moldau.topics is parsed into names, partitions, replicas and s
   t.end()
 })
 
+test('a topic in the list can have both cleanup policies, lists as values, and units', t => {
+  const parse = (text: string) =>
+    parseFirstTopics(text, 'x').map(({ name, settings }) =>
+      [name, ...[...settings].map(each => each.join('='))].join(' ')
+    )
+  const both = 'a cleanup.policy=compact,delete'
+  const forms: Record<string, readonly string[]> = {
+    'a:3:1:cleanup.policy=compact,delete': [both],
+    'a:3:1:compact, delete,b:1': [both, 'b'],
+    'a:cleanup.policy=[compact, delete];b': [both, 'b'],
+    'a:cleanup.policy="compact,delete"\r\nb': [both, 'b'],
+    'a:delete,compact': ['a cleanup.policy=delete,compact'],
+    'a:compact,delete:retention.ms=7d:segment.bytes=2MB': [`${both} retention.ms=604800000 segment.bytes=2097152`],
+    'a:leader.replication.throttled.replicas=[0:1,1:2]': ['a leader.replication.throttled.replicas=0:1,1:2'],
+    'a:1:1:compact,delete:3:1': ['a cleanup.policy=compact', 'delete'],
+    'a:compact,deleted': ['a cleanup.policy=compact', 'deleted'],
+    'a:compact\ndelete': ['a cleanup.policy=compact', 'delete'],
+    'create,update,delete': ['create', 'update', 'delete'],
+    '2025,2026': ['2025', '2026'],
+    'a,2025:,2026:3\n7': ['a', '2025', '2026', '7']
+  }
+  for (const [text, topics] of Object.entries(forms)) t.strictSame(parse(text), topics, text)
+  for (const text of ['orders,3,1', 'orders:3,1', 'orders; 3', 'orders:3,compact', 'a:1,retention.ms=1']) {
+    t.throws(() => parse(text), { code: 'ERR_CONFIG', message: /is not taken as a topic; separate the fields/ }, text)
+  }
+  t.throws(() => parse('a:retention.ms=7 days'), /x: topic a: retention\.ms/)
+  t.throws(() => parse('a:retension.ms=7d'), /did you mean retention\.ms/)
+  t.end()
+})
+
+test('each element of the option topics is an entry of its own', async t => {
+  const broker = await startBroker({ topics: ['a:1:compact', 'delete', '7'] })
+  const remote = await Remote.connect({ addresses: parseAddresses(broker.bootstrap, 'test') })
+  const names = (await topicsOf(remote, null)).map(each => each.name)
+  remote.close()
+  await broker.stop()
+  t.strictSame(names, ['7', 'a', 'delete'])
+})
+
 test('the topics in moldau.topics exist when the broker is ready, and a second start changes nothing', async t => {
   const directory = t.testdir({ data: {}, 'topics.txt': 'payments:6:compact\norders:9\n' })
   const dataDirectory = join(directory, 'data')

@@ -1,9 +1,10 @@
 // Tests how log positions and broker addresses in command-line arguments are parsed. Also tests which partition is
 // chosen for a key.
 import { test } from 'tap'
+import { parseAge } from '../../../broker/config/units.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { murmur2, partitionOfKey } from '../../../clients/remote/partitioner.ts'
-import { parseAge, parsePlace } from '../../../clients/remote/places.ts'
+import { parsePlace } from '../../../clients/remote/places.ts'
 
 const NOW = Date.parse('2026-12-18T12:00Z')
 

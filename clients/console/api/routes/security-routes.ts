@@ -1,12 +1,12 @@
 // /api/users, /api/acls, /api/quotas and /api/certificates.
 import { Type } from 'typebox'
+import { plainBytes } from '../../../../broker/config/units.ts'
 import { WILDCARD } from '../../../../protocol/acls.ts'
 import { rangeOf } from '../../../../protocol/address-ranges.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { checkAccess } from '../../../admin/access-check.ts'
 import { expiryLevel } from '../../../admin/checks/expiry.ts'
-import { plainBytes } from '../../../admin/quantities.ts'
 import { javaSettings, kafkajsCode, librdkafkaSettings } from '../../../admin/secure/client-settings.ts'
 import { aclText, addAcls, listAcls, principalOf, removeAcls } from '../../../remote/acls.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../../remote/quotas.ts'

@@ -1,6 +1,6 @@
 // The routes under /api/topics: list the topics, describe one with its partitions and settings, and make changes.
 import { Type } from 'typebox'
-import { plainValue } from '../../../admin/quantities.ts'
+import { plainValue } from '../../../../broker/config/units.ts'
 import { splitChanges } from '../../../admin/settings.ts'
 import { addPartitions, createEach, deleteEach } from '../../../admin/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../../../remote/configs.ts'
