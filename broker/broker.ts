@@ -32,6 +32,7 @@ import { reportFailedDirectories } from './startup/failed-directories.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
 import { keepReserveFiles } from './startup/reserve-files.ts'
+import { checkRegisteredLogins, checkSecuredDirectory, recordSecurity } from './startup/secured-directory.ts'
 import { Gate, listenOn, memoryBudget, openListeners, type Ports } from './startup/sockets.ts'
 import { openCatalog } from './startup/storage-setup.ts'
 
@@ -47,6 +48,8 @@ export interface BrokerOptions {
   readonly network?: Network
   /** If the broker runs in a container: the source address of connections from the host machine. */
   readonly hostGateway?: string | null
+  /** Whether to record the broker's security in its directory, and to refuse an open start on a secured directory. */
+  readonly guardsDirectory?: boolean
   /** The code that answers the requests of clients. Tests replace parts of it to cause errors. */
   readonly handlers?: readonly Handler[]
   /** Opens the cache of the coordinators' state. The cache is in the log directory, and opening the cache locks the
@@ -100,6 +103,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     ...system,
     dataClock,
     hostGateway: null,
+    guardsDirectory: false,
     cancelled: new Promise<void>(() => {}),
     handlers: HANDLERS,
     openKeyStore: openLevelStore,
@@ -115,6 +119,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const progress = new Progress<Running>()
   const listeners = openListeners(parts, gates, memory, () => progress.assembled?.services.quotas)
   try {
+    if (parts.guardsDirectory) await checkSecuredDirectory(parts.config, parts.files)
     await security.open()
     const firstTopics = await firstTopicsOf(parts.config, parts.files)
     const ports = await listenOn(listeners, parts, gates)
@@ -217,7 +222,7 @@ async function startBehind(
 /** The last phase of startup: loads the metadata, opens every log, registers the broker, and only then lets the broker
  *  lead partitions. If the start is cancelled, returns before the stage is 'entered'. */
 async function enter(
-  { config, files, logger, security, cancelled }: Parts,
+  { config, files, logger, security, cancelled, guardsDirectory }: Parts,
   running: Running,
   ports: Ports,
   progress: Progress<Running>
@@ -225,9 +230,11 @@ async function enter(
   const { catalog, controller, partitions, registration } = running
   const isDone = (waiting: Promise<void>): Promise<boolean> =>
     Promise.race([waiting.then(() => true), cancelled.then(() => false)])
+  if (guardsDirectory) await recordSecurity(config, files, logger)
   progress.stage = 'quorum'
   await controller.start()
   if (!(await isDone(controller.metadataLog.whenCaughtUp()))) return
+  if (guardsDirectory) checkRegisteredLogins(config, controller.metadata.image, catalog)
   running.services.authorizer.loaded()
   await security.loaded()
   tellMinInsyncReplicas(config, logger)

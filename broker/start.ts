@@ -94,7 +94,15 @@ async function runBroker(
   try {
     const onListening = (outside: Outside): void => monitoring.begin(outside)
     const cancelled = ended.then(() => pause(CANCEL_AFTER_MS))
-    const options = { config, logger, hostGateway: gateway, onFatal: end, onListening, cancelled }
+    const options = {
+      config,
+      logger,
+      hostGateway: gateway,
+      onFatal: end,
+      onListening,
+      cancelled,
+      guardsDirectory: true
+    }
     // A starting broker may have no open socket.
     const broker = await unlessCancelled(keepingAlive(startBroker(options)), cancelled, ended)
     if (broker === null) return leaveUnready(await ended, logger)

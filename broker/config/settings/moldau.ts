@@ -75,9 +75,13 @@ export const ownSettings = {
   'moldau.cluster.id': text(null, 'The cluster id of a new data directory; default: a random one.', {
     pattern: CLUSTER_ID_FORM
   }),
+  'moldau.allow.unsecured': boolean(
+    false,
+    'Whether a directory that was secured may be served without logins. After one start with this setting, the directory counts as open.'
+  ),
   'moldau.topics': text(
     '',
-    'Topics that the broker creates when it starts, separated by commas. Each has the form NAME:PARTITIONS:REPLICAS:POLICY:SETTING=VALUE, where only the name is required. Example: orders:3, payments:6:compact. Existing topics are not changed.'
+    'Topics that the broker creates when it starts, separated by commas. Each has the form NAME:PARTITIONS:REPLICAS:POLICY:SETTING=VALUE, where only the name is required. Example: orders:3, payments:6:compact,delete:retention.ms=7d. Other values with commas or colons go in square brackets. A topic whose name is a number needs a colon or a line of its own. Existing topics are not changed.'
   ),
   'moldau.topics.file': text(null, 'A file with further topics in the form of moldau.topics, one on each line.'),
   'moldau.http.listener': text('off', 'The address of /livez, /readyz and /metrics: host:port, or off.', {

@@ -1,8 +1,11 @@
 // What `moldau secure` does. All settings are changed and checked in memory before the first file is written. The
 // settings files are written last, so that they never name a certificate that does not exist.
-import { existsSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { WITHOUT_FILE } from '../../../broker/config/sources/sources.ts'
+import { SECURITY_FILE, securityText } from '../../../broker/startup/secured-directory.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
 import type { Login } from './client-settings.ts'
 import {
   hostsOf,
@@ -84,7 +87,22 @@ export async function secure(paths: readonly string[], options: SecureOptions): 
     const isChanged = file.text !== before[index]?.text
     return { ...file, isChanged, backup: isChanged ? writeNodeFile(file) : null }
   })
+  for (const file of files) if (file.isChanged) markDirectory(file)
   return { ...certified, files, administrator, login }
+}
+
+/** Marks the node's directory as secured before its first secured start. The settings may be meant for another machine,
+ *  so a missing directory is created only if `moldau start` without a file would use it. */
+function markDirectory({ config }: NodeFile): void {
+  const directory = resolve(config.dataDirectory)
+  const isDefault = directory === resolve(WITHOUT_FILE['log.dirs'] as string)
+  if (!isDefault && !existsSync(join(directory, META_PROPERTIES))) return
+  try {
+    mkdirSync(directory, { recursive: true })
+    writeFileSync(join(directory, SECURITY_FILE), securityText(config))
+  } catch {
+    // The directory may belong to the broker's user. The broker then marks it at its first secured start.
+  }
 }
 
 function defaultFile({ node, host }: SecureOptions): NodeFile {

@@ -106,6 +106,7 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'controller.quorum.fetch.snapshot.max.bytes': ['test/broker/quorum/quorum-world.ts'],
   'metadata.log.max.snapshot.interval.ms': [TOPICS],
   'metadata.log.max.record.bytes.between.snapshots': [TOPICS],
+  'moldau.allow.unsecured': ['test/broker/startup/secured-directory.test.ts'],
   'moldau.topics': ['test/broker/startup/first-topics.test.ts'],
   'moldau.topics.file': ['test/broker/startup/first-topics.test.ts'],
   'offsets.topic.num.partitions': [CONNECTIONS],
