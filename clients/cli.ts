@@ -232,6 +232,10 @@ program
   )
 
 async function run(): Promise<void> {
+  // Kafka's scripts have their own syntax of flags, and exit codes of their own.
+  if (process.argv[2] === 'kafka-script') {
+    return await (await import('./kafka-scripts/scripts.ts')).runScript(process.argv.slice(3))
+  }
   // Both arguments are needed, because in `moldau help topic` the second argument names the command.
   await addCommands(program, config, process.argv.slice(2, 4))
   await program.parseAsync()

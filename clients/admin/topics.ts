@@ -4,6 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { createPartitions } from '../../protocol/messages/create-partitions.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
+import { metadata } from '../../protocol/messages/metadata.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { type TopicInfo, topicsOf } from '../remote/topics.ts'
@@ -61,6 +62,17 @@ export async function whenKnown(remote: Remote, name: string): Promise<TopicInfo
     if (found === undefined) throw new ResponseError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name}`)
     return found
   })
+}
+
+/** Asks for a topic as Kafka's clients do: the broker creates a missing topic if auto.create.topics.enable is set. Waits
+ *  until the topic exists. */
+export async function createOnFirstUse(remote: Remote, name: string): Promise<TopicInfo> {
+  await remote.persist(async () => {
+    const { topics } = await remote.any(metadata, { topics: [{ name }], allowAutoTopicCreation: true }, { upTo: 12 })
+    const code = topics[0]?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (code !== ErrorCode.NONE) throw new ResponseError(code, `topic ${name}`)
+  })
+  return await whenKnown(remote, name)
 }
 
 /** Adds partitions, until the topic has `count` of them. */

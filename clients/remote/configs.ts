@@ -6,10 +6,10 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { type Requests, ResponseError } from './remote.ts'
 
 /** ConfigResource.Type in Kafka. */
-const TYPES = { topic: 2, broker: 4, group: 32 } as const
+export const RESOURCE_TYPES = { topic: 2, broker: 4, group: 32 } as const
 
 export interface Resource {
-  readonly type: keyof typeof TYPES
+  readonly type: keyof typeof RESOURCE_TYPES
   /** The topic, broker id or group. Empty for the defaults of all brokers. */
   readonly name: string
 }
@@ -68,7 +68,7 @@ export async function settingsOf(
   return await remote.persist(async () => {
     const request = {
       resources: resources.map(({ type, name }) => ({
-        resourceType: TYPES[type],
+        resourceType: RESOURCE_TYPES[type],
         resourceName: name,
         configurationKeys: names
       })),
@@ -78,7 +78,7 @@ export async function settingsOf(
     const { results } =
       nodeId === null ? await remote.any(describeConfigs, request) : await remote.to(nodeId, describeConfigs, request)
     return resources.map(({ type, name }) => {
-      const found = results.find(each => each.resourceType === TYPES[type] && each.resourceName === name)
+      const found = results.find(each => each.resourceType === RESOURCE_TYPES[type] && each.resourceName === name)
       if (found === undefined) return []
       if (found.errorCode !== ErrorCode.NONE)
         throw new ResponseError(found.errorCode, titleOf({ type, name }), found.errorMessage, 'DESCRIBE_CONFIGS')
@@ -133,7 +133,7 @@ async function alter(
   validateOnly: boolean
 ): Promise<void> {
   const nodeId = receiverOf(resource)
-  const resources = [{ resourceType: TYPES[resource.type], resourceName: resource.name, configs }]
+  const resources = [{ resourceType: RESOURCE_TYPES[resource.type], resourceName: resource.name, configs }]
   await remote.persist(async () => {
     const request = { resources, validateOnly }
     const { responses } =

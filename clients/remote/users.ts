@@ -70,12 +70,21 @@ export async function setPassword(
   { mechanisms = SCRAM_MECHANISMS, iterations }: PasswordOptions = {}
 ): Promise<void> {
   if (password === '') throw new MoldauError('ERR_USAGE', 'the password is empty')
-  for (const mechanism of mechanisms) {
-    const upsertion = { name, mechanism: SCRAM[mechanism].id, ...(await salted(mechanism, password, iterations)) }
-    await alter(remote, { upsertions: [upsertion] })
-  }
+  for (const mechanism of mechanisms) await setCredential(remote, name, mechanism, password, iterations)
   const others = SCRAM_MECHANISMS.filter(each => !mechanisms.includes(each))
   await deleteCredentials(remote, name, others)
+}
+
+/** Sets the password for one mechanism. The user's credentials for other mechanisms remain. */
+export async function setCredential(
+  remote: Remote,
+  name: string,
+  mechanism: ScramMechanism,
+  password: string,
+  iterations?: number
+): Promise<void> {
+  const upsertion = { name, mechanism: SCRAM[mechanism].id, ...(await salted(mechanism, password, iterations)) }
+  await alter(remote, { upsertions: [upsertion] })
 }
 
 /** Rejects with ERR_UNKNOWN_NAME if there is no such user. The ACLs and quotas of a deleted user remain. */
@@ -85,7 +94,7 @@ export async function deleteUser(remote: Remote, name: string): Promise<void> {
 }
 
 /** Returns false if the user had none of the credentials. */
-async function deleteCredentials(
+export async function deleteCredentials(
   remote: Remote,
   name: string,
   mechanisms: readonly ScramMechanism[]

@@ -89,12 +89,12 @@ function bootstrapOf({ bootstrap, config }: ConnectionFlags, properties: ClientP
   throw new MoldauError('ERR_CONFIG', `${config} has no ${SERVERS}${found}; write ${SERVERS}=HOST:PORT, or use -b`)
 }
 
-function readClientProperties(path: string): ClientProperties {
-  const listed = readProperties(readSettingsFile(path, readInputFile(path, '--config')).text, path)
+export function readClientProperties(path: string, flag = '--config'): ClientProperties {
+  const listed = readProperties(readSettingsFile(path, readInputFile(path, flag)).text, path)
   return withProvidedValues(new Map(listed.map(({ key, value }) => [key, value.trim()])), process.env)
 }
 
-async function networkOf(properties: ClientProperties, path: string | undefined): Promise<Network> {
+export async function networkOf(properties: ClientProperties, path: string | undefined): Promise<Network> {
   try {
     return await clientNetwork(properties)
   } catch (error) {
