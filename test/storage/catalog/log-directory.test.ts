@@ -224,7 +224,7 @@ function imports(): string {
   const from = (file: string) => JSON.stringify(new URL(`../../../storage/${file}.js`, import.meta.url).href)
   return `import { NodeFiles } from ${from('files/files-node')}
     import { openLogDirectory } from ${from('catalog/directory/log-directory')}
-    import { openLevelStore } from ${from('catalog/snapshot-cache')}
+    import { openLevelStore } from ${from('catalog/directory/snapshot-cache')}
   `
 }
 
