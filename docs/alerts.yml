@@ -97,6 +97,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The certificate {{ $labels.subject }} of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left. Replace it.
+      # Certificate and key may arrive in two files, so a refusal of a few seconds is normal.
+      - alert: MoldauSecurityChangeRefused
+        expr: moldau_security_change_refused == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Listener {{ $labels.listener }} on {{ $labels.instance }} refuses its new certificates or settings, and the next start would use them. The log event security-change-refused says why.
       - alert: MoldauLoginsFail
         expr: rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 1 or rate(moldau_http_logins_total{result="failed"}[5m]) > 1
         for: 10m

@@ -5,7 +5,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { type Listener, usesSasl, usesTls } from '../config/endpoints.ts'
 import { isLoopback } from '../net/network.ts'
-import type { TlsPeer } from '../net/tls.ts'
+import { type TlsPeer, trustFault } from '../net/tls.ts'
 import type { ListenerTls } from '../security/tls/listener-tls.ts'
 
 const HANDSHAKE_MS = 10_000
@@ -23,6 +23,10 @@ export class Https {
   createServer(handler: RequestListener): Server {
     const limits = { handshakeTimeout: HANDSHAKE_MS, keepAliveTimeout: KEEP_ALIVE_MS }
     const server = createServer({ ...this.#tls.options, ...limits }, handler)
+    server.prependListener('secureConnection', socket => {
+      if (this.#tls.current.verifyAgain === undefined || this.#tls.current.clientAuth === 'none') return
+      socket.authorized ||= trustFault(socket, 'client', this.#tls.current) === null
+    })
     const unsubscribe = this.#tls.onChange(() => server.setSecureContext(this.#tls.options))
     server.once('close', unsubscribe)
     return server

@@ -27,6 +27,7 @@ export function* securityPieces(
   httpLogins: Logins['counts'] | undefined
 ): Generator<string> {
   yield* certificatePieces(security)
+  yield* refusedChangePieces(security)
   for (const [name, help, field] of LOGIN_METRICS) {
     yield* metricOf(
       { name, type: 'counter', help },
@@ -59,6 +60,27 @@ export function* securityPieces(
     ...counter('moldau_authorization_denials_total', 'Operations that the ACLs have denied.', authorizer.denials)
   ]
   yield `${lines.join('\n')}\n`
+}
+
+function* refusedChangePieces({ refusedChanges }: Services['security']): Generator<string> {
+  yield* metricOf(
+    {
+      name: 'moldau_security_change_refused',
+      type: 'gauge',
+      help: '1 while a listener refuses its changed certificates or settings, and uses the previous ones.'
+    },
+    [...refusedChanges],
+    ([listener, { isWaiting }]) => `{listener="${listener}"} ${Number(isWaiting)}\n`
+  )
+  yield* metricOf(
+    {
+      name: 'moldau_security_refusals_total',
+      type: 'counter',
+      help: 'Refused changes of certificates or security settings, by file or by request.'
+    },
+    [...refusedChanges],
+    ([listener, { count }]) => `{listener="${listener}"} ${count}\n`
+  )
 }
 
 /** A store may contain an old and a renewed certificate with the same subject. Only the later expiry is reported,

@@ -1,8 +1,8 @@
 // Runs TLS over a stream of network.ts, as server or as client.
-import type { X509Certificate } from 'node:crypto'
+import { X509Certificate } from 'node:crypto'
 import { isIP, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import type { SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
+import type { DetailedPeerCertificate, SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
 import { MoldauError } from '../../protocol/failure.ts'
 import { RECORD_BYTES_MAX } from './client-hello.ts'
 import { type ByteStream, systemCode } from './network.ts'
@@ -16,14 +16,21 @@ export interface TlsPeer {
   readonly authorized: boolean
 }
 
-export interface ServerTls {
+interface Trust {
   readonly context: SecureContext
+  /**
+   * Set if trusted authorities share a name. Decides about a chain in which OpenSSL has found a wrong signature, because
+   * OpenSSL tries only one of these authorities.
+   */
+  readonly verifyAgain?: (chain: readonly X509Certificate[], role: 'client' | 'server') => boolean
+}
+
+export interface ServerTls extends Trust {
   /** ssl.client.auth */
   readonly clientAuth: 'none' | 'requested' | 'required'
 }
 
-export interface ClientTls {
-  readonly context: SecureContext
+export interface ClientTls extends Trust {
   /** Whether the certificate of the server must contain its host name. */
   readonly checksHost: boolean
 }
@@ -41,13 +48,10 @@ export function nodeTls() {
 
 /** Completes the handshake that began with `hello`. `plain` must be paused. Resolves with null if the client has
  *  closed the connection. Rejects with ERR_AUTHENTICATION. */
-export function acceptTls(
-  plain: ByteStream,
-  hello: Buffer,
-  { context, clientAuth }: ServerTls
-): Promise<Encrypted | null> {
+export function acceptTls(plain: ByteStream, hello: Buffer, tls: ServerTls): Promise<Encrypted | null> {
   const transport = transportOf(plain)
   transport.unshift(hello)
+  const { context, clientAuth } = tls
   const socket = new (nodeTls().TLSSocket)(transport, {
     isServer: true,
     secureContext: context,
@@ -69,29 +73,74 @@ export function acceptTls(
     socket.once('secure', () => {
       socket.off('end', close)
       // Here rejectUnauthorized only requires that a certificate is sent, so check the verification result explicitly.
-      const verifyError = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
-      const certificate = clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
-      if (certificate === undefined && clientAuth === 'required') refuse('the client has sent no certificate')
-      else if (certificate !== undefined && verifyError)
-        refuse(`the client's certificate is not trusted: ${verifyError.message}`)
-      else resolve({ stream, certificate })
+      const fault = clientFault(socket, tls)
+      if (fault !== null) refuse(fault)
+      else resolve({ stream, certificate: clientAuth === 'none' ? undefined : socket.getPeerX509Certificate() })
     })
   })
 }
 
+/** Returns why a server refuses its client after the handshake, or null. */
+export function clientFault(socket: TLSSocket, tls: ServerTls): string | null {
+  if (tls.clientAuth === 'none') return null
+  const fault = trustFault(socket, 'client', tls)
+  if (socket.getPeerX509Certificate() === undefined) {
+    return tls.clientAuth === 'required' ? 'the client has sent no certificate' : null
+  }
+  return fault === null ? null : `the client's certificate is not trusted: ${fault}`
+}
+
 /** Data that is written to the returned stream is sent only after the server's certificate has been verified. */
-export function connectTls(plain: ByteStream, host: string, { context, checksHost }: ClientTls): ByteStream {
-  const transport = transportOf(plain)
+export function connectTls(plain: ByteStream, host: string, tls: ClientTls): ByteStream {
+  const socket = connectTlsOver(transportOf(plain), host, tls)
+  if (!(plain instanceof Socket)) plain.once('connect', () => socket.emit('connect'))
+  return streamOf(socket, plain)
+}
+
+/** A TLS socket of its own for an HTTP request. */
+export function connectTlsTo(host: string, port: number, tls: ClientTls): TLSSocket {
+  return connectTlsOver(new Socket().connect(port, host), host, tls)
+}
+
+function connectTlsOver(transport: Duplex, host: string, tls: ClientTls): TLSSocket {
   const socket = nodeTls().connect({
     socket: transport,
     host,
-    secureContext: context,
-    rejectUnauthorized: true,
+    secureContext: tls.context,
+    rejectUnauthorized: tls.verifyAgain === undefined,
     ...(isIP(host) === 0 && { servername: host }),
-    ...(!checksHost && { checkServerIdentity: () => undefined })
+    ...(!tls.checksHost && { checkServerIdentity: () => undefined })
   })
-  if (!(plain instanceof Socket)) plain.once('connect', () => socket.emit('connect'))
-  return streamOf(socket, plain)
+  // Node emits this event before it sends data, at the place where it would refuse the certificate itself.
+  return socket.once('secureConnect', () => {
+    if (socket.authorized) return
+    const distrust = trustFault(socket, 'server', tls)
+    const certificate = socket.getPeerX509Certificate() as X509Certificate
+    const fault = distrust ?? (tls.checksHost ? hostFault(host, certificate) : null)
+    const code = distrust === null ? 'ERR_TLS_CERT_ALTNAME_INVALID' : socket.authorizationError
+    if (fault !== null) socket.destroy(Object.assign(new Error(fault), { code }))
+  })
+}
+
+/** Returns why the certificate of the peer, which has this role, is not trusted; or null. */
+export function trustFault(socket: TLSSocket, role: 'client' | 'server', { verifyAgain }: Trust): string | null {
+  const error = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
+  if (!error) return null
+  return systemCode(error) === 'CERT_SIGNATURE_FAILURE' && verifyAgain?.(chainOf(socket), role) ? null : error.message
+}
+
+function chainOf(socket: TLSSocket): X509Certificate[] {
+  const chain = new Set<DetailedPeerCertificate>()
+  // A root is its own issuer.
+  for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate) {
+    chain.add(next)
+  }
+  return [...chain].map(each => new X509Certificate(each.raw))
+}
+
+/** Returns why a client that connects to `host` would refuse the names in this certificate, or null. */
+export function hostFault(host: string, certificate: X509Certificate): string | null {
+  return nodeTls().checkServerIdentity(host, certificate.toLegacyObject())?.message ?? null
 }
 
 /** Returns the human-readable part of an OpenSSL error. The full message also has addresses and source file names. */

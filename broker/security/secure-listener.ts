@@ -19,6 +19,12 @@ import { ListenerTls, type TlsParts } from './tls/listener-tls.ts'
 
 const RECEIVE_SIZE = 'sasl.server.max.receive.size'
 
+export interface RefusedChanges {
+  readonly count: number
+  /** Whether the present files or settings are refused. The next start would use them. */
+  readonly isWaiting: boolean
+}
+
 export class SecureListener {
   readonly listener: Listener
   readonly counts: LoginCounts = { succeeded: 0, failed: 0, reauthenticated: 0, expired: 0 }
@@ -29,6 +35,7 @@ export class SecureListener {
   #saslSettings = ''
   #credentials: Credentials | null = null
   #lastRefusal: string | null = null
+  #refusedChanges = 0
 
   constructor(listener: Listener, parts: SaslParts & TlsParts) {
     this.listener = listener
@@ -41,6 +48,7 @@ export class SecureListener {
     try {
       checkBuiltIn(this.#o.config.propertiesOf(name), 'principal.builder.class')
       if (usesTls(protocol)) this.tls = await ListenerTls.open(this.listener, this.#o)
+      await this.#warnAboutTls()
       await this.#refreshSasl()
     } catch (error) {
       failSetting(this.#refusalOf(error))
@@ -61,11 +69,12 @@ export class SecureListener {
         { listener: this.listener.name, expires: this.tls?.current.chain[0]?.validTo },
         'certificates-replaced'
       )
+      await this.#warnAboutTls()
     }
     const results = await Promise.allSettled([refreshTls(), this.#refreshSasl()])
     const failed = results.find(each => each.status === 'rejected')
     const reason = failed === undefined ? null : `listener ${this.listener.name}: ${failed.reason.message}`
-    if (reason !== null && reason !== this.#lastRefusal) logger.warn({ reason }, 'security-change-refused')
+    if (reason !== null && reason !== this.#lastRefusal) this.#reportRefusal(reason)
     this.#lastRefusal = reason
   }
 
@@ -76,8 +85,14 @@ export class SecureListener {
       ;(await this.#changedSasl(config))?.validator?.close()
       return null
     } catch (error) {
-      return this.#refusalOf(error)
+      const reason = this.#refusalOf(error)
+      this.#reportRefusal(reason)
+      return reason
     }
+  }
+
+  get refusedChanges(): RefusedChanges {
+    return { count: this.#refusedChanges, isWaiting: this.#lastRefusal !== null }
   }
 
   /** `ready` resolves when the listener's requests can be handled. */
@@ -183,6 +198,17 @@ export class SecureListener {
       throw error
     }
     return sasl
+  }
+
+  async #warnAboutTls(): Promise<void> {
+    for (const warning of (await this.tls?.warnings()) ?? []) {
+      this.#o.logger.warn({ warning: `listener ${this.listener.name}: ${warning}` }, 'settings')
+    }
+  }
+
+  #reportRefusal(reason: string): void {
+    this.#refusedChanges++
+    this.#o.logger.warn({ reason }, 'security-change-refused')
   }
 
   #refusalOf(error: unknown): string {

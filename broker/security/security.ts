@@ -13,7 +13,7 @@ import type { ValidateToken } from './sasl/oauthbearer.ts'
 import { hasPlainPassword } from './sasl/plain.ts'
 import { ScramAccounts } from './sasl/scram-accounts.ts'
 import type { LoginCounts } from './sasl/server-session.ts'
-import { SecureListener } from './secure-listener.ts'
+import { type RefusedChanges, SecureListener } from './secure-listener.ts'
 import type { ListenerTls } from './tls/listener-tls.ts'
 
 export type SecurityParts = Omit<SaslParts, 'accounts'> & { readonly network: Network }
@@ -121,7 +121,9 @@ export class Security {
 
   /** The settings of a client that logs in as this broker. Throws ERR_CONFIG. */
   interBrokerProperties(): Map<string, string> {
-    return this.#listeners.get(this.#o.config.interBrokerListener)?.clientProperties() ?? new Map()
+    const listener = this.#listeners.get(this.#o.config.interBrokerListener)
+    const withoutTls = [...(listener?.clientProperties() ?? [])].filter(([key]) => !key.startsWith('ssl.'))
+    return new Map([...withoutTls, ...(listener?.tls?.clientProperties ?? [])])
   }
 
   tlsOf(listenerName: string): ListenerTls | null {
@@ -138,6 +140,10 @@ export class Security {
 
   get logins(): ReadonlyMap<string, Readonly<LoginCounts>> {
     return new Map([...this.#listeners].map(([name, { counts }]) => [name, counts]))
+  }
+
+  get refusedChanges(): ReadonlyMap<string, RefusedChanges> {
+    return new Map([...this.#listeners].map(([name, each]) => [name, each.refusedChanges]))
   }
 
   /** Returns the principal if a listener for clients would accept the password, otherwise null. */

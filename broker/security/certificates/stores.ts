@@ -2,6 +2,7 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { Asn1, TAG } from './asn1.ts'
+import { isIssuedBy } from './chain-check.ts'
 import { readJks } from './jks.ts'
 import { hasPemBlock, readPem } from './pem.ts'
 import { isPkcs12, readPkcs12 } from './pkcs12.ts'
@@ -45,7 +46,7 @@ export function readKeyStore(store: Store): Promise<KeyWithChain> {
     // Prefer a certificate that is not a CA, because some stores also contain the CA's key.
     const pair = pairs.find(({ leaf }) => !leaf.ca) ?? pairs[0]
     if (pair === undefined) throw unusable('the private key does not match any certificate in it')
-    return { key: pemOf(pair.key), chain: chainOf(pair.leaf, certificates).map(String) }
+    return { key: pemOf(pair.key), chain: chainOf(pair.leaf, content.certificates).map(String) }
   })
 }
 
@@ -89,19 +90,30 @@ function pemOf(key: KeyObject): string {
   }
 }
 
+/**
+ * A cross-signed authority has several certificates, each leading to another root. All are sent, in their stored order,
+ * because each client may trust another root. Only a self-signed one goes last: clients follow the first that fits.
+ */
 function chainOf(leaf: X509Certificate, certificates: readonly X509Certificate[]): X509Certificate[] {
   const chain: X509Certificate[] = []
-  const isNew = (candidate: X509Certificate): boolean => !chain.some(each => each.raw.equals(candidate.raw))
-  let next: X509Certificate | undefined = leaf
-  while (next !== undefined) {
-    const last: X509Certificate = next
-    chain.push(last)
-    if (isIssuedBy(last, last)) break
-    next = certificates.find(each => isNew(each) && isIssuedBy(last, each))
+  const add = (certificate: X509Certificate): void => {
+    if (chain.some(each => each.raw.equals(certificate.raw))) return
+    chain.push(certificate)
+    if (isRoot(certificate)) return
+    const issuers = certificates.filter(each => isIssuedBy(certificate, each))
+    const latest = issuers.filter(each => !issuers.some(other => isRenewalOf(each, other)))
+    for (const issuer of latest.toSorted((a, b) => Number(isRoot(a)) - Number(isRoot(b)))) add(issuer)
   }
+  add(leaf)
   return chain
 }
 
-function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
+/** Both certificates belong to one authority. */
+function isRenewalOf(old: X509Certificate, other: X509Certificate): boolean {
+  const isAlike = other.issuer === old.issuer && isRoot(other) === isRoot(old)
+  return isAlike && Date.parse(other.validTo) > Date.parse(old.validTo)
+}
+
+function isRoot(certificate: X509Certificate): boolean {
+  return isIssuedBy(certificate, certificate)
 }

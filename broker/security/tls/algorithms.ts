@@ -11,6 +11,8 @@ const VERSIONS: readonly Version[] = ['TLSv1.2', 'TLSv1.3']
  * enabled, as in Java.
  */
 const RETIRED_VERSIONS = ['SSLv2Hello', 'SSLv3', 'TLSv1', 'TLSv1.1']
+/** Suites with forward secrecy, a certificate and a current cipher. */
+const SOUND_SUITE = /^(EC)?DHE-(RSA|ECDSA)-(AES\d+|CHACHA20)-[A-Z\d-]+$/
 
 /** Throws ERR_CONFIG. */
 export function algorithmsOf(
@@ -21,15 +23,41 @@ export function algorithmsOf(
   if (enabled.length === 0 || listed.some(each => ![...VERSIONS, ...RETIRED_VERSIONS].includes(each))) {
     failSetting(`ssl.enabled.protocols=${listed}: expected ${VERSIONS.join(', ')} or both`)
   }
-  const suites = valueIn(properties, 'ssl.cipher.suites')
-    .filter(each => !each.endsWith('_SCSV'))
-    .map(openSslName)
+  const wanted = listedSuites(properties)
+  const suites = wanted.map(openSslName).filter(isAvailable)
+  if (suites.length === 0 && wanted.length > 0) failSetting(`ssl.cipher.suites: ${notAvailable(wanted)}`)
   // Disable a TLS version that has no suite in ssl.cipher.suites. OpenSSL would otherwise use its default suites for
   // that version.
   const usable = enabled.filter(version => suites.length === 0 || suites.some(each => versionOf(each) === version))
   const [minVersion, maxVersion = minVersion] = usable
   if (minVersion === undefined) failSetting(`ssl.cipher.suites contains no suite for ${enabled.join(' or ')}`)
   return { minVersion, maxVersion, ...(suites.length > 0 && { ciphers: suites.join(':') }) }
+}
+
+/** Returns a warning if some listed suites are left out, or null. Leaving out a suite admits no further client. */
+export function suitesWarning(properties: Properties): string | null {
+  const missing = listedSuites(properties).filter(each => !isAvailable(openSslName(each)))
+  return missing.length === 0 ? null : `ssl.cipher.suites: ${notAvailable(missing)}; the other suites are used`
+}
+
+function listedSuites(properties: Properties): string[] {
+  return valueIn(properties, 'ssl.cipher.suites').filter(each => !each.endsWith('_SCSV'))
+}
+
+function notAvailable(suites: readonly string[]): string {
+  return `${suites.join(', ')} ${suites.length === 1 ? 'is' : 'are'} not available`
+}
+
+/** Node lists only the suites that it enables by default. OpenSSL has more, and is asked for the sound ones. */
+function isAvailable(name: string): boolean {
+  if (nodeTls().getCiphers().includes(name.toLowerCase())) return true
+  if (!SOUND_SUITE.test(name)) return false
+  try {
+    nodeTls().createSecureContext({ ciphers: name })
+    return true
+  } catch {
+    return false
+  }
 }
 
 function versionOf(suite: string): Version {
@@ -44,6 +72,5 @@ function openSslName(suite: string): string {
         .replace(/^TLS_(RSA_)?|WITH_|CBC_|(?<=POLY1305)_SHA256/g, '')
         .replace(/AES_(?=\d)/, 'AES')
         .replaceAll('_', '-')
-  if (!nodeTls().getCiphers().includes(name.toLowerCase())) failSetting(`ssl.cipher.suites: ${suite} is not available`)
   return name.toUpperCase()
 }

@@ -7,10 +7,12 @@ import { namesFor } from '../../config/settings/of-listener.ts'
 import { ANONYMOUS } from '../../net/request-context.ts'
 import type { SecureContextOptions, ServerTls, TlsPeer } from '../../net/tls.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { policyOf } from '../acls/rules.ts'
 import { subjectOf } from '../certificates/distinguished-name.ts'
 import { parsePrincipalRules } from '../certificates/principal-rules.ts'
+import { suitesWarning } from './algorithms.ts'
 import { loadTlsMaterial, readTlsSources, type TlsMaterial, type TlsSources } from './material.ts'
-import { replacementFault } from './replacement.ts'
+import { type ListenerUse, replacementFault, usageFault } from './replacement.ts'
 
 export interface TlsParts {
   /** Whether the settings or the metadata name another node. */
@@ -102,21 +104,76 @@ export class ListenerTls {
     if (this.#candidate?.fingerprint !== fingerprint)
       this.#candidate = { fingerprint, loaded: load(sources, isOutgoing) }
     const next = await this.#candidate.loaded
-    if (!isServing || (isOutgoing && sources.keyStore === null)) return next
-    const { name, controller } = this.#listener
-    const isBetweenNodes = this.#o.isInCluster() && (controller || name === config.interBrokerListener)
-    const refusal = replacementFault(this.#current, next, { properties, isBetweenNodes, nowMs: this.#o.clock.nowMs() })
+    if (!isServing) return next
+    const refusal = await replacementFault(this.#current, next, {
+      properties,
+      use: this.#use(),
+      hosts: this.#hosts(),
+      principalFault: certificate => this.#principalFault(certificate),
+      nowMs: this.#o.clock.nowMs()
+    })
     return refusal === null ? next : failSetting(refusal)
+  }
+
+  /** What is wrong with the stores in use, but is no reason to stop. */
+  async warnings(): Promise<string[]> {
+    const use = this.#use()
+    const unusable = use === 'outgoing' ? null : await usageFault(this.#current, use)
+    return [suitesWarning(this.#current.sources.properties), unusable].filter(each => each !== null)
+  }
+
+  /** The `ssl.` settings of a client with the stores in use. The files may contain stores that were refused. */
+  get clientProperties(): Map<string, string> {
+    const { sources, options, trusted } = this.#current
+    const others = [...sources.properties].filter(([key]) => /^ssl\.(?!key|truststore)/.test(key))
+    const properties = new Map(others)
+    if (options.key !== undefined) {
+      properties
+        .set('ssl.keystore.key', String(options.key))
+        .set('ssl.keystore.certificate.chain', String(options.cert))
+    }
+    return trusted.length === 0 ? properties : properties.set('ssl.truststore.certificates', trusted.join('\n'))
+  }
+
+  #use(): ListenerUse {
+    const { config, isInCluster } = this.#o
+    const { name, controller } = this.#listener
+    if (this.#listener === config.outgoingListener) return 'outgoing'
+    if (!controller && name !== config.interBrokerListener) return 'clients'
+    return isInCluster() ? 'cluster' : controller ? 'clients' : 'alone'
+  }
+
+  #hosts(): string[] {
+    const { advertisedListeners, advertisedControllers, voters, nodeId, controllerListener } = this.#o.config
+    const { name } = this.#listener
+    const advertised = [...advertisedListeners, ...advertisedControllers].filter(each => each.name === name)
+    const asVoter = voters.filter(each => each.nodeId === nodeId && name === controllerListener)
+    return [...advertised, ...asVoter].flatMap(each => each.host ?? [])
+  }
+
+  #principalFault(certificate: X509Certificate): string | null {
+    const { config } = this.#o
+    if (this.#listener.protocol !== 'SSL') return null
+    const principal = this.principalIn(certificate)
+    if (principal === null) return `no rule of ssl.principal.mapping.rules applies to ${subjectOf(certificate)}`
+    const { superUsers } = policyOf([], config.get('super.users'), false)
+    if (!config.get('authorizer.class.name') || superUsers.has(principal)) return null
+    return `the new certificate is for ${principal}; add that principal to super.users on all nodes first`
   }
 }
 
-function sourcesOf({ name, protocol }: Listener, config: BrokerConfig, files: FileReader): Promise<TlsSources> {
+async function sourcesOf(listener: Listener, config: BrokerConfig, files: FileReader): Promise<TlsSources> {
+  const { name, protocol } = listener
   const properties = config.propertiesOf(name)
+  // A node that only connects to the controllers need not know that they ask for its certificate, so assume that they do.
+  if (name === config.outgoingListener?.name && !namesFor(name, 'ssl.client.auth').some(key => config.isGiven(key))) {
+    properties.set('ssl.client.auth', 'required')
+  }
   // SASL_SSL asks for client certificates only if the setting has the listener's prefix (KIP-684).
   if (protocol === 'SASL_SSL' && !config.isGiven(namesFor(name, 'ssl.client.auth')[0]!)) {
     properties.delete('ssl.client.auth')
   }
-  return readTlsSources(properties, files)
+  return await readTlsSources(properties, files)
 }
 
 /** A node needs no certificate of its own for a listener that the node connects to but does not serve. */

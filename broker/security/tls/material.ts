@@ -10,10 +10,13 @@ import {
   valueIn
 } from '../../config/security-properties.ts'
 import { type ClientTls, nodeTls, type SecureContextOptions, tlsReason } from '../../net/tls.ts'
+import { leadsToAuthority, withSharedName } from '../certificates/chain-check.ts'
 import { readKeyStore, readTrustStore } from '../certificates/stores.ts'
 import { algorithmsOf } from './algorithms.ts'
 
 type Store = Parameters<typeof readKeyStore>[0]
+
+const STRONG_ENOUGH = 'certificates need a signature with SHA-256 or better, and RSA keys need at least 2048 bits'
 
 /** The bytes of the stores, before the slow decryption. */
 export interface TlsSources {
@@ -69,6 +72,8 @@ export async function loadTlsMaterial({ properties, keyStore, trustStore }: TlsS
   checkBuiltIn(properties, 'ssl.engine.factory.class')
   const own = keyStore && (await readKeyStore(keyStore))
   const ca = trustStore && (await readTrustStore(trustStore))
+  const trusted = (ca ?? []).map(each => new X509Certificate(each))
+  const ofOneName = withSharedName(trusted)
   const options: SecureContextOptions = {
     ...algorithmsOf(properties),
     ...(own && { key: own.key, cert: own.chain.join('\n') }),
@@ -76,7 +81,8 @@ export async function loadTlsMaterial({ properties, keyStore, trustStore }: TlsS
     ...(ca && { ca, allowPartialTrustChain: true }),
     honorCipherOrder: true,
     dhparam: 'auto',
-    secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+    // A session ticket lacks the client's chain, which `verifyAgain` needs.
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION | (ofOneName.length > 0 ? constants.SSL_OP_NO_TICKET : 0),
     // Without a session id context, OpenSSL fails to resume a session that has a client certificate.
     sessionIdContext: 'moldau'
   }
@@ -86,9 +92,13 @@ export async function loadTlsMaterial({ properties, keyStore, trustStore }: TlsS
       context: nodeTls().createSecureContext(options),
       checksHost: !/^(|none)$/.test(valueIn(properties, 'ssl.endpoint.identification.algorithm')),
       chain: (own?.chain ?? []).map(each => new X509Certificate(each)),
-      trusted: (ca ?? []).map(each => new X509Certificate(each))
+      trusted,
+      // OpenSSL too compares with the real time.
+      ...(ofOneName.length > 0 && { verifyAgain: (chain, role) => leadsToAuthority(chain, trusted, role, Date.now()) })
     }
   } catch (error) {
-    return failSetting(`${(keyStore ?? trustStore)?.name ?? 'ssl.cipher.suites'}: ${tlsReason(error as Error)}`)
+    const reason = tlsReason(error as Error)
+    const advice = /too (weak|small)/.test(reason) ? `; ${STRONG_ENOUGH}` : ''
+    return failSetting(`${(keyStore ?? trustStore)?.name ?? 'ssl.cipher.suites'}: ${reason}${advice}`)
   }
 }

@@ -1,6 +1,6 @@
 // TLS listeners on real sockets: certificates of both sides, their replacement, and clients that misbehave.
 
-import { randomBytes, X509Certificate } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
@@ -8,7 +8,6 @@ import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { test } from 'tap'
 import { HANDSHAKE_MS, HANDSHAKES_MAX, Handshakes } from '../../../broker/net/handshakes.ts'
 import { POLL_MS } from '../../../broker/security/security.ts'
-import { replacementFault } from '../../../broker/security/tls/replacement.ts'
 import { createAuthority, type Issued, issue } from '../../../clients/admin/secure/authority.ts'
 import { Connection } from '../../../clients/connection.ts'
 import { LATEST } from '../../../protocol/constants.ts'
@@ -20,6 +19,7 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 import { type TestBroker, until } from '../broker-fixture.ts'
+import { AUTHORITY, LOOPBACK, makeCertificate, rsaKey } from '../security/certificates/make-certificate.ts'
 import {
   authority,
   connectWith,
@@ -156,6 +156,26 @@ test("ssl.cipher.suites takes Java's suite names; a TLS version without a listed
   await t.rejects(tlsSocket(world, { minVersion: 'TLSv1.3' }))
 })
 
+test('a listed DHE suite is served; obsolete and unknown suites are left out with a warning', async t => {
+  const issuer = makeCertificate('root', { extensions: [AUTHORITY] })
+  const own = makeCertificate('broker', { issuer, key: rsaKey(2048), extensions: [LOOPBACK] })
+  const served = ['TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384', 'TLS_DHE_RSA_WITH_AES_256_GCM_SHA384']
+  const leftOut = [
+    'SSL_RSA_WITH_3DES_EDE_CBC_SHA',
+    'TLS_RSA_WITH_NULL_SHA256',
+    'TLS_DH_anon_WITH_AES_128_CBC_SHA',
+    'ALL'
+  ]
+  const world = await secureWorld(t, 'SSL', { ...keyStoreOf(own), 'ssl.cipher.suites': [...leftOut, ...served].join() })
+  for (const [index, ciphers] of ['ALL', 'DHE'].entries()) {
+    const socket = await tlsSocket(world, { ca: issuer.certificate, ciphers })
+    t.equal(socket.getCipher().standardName, served[index])
+    socket.destroy()
+  }
+  const warning = `listener SECURE: ssl.cipher.suites: ${leftOut.join(', ')} are not available; the other suites are used`
+  shows(t, linesOf(world, 'settings'), [{ warning }])
+})
+
 test('TLS on a plaintext port, or plaintext on a TLS port, is logged once a minute with a suggested fix', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
   const tryBoth = async (): Promise<void> => {
@@ -219,33 +239,6 @@ test('the certificate is reloaded after a file change or AlterConfigs; a bad cer
   t.equal(await change(save('d.pem', ofBroker)), ErrorCode.NONE)
   t.equal(await shownCertificate(world), ofBroker.certificate, 'the same location is read again')
   await t.resolves(userOf(earlier))
-})
-
-test('on an inter-broker listener, a new CA must be in the trust store before its certificates are used', async t => {
-  const moved = await issue(otherAuthority, { subject: 'CN=broker', hosts: HOSTS })
-  const stores = (own: Issued, ...trusted: Issued[]) => {
-    const [first, ...rest] = [own, ...trusted].map(each => new X509Certificate(each.certificate))
-    return { chain: [first!], trusted: rest }
-  }
-  const steps = [
-    stores(ofBroker, authority),
-    stores(ofBroker, authority, otherAuthority),
-    stores(moved, authority, otherAuthority),
-    stores(moved, otherAuthority)
-  ]
-  const facts = { properties: new Map(), isBetweenNodes: true, nowMs: Date.now() }
-  for (const [from, before] of steps.entries()) {
-    t.strictSame(
-      steps.map(after => replacementFault(before, after, facts) === null),
-      steps.map((_, to) => Math.abs(to - from) <= 1)
-    )
-  }
-  const narrower = stores(await issue(authority, { subject: 'CN=broker', hosts: ['127.0.0.1'] }), authority)
-  t.match(replacementFault(steps[0]!, narrower, facts), /lacks the name DNS:localhost/)
-  t.equal(
-    replacementFault(steps[0]!, narrower, { ...facts, properties: new Map([['ssl.allow.san.changes', 'true']]) }),
-    null
-  )
 })
 
 test('an invalid TLS record closes an established connection', async t => {

@@ -41,6 +41,7 @@ const LAG = 'moldau_group_lag_seconds{consumergroup="billing",topic="orders"}'
 const DEAD_LETTER_FAILURES = 'moldau_share_dead_letter_failures_total{consumergroup="mail",topic="jobs"}'
 const EXHAUSTED = 'moldau_share_events_total{consumergroup="mail",topic="jobs",event="exhausted"}'
 const EXPIRY = 'moldau_certificate_expiry_timestamp_seconds{listener="SSL"}'
+const CHANGE_REFUSED = 'moldau_security_change_refused{listener="SSL"}'
 
 /** The values are near the thresholds of the rules, on the healthy side. */
 const HEALTHY: Series = {
@@ -64,6 +65,7 @@ const HEALTHY: Series = {
   [LAG]: always(599),
   [DEAD_LETTER_FAILURES]: always(4),
   [EXHAUSTED]: always(4),
+  [CHANGE_REFUSED]: always(0),
   [EXPIRY]: always(31 * DAY_SECONDS)
 }
 
@@ -116,6 +118,8 @@ const SCENES: readonly Scene[] = [
     first: { [EXPIRY]: always(29 * DAY_SECONDS) },
     fires: ['MoldauCertificateExpires']
   },
+  { name: 'a refused certificate', first: { [CHANGE_REFUSED]: always(1) }, fires: ['MoldauSecurityChangeRefused'] },
+  { name: 'a certificate that arrives before its key', first: { [CHANGE_REFUSED]: lastMinutes(1, 0, 1) }, fires: [] },
   { name: 'failing logins', first: { [FAILED_LOGINS]: perSecond(1.1) }, fires: ['MoldauLoginsFail'] },
   { name: 'failing HTTP logins', first: { [FAILED_HTTP_LOGINS]: perSecond(1.1) }, fires: ['MoldauLoginsFail'] }
 ]
