@@ -2,11 +2,12 @@
 import { randomBytes } from 'node:crypto'
 import { credentialOfPassword, isScram, type ScramMechanism } from '../../protocol/scram.ts'
 import type { BrokerConfig, Listener } from '../config/config.ts'
-import { checkBuiltIn, failSetting, readNamedFile } from '../config/security-properties.ts'
+import { checkBuiltIn, failSetting } from '../config/security-properties.ts'
 import { namesFor } from '../config/settings/of-listener.ts'
 import type { KeySetParts } from './oauth/key-set.ts'
 import { openValidator, type TokenValidator } from './oauth/validation.ts'
-import { type LoginModule, optionsAfter, parseJaasFile, parseJaasModules } from './sasl/jaas.ts'
+import { type LoginModule, mergedModule, optionsAfter, parseJaasModules } from './sasl/jaas.ts'
+import { JAAS_FILE, readServerSection } from './sasl/jaas-file.ts'
 import { MECHANISMS, type SaslServer, unsupportedMechanism } from './sasl/mechanism.ts'
 import { oauthServer } from './sasl/oauthbearer.ts'
 import { type PlainUsers, plainServer } from './sasl/plain.ts'
@@ -26,7 +27,6 @@ export interface ListenerSasl {
 }
 
 const JAAS = 'sasl.jaas.config'
-const JAAS_FILE = 'moldau.jaas.file'
 
 /** Throws ERR_CONFIG. */
 export async function openListenerSasl(listener: Listener, parts: SaslParts): Promise<ListenerSasl> {
@@ -50,7 +50,8 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
     } else if (mechanism === 'PLAIN') {
       plainUsers = optionsAfter(module.options, 'user_')
       if (plainUsers.size === 0) {
-        failSetting(`PLAIN needs options user_NAME="PASSWORD" in ${namesFor(listener.name, JAAS, mechanism)[0]}`)
+        const advice = `add options user_NAME="PASSWORD" to ${namesFor(listener.name, JAAS, mechanism)[0]}`
+        parts.logger.warn({ warning: `listener ${listener.name}: nobody can log in with PLAIN; ${advice}` }, 'settings')
       }
       server = () => plainServer(plainUsers)
     } else {
@@ -96,21 +97,27 @@ async function accountsOf(
 }
 
 /**
- * Finds the login module. sasl.jaas.config takes precedence, then the section `listener.KafkaServer` of the JAAS file,
- * then the section `KafkaServer` (JaasContext.java).
+ * Finds the login module. sasl.jaas.config takes precedence over the JAAS file (JaasContext.java).
  */
 async function moduleOf(listenerName: string, mechanism: string, { config, files }: SaslParts): Promise<LoginModule> {
   const className = loginModuleClass(mechanism)
   const names = namesFor(listenerName, JAAS, mechanism)
   for (const name of names.filter(each => config.textOf(each))) {
-    const found = parseJaasModules(config.textOf(name) as string, name).find(each => each.className === className)
-    if (found !== undefined) return found
+    const found = mergedModule(parseJaasModules(config.textOf(name) as string, name), className)
+    if (found !== null) return found
     if (name === names[0]) failSetting(`${name}: the login module must be ${className}`)
   }
   const path = config.get(JAAS_FILE)
-  const sections = path ? parseJaasFile((await readNamedFile(files, JAAS_FILE, path)).toString(), path) : null
-  const section = sections?.get(`${listenerName.toLowerCase()}.KafkaServer`) ?? sections?.get('KafkaServer')
-  return section?.find(each => each.className === className) ?? { className, options: new Map() }
+  const section = path ? await readServerSection(files, path, listenerName, process.env.KAFKA_OPTS ?? '') : []
+  const module = mergedModule(section, className) ?? { className, options: new Map() }
+  return mechanism === 'PLAIN' ? withAccountOf(section, module) : module
+}
+
+/** Kafka logs in with the account of any module of the section. With PLAIN, that account admits nobody. */
+function withAccountOf(section: readonly LoginModule[], module: LoginModule): LoginModule {
+  const other = [module, ...section].find(({ options }) => options.has('username'))
+  const account = [...(other?.options ?? [])].filter(([name]) => name === 'username' || name === 'password')
+  return { ...module, options: new Map([...module.options, ...account]) }
 }
 
 function loginModuleClass(mechanism: string): string {

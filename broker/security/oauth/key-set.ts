@@ -1,13 +1,15 @@
 // The public keys with which an identity provider signs tokens (JWKS, RFC 7517). The keys are reloaded when they are
 // old, and when a token names an unknown key. While the provider cannot be reached, the last keys stay in use.
 
-import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose'
+import type { JWTVerifyGetKey } from 'jose'
 import { backoffMs } from '../../../protocol/backoff.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type FileReader, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
+import type { LoginModule } from '../sasl/jaas.ts'
 import { ProviderEndpoint } from './provider.ts'
+import { signingKeysIn } from './signing-keys.ts'
 
 export interface KeySetParts {
   readonly files: FileReader
@@ -32,10 +34,10 @@ export class KeySet {
   #timer: Timer | null = null
   #isClosed = false
 
-  constructor(properties: Properties, parts: KeySetParts) {
+  constructor(properties: Properties, jaas: LoginModule['options'], parts: KeySetParts) {
     this.#properties = properties
     this.#o = parts
-    this.#endpoint = new ProviderEndpoint(properties, 'sasl.oauthbearer.jwks.endpoint.url', parts.files)
+    this.#endpoint = new ProviderEndpoint(properties, 'sasl.oauthbearer.jwks.endpoint.url', jaas, parts.files)
   }
 
   /**
@@ -44,6 +46,7 @@ export class KeySet {
    */
   async open(): Promise<void> {
     if (this.#endpoint.isFile) await this.#read()
+    else await this.#endpoint.loadTls()
     void this.#refresh()
   }
 
@@ -96,11 +99,8 @@ export class KeySet {
 
   async #read(): Promise<void> {
     const { createLocalJWKSet } = await import('jose')
-    const document = this.#endpoint.parse(await this.#endpoint.read())
-    try {
-      this.#keys = createLocalJWKSet(document as unknown as JSONWebKeySet)
-    } catch {
-      throw this.#endpoint.failure('the document is not a JSON Web Key Set')
-    }
+    const { keys } = this.#endpoint.parse(await this.#endpoint.read())
+    if (!Array.isArray(keys)) throw this.#endpoint.failure('the document is not a JSON Web Key Set')
+    this.#keys = createLocalJWKSet({ keys: signingKeysIn(keys) })
   }
 }

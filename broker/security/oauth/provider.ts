@@ -1,6 +1,7 @@
 // Reads a document of an identity provider, from a `file:`, `http:` or `https:` URL.
-import { fileURLToPath } from 'node:url'
-import { MoldauError } from '../../../protocol/failure.ts'
+import type { IncomingMessage, RequestOptions } from 'node:http'
+import { fileURLToPath, urlToHttpOptions } from 'node:url'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import {
   type FileReader,
   failSetting,
@@ -9,7 +10,19 @@ import {
   valueIn
 } from '../../config/security-properties.ts'
 import type { BrokerKey } from '../../config/settings/table.ts'
+import { readSettingsFile } from '../../config/sources/file-text.ts'
+import { systemCode } from '../../net/network.ts'
+import { type ClientTls, connectTlsTo, tlsReason } from '../../net/tls.ts'
+import type { LoginModule } from '../sasl/jaas.ts'
+import { loadTlsMaterial, readTlsSources } from '../tls/material.ts'
 
+export interface ProviderRequest {
+  readonly method?: string
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: string
+}
+
+const HTTPS_PORT = 443
 const TIMEOUT_MS = 5000
 const DOCUMENT_BYTES_MAX = 1024 * 1024
 
@@ -18,9 +31,13 @@ export class ProviderEndpoint {
   readonly #url: URL
   readonly #files: FileReader
   readonly #timeoutMs: number
+  readonly #tlsOptions: Properties
 
-  /** `key` is the setting that contains the URL. Throws ERR_CONFIG. */
-  constructor(properties: Properties, key: BrokerKey, files: FileReader) {
+  /**
+   * `key` is the setting that contains the URL. The `ssl.` options of `jaas` apply to the connections to the provider
+   * (KIP-768), and the `ssl.` settings of the listener do not. Throws ERR_CONFIG.
+   */
+  constructor(properties: Properties, key: BrokerKey, jaas: LoginModule['options'], files: FileReader) {
     const text = properties.get(key) ?? ''
     if (!/^(https?:\/\/[^/@]+(\/|$)|file:(\/\/)?\/[^/])/i.test(text) || !URL.canParse(text)) {
       failSetting(`${key}: expected https://HOST/PATH, http://HOST/PATH or file:///PATH, without a user name`)
@@ -28,6 +45,7 @@ export class ProviderEndpoint {
     this.#key = key
     this.#url = new URL(text)
     this.#files = files
+    this.#tlsOptions = new Map([...jaas].filter(([name]) => name.startsWith('ssl.')))
     this.#timeoutMs =
       (valueIn(properties, 'sasl.login.connect.timeout.ms') ?? TIMEOUT_MS) +
       (valueIn(properties, 'sasl.login.read.timeout.ms') ?? TIMEOUT_MS)
@@ -37,25 +55,51 @@ export class ProviderEndpoint {
     return this.#url.protocol === 'file:'
   }
 
-  /** Rejects with ERR_CONFIG. Redirects are not followed, so secrets go only to the configured host. */
-  async read(request: RequestInit = {}): Promise<string> {
-    if (this.isFile) return (await readNamedFile(this.#files, this.#key, fileURLToPath(this.#url))).toString()
+  /** Reads the stores that the JAAS entry names. Returns null if none are used. Rejects with ERR_CONFIG. */
+  async loadTls(): Promise<ClientTls | null> {
+    if (this.#url.protocol !== 'https:' || this.#tlsOptions.size === 0) return null
     try {
-      const signal = AbortSignal.timeout(this.#timeoutMs)
-      const response = await fetch(this.#url, { ...request, redirect: 'error', signal })
-      const chunks: Uint8Array[] = []
-      let bytes = 0
-      for await (const chunk of response.body ?? []) {
-        bytes += chunk.length
-        if (bytes > DOCUMENT_BYTES_MAX) throw new Error(`the response has more than ${DOCUMENT_BYTES_MAX} bytes`)
-        chunks.push(chunk)
-      }
-      if (!response.ok) throw new Error(`HTTP status ${response.status}`)
-      return Buffer.concat(chunks).toString()
+      return await loadTlsMaterial(await readTlsSources(this.#tlsOptions, this.#files))
     } catch (error) {
-      const { message, cause } = error as Error
-      throw this.failure(cause instanceof Error ? cause.message : message)
+      if (!isFailure(error, 'ERR_CONFIG')) throw error
+      throw this.failure(`in the JAAS entry, ${error.message}`)
     }
+  }
+
+  /** Rejects with ERR_CONFIG. Redirects are not followed, so secrets go only to the configured host. */
+  async read(request: ProviderRequest = {}): Promise<string> {
+    if (this.isFile) {
+      const path = fileURLToPath(this.#url)
+      return readSettingsFile(path, await readNamedFile(this.#files, this.#key, path)).text
+    }
+    const tls = await this.loadTls()
+    const signal = AbortSignal.timeout(this.#timeoutMs)
+    try {
+      return await bodyOf(await this.#send(request, tls, signal))
+    } catch (error) {
+      throw this.failure(signal.aborted ? `no answer within ${this.#timeoutMs} ms` : reasonOf(error as Error))
+    }
+  }
+
+  #send(
+    { method = 'GET', headers, body }: ProviderRequest,
+    tls: ClientTls | null,
+    signal: AbortSignal
+  ): Promise<IncomingMessage> {
+    const { hostname, port } = urlToHttpOptions(this.#url)
+    const options: RequestOptions = {
+      method,
+      signal,
+      // Some gateways refuse a request without a user agent.
+      headers: { accept: 'application/json', 'user-agent': 'moldau', connection: 'close', ...headers },
+      ...(tls && {
+        defaultPort: HTTPS_PORT,
+        createConnection: () => connectTlsTo(hostname ?? '', Number(port ?? HTTPS_PORT), tls)
+      })
+    }
+    const { request } =
+      this.#url.protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
+    return new Promise((resolve, reject) => request(this.#url, options, resolve).on('error', reject).end(body))
   }
 
   /** The error does not quote the text, which may contain a token. */
@@ -70,4 +114,30 @@ export class ProviderEndpoint {
   failure(reason: string): MoldauError {
     return new MoldauError('ERR_CONFIG', `${this.#key}: ${reason}`)
   }
+}
+
+async function bodyOf(response: IncomingMessage): Promise<string> {
+  const status = response.statusCode ?? 0
+  if (status >= 300) {
+    response.destroy()
+    const advice = status < 400 ? '; redirects are not followed, so set the final address' : ''
+    throw new Error(`HTTP status ${status}${advice}`)
+  }
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of response) {
+    bytes += chunk.length
+    if (bytes > DOCUMENT_BYTES_MAX) throw new Error(`the response has more than ${DOCUMENT_BYTES_MAX} bytes`)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks).toString()
+}
+
+/** An error for several addresses of one host has a code, but no message. */
+function reasonOf(error: Error): string {
+  const code = systemCode(error) ?? ''
+  const advice = /SELF_SIGNED|^UNABLE_TO_/.test(code)
+    ? "; the option ssl.truststore.location of the JAAS entry must contain the provider's authority"
+    : ''
+  return (tlsReason(error) || code) + advice
 }

@@ -4,7 +4,7 @@
 import { type FileReader, failSetting, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { type LoginModule, optionsAfter } from '../sasl/jaas.ts'
-import { ProviderEndpoint } from './provider.ts'
+import { ProviderEndpoint, type ProviderRequest } from './provider.ts'
 
 const ENDPOINT = 'sasl.oauthbearer.token.endpoint.url'
 const DEFAULT_LIFETIME_S = 3600
@@ -19,7 +19,7 @@ export function tokenSource(
   clock: Clock
 ): () => Promise<string> {
   if (!properties.get(ENDPOINT)) return unsignedTokens(jaas, clock)
-  const endpoint = new ProviderEndpoint(properties, ENDPOINT, files)
+  const endpoint = new ProviderEndpoint(properties, ENDPOINT, jaas, files)
   if (endpoint.isFile) return async () => (await endpoint.read()).trim()
   const request = tokenRequest(properties, jaas)
   const usedPart = valueIn(properties, 'sasl.login.refresh.window.factor')
@@ -46,7 +46,7 @@ export function tokenSource(
   }
 }
 
-function tokenRequest(properties: Properties, jaas: LoginModule['options']): RequestInit {
+function tokenRequest(properties: Properties, jaas: LoginModule['options']): ProviderRequest {
   const id = properties.get('sasl.oauthbearer.client.credentials.client.id') ?? jaas.get('clientId')
   const secret = properties.get('sasl.oauthbearer.client.credentials.client.secret') ?? jaas.get('clientSecret')
   const scope = properties.get('sasl.oauthbearer.scope') ?? jaas.get('scope')
@@ -54,10 +54,10 @@ function tokenRequest(properties: Properties, jaas: LoginModule['options']): Req
   return {
     method: 'POST',
     headers: {
-      accept: 'application/json',
+      'content-type': 'application/x-www-form-urlencoded',
       authorization: `Basic ${Buffer.from(`${id}:${secret}`).toString('base64')}`
     },
-    body: new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) })
+    body: new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) }).toString()
   }
 }
 

@@ -1,5 +1,5 @@
 // Checks the JSON Web Tokens of OAUTHBEARER logins (KIP-768): signature, times, issuer and audience.
-import type { JWTPayload } from 'jose'
+import type { JWTPayload, JWTVerifyOptions } from 'jose'
 import { isFailure } from '../../../protocol/failure.ts'
 import { checkBuiltIn, failSetting, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -45,7 +45,7 @@ export async function openValidator(
     if (!properties.get(expected) && !valueIn(properties, waiver))
       failSetting(`OAUTHBEARER needs ${expected}, or ${waiver}=true`)
   }
-  const keys = new KeySet(properties, parts)
+  const keys = new KeySet(properties, jaas, parts)
   await keys.open()
   return { validate: refusing(signed(properties, keys, parts.clock)), close: () => keys.close() }
 }
@@ -60,9 +60,28 @@ function signed(properties: Properties, keys: KeySet, clock: Clock): ValidateTok
     ...(issuer && { issuer })
   }
   return async token => {
-    const { jwtVerify } = await import('jose')
-    const { payload } = await jwtVerify(token, keys.keyOf, { ...rules, currentDate: new Date(clock.nowMs()) })
-    return identityIn(payload, valueIn(properties, 'sasl.oauthbearer.sub.claim.name'))
+    const payload = await verified(token, keys, { ...rules, currentDate: new Date(clock.nowMs()) })
+    const claim = valueIn(properties, 'sasl.oauthbearer.sub.claim.name')
+    return identityIn(payload, claim, rules.clockTolerance, clock.nowMs())
+  }
+}
+
+/** Several keys fit a token if they share an id, or if the token names none. jose leaves these to its caller. */
+async function verified(token: string, keys: KeySet, rules: JWTVerifyOptions): Promise<JWTPayload> {
+  const { errors, jwtVerify } = await import('jose')
+  try {
+    return (await jwtVerify(token, keys.keyOf, rules)).payload
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error
+    for await (const key of error) {
+      try {
+        return (await jwtVerify(token, key, rules)).payload
+      } catch (failure) {
+        // A TypeError means a key that is too short.
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed || failure instanceof TypeError)) throw failure
+      }
+    }
+    throw new errors.JWSSignatureVerificationFailed()
   }
 }
 
@@ -77,15 +96,22 @@ function unsigned(jaas: LoginModule['options'], clock: Clock): ValidateToken {
       ?.split(' ')
       .find(each => !scopes.includes(each))
     if (missing) throw new LoginFailure(`the scope ${missing} is missing`)
-    return identityIn(payload, option('PrincipalClaimName') ?? 'sub')
+    return identityIn(payload, option('PrincipalClaimName') ?? 'sub', clockTolerance, clock.nowMs())
   }
 }
 
-function identityIn(payload: JWTPayload, claim: string): Awaited<ReturnType<ValidateToken>> {
+function identityIn(
+  payload: JWTPayload,
+  claim: string,
+  skewS: number,
+  nowMs: number
+): Awaited<ReturnType<ValidateToken>> {
   const subject = payload[claim]
   if (typeof subject !== 'string' || subject.trim() === '') throw new LoginFailure(`the claim ${claim} is missing`)
   if (payload.exp === undefined) throw new LoginFailure('the claim exp is missing')
-  return { principal: `User:${subject}`, expiresMs: payload.exp * 1000 }
+  // A token that is accepted only because of the clock skew gets the rest of the skew, or its session would end at once.
+  const expiresS = payload.exp * 1000 > nowMs ? payload.exp : payload.exp + skewS
+  return { principal: `User:${subject}`, expiresMs: expiresS * 1000 }
 }
 
 /** Keeps only the message of jose's errors, because the other properties of these errors contain the token's claims. */

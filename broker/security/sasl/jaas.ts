@@ -46,6 +46,13 @@ export function parseJaasFile(text: string, source: string): Map<string, LoginMo
   return sections
 }
 
+/** All entries of one class as one module, or null. The first entry that has an option decides, as in Kafka. */
+export function mergedModule(modules: readonly LoginModule[], className: string): LoginModule | null {
+  const entries = modules.filter(each => each.className === className)
+  if (entries.length === 0) return null
+  return { className, options: new Map(entries.toReversed().flatMap(each => [...each.options])) }
+}
+
 /** The value of sasl.jaas.config for a module. */
 export function jaasText({ className, options }: LoginModule): string {
   const quoted = (text: string): string =>

@@ -1,6 +1,7 @@
 // Settings for brokers and clients with TLS and SASL, and an identity provider on a local port.
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type RequestListener } from 'node:http'
+import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from 'jose'
 import type { Test } from 'tap'
@@ -65,9 +66,13 @@ export function linesOf(world: TestBroker, event: string): TestBroker['lines'] {
   return world.lines.filter(each => each.msg === event)
 }
 
-/** Starts an OAuth identity provider. It serves its key at /keys. At /token it issues a token to any client whose
+/** Starts an OAuth identity provider. It serves its key at /keys, and a redirect at /moved. At /token it issues a token to any client whose
  *  secret is `client-secret`. */
-export async function identityProvider(t: { teardown(close: () => void): void }, clock: Pick<Clock, 'nowMs'>) {
+export async function identityProvider(
+  t: { teardown(close: () => void): void },
+  clock: Pick<Clock, 'nowMs'>,
+  tls?: ServerOptions
+) {
   let kid = 1
   let keys = await generateKeyPair('ES256')
   const sign = (claims: JWTPayload): Promise<string> =>
@@ -76,20 +81,22 @@ export async function identityProvider(t: { teardown(close: () => void): void },
       .setIssuedAt(Math.floor(clock.nowMs() / 1000))
       .sign(keys.privateKey)
   const state = { isDown: false, keyRequests: 0, tokenRequests: 0 }
-  const server = createServer(async (request, response) => {
+  const answer: RequestListener = async (request, response) => {
     const [sub = '', secret] = Buffer.from(request.headers.authorization?.slice(6) ?? '', 'base64')
       .toString()
       .split(':')
     state[request.url === '/keys' ? 'keyRequests' : 'tokenRequests']++
     if (state.isDown) response.writeHead(503).end()
+    else if (request.url === '/moved') response.writeHead(307, { location: '/token' }).end()
     else if (request.url === '/keys')
       response.end(JSON.stringify({ keys: [{ ...(await exportJWK(keys.publicKey)), kid: String(kid) }] }))
     else if (secret !== 'client-secret') response.writeHead(401).end()
     else response.end(JSON.stringify({ access_token: await sign({ sub }), expires_in: 600 }))
-  })
+  }
+  const server = tls === undefined ? createServer(answer) : createTlsServer(tls, answer)
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close().closeAllConnections())
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const url = `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${(server.address() as AddressInfo).port}`
   const settings: Settings = {
     'sasl.oauthbearer.jwks.endpoint.url': `${url}/keys`,
     'sasl.oauthbearer.expected.issuer': 'provider',

@@ -1,4 +1,5 @@
 // OAUTHBEARER logins, with an identity provider on a local port.
+import { generateKeyPairSync } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { SignJWT, UnsecuredJWT } from 'jose'
@@ -12,7 +13,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { shows } from '../../harness/shows.ts'
+import { withSlashes } from '../../systems.ts'
 import { type TestBroker, until } from '../broker-fixture.ts'
+import { AUTHORITY, LOOPBACK, makeCertificate } from './certificates/make-certificate.ts'
 import {
   connectWith,
   identityProvider,
@@ -122,6 +125,91 @@ test('signing keys can come from a file, and the user name can come from a confi
     'sasl.oauthbearer.sub.claim.name': 'email'
   })
   t.equal(await userWith(world, provider.sign({ sub: '17', email: 'a@example.org' })), 'a@example.org')
+})
+
+test('a token that expired within the clock skew gets a session for the rest of the skew', async t => {
+  const { provider, world } = await withProvider(t)
+  const client = await world.connect('SECURE')
+  const exp = Math.floor(world.clock.nowMs() / 1000) - 10
+  const authBytes = Buffer.from(`n,,\x01auth=Bearer ${await provider.sign({ sub: 'ann', exp })}\x01\x01`)
+  await client.send(saslHandshake, 1, { mechanism: 'OAUTHBEARER' })
+  const { sessionLifetimeMs } = await client.send(saslAuthenticate, 1, { authBytes })
+  t.equal(sessionLifetimeMs, (exp + 30) * 1000 - world.clock.nowMs())
+  world.clock.advance(sessionLifetimeMs - 1)
+  t.equal(await userOf(client), 'ann')
+  world.clock.advance(1)
+  await t.rejects(userOf(client))
+})
+
+test('a key set may repeat ids and have unusual fields; keys for other purposes verify nothing', async t => {
+  const newKey = () => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
+  const [key, other, unknown] = [newKey(), newKey(), newKey()]
+  const { d, ...jwk } = key.export({ format: 'jwk' })
+  const fit = {
+    twice: {},
+    shared: {},
+    operations: { key_ops: ['sign', 'verify'] },
+    empty: { key_ops: [], use: null, alg: '', x5c: null },
+    padded: { x: Buffer.from(jwk.x!, 'base64url').toString('base64') },
+    private: { d },
+    family: { alg: 'EC' },
+    7: { kid: 7 }
+  }
+  const unfit = { enc: { use: 'enc' }, wraps: { key_ops: ['wrapKey'] }, longer: { alg: 'ES384' }, broken: { x: '' } }
+  const keys = [
+    ...[null, 'text', { kty: 'new' }, { kty: 'oct', k: 'AAAA' }],
+    { ...other.export({ format: 'jwk' }), kid: 'shared' },
+    { ...jwk, kid: 'twice' },
+    ...Object.entries({ ...fit, ...unfit }).map(([kid, fields]) => ({ ...jwk, kid, ...fields }))
+  ]
+  const directory = t.testdir({ keys: Buffer.from(`\ufeff${JSON.stringify({ keys })}`, 'utf16le') })
+  const world = await oauthWorld(t, {
+    'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(`${directory}/keys`).href,
+    'sasl.oauthbearer.expected.audience': 'kafka',
+    'sasl.oauthbearer.allow.unverified.issuer': 'true'
+  })
+  const logIn = (kid: string | undefined, signer = key, aud = 'kafka') => {
+    const claims = { sub: 'ann', aud, exp: world.clock.nowMs() / 1000 + 60 }
+    return userWith(world, new SignJWT(claims).setProtectedHeader({ alg: 'ES256', ...(kid && { kid }) }).sign(signer))
+  }
+  for (const kid of [...Object.keys(fit), undefined]) t.equal(await logIn(kid), 'ann', kid ?? 'no id')
+  t.equal(await logIn('shared', other), 'ann')
+  for (const kid of Object.keys(unfit)) await t.rejects(logIn(kid), REFUSED, kid)
+  await t.rejects(logIn('shared', unknown), REFUSED)
+  await t.rejects(logIn('shared', key, 'other audience'), REFUSED)
+})
+
+test("the ssl. options of the JAAS entry apply to the provider's keys and tokens", async t => {
+  const issuer = makeCertificate('company', { extensions: [AUTHORITY] })
+  const [own, client] = [
+    makeCertificate('provider', { issuer, extensions: [LOOPBACK] }),
+    makeCertificate('a', { issuer })
+  ]
+  const directory = t.testdir({ trust: issuer.certificate, own: client.key + client.certificate })
+  const tls = { key: own.key, cert: own.certificate, ca: issuer.certificate, requestCert: true }
+  const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() }, tls)
+  const jaas = (trust: string) => {
+    const stores = `ssl.keystore.location="${directory}/own" ssl.truststore.location="${trust && `${directory}/${trust}`}"`
+    return `org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required ${withSlashes(stores)};`
+  }
+  const start = (trust: string) =>
+    oauthWorld(t, { ...provider.settings, 'listener.name.secure.oauthbearer.sasl.jaas.config': jaas(trust) })
+  const world: TestBroker = await start('trust')
+  const logIn = (entry: string) => connectWith(world, { ...CLIENT, ...provider.settings, 'sasl.jaas.config': entry })
+  t.equal(await userOf(logIn(jaas('trust'))), 'service')
+  for (const entry of [jaas(''), 'M required;']) {
+    await t.rejects(logIn(entry), { message: /the option ssl.truststore.location of the JAAS entry/ })
+  }
+  t.equal(provider.state.tokenRequests, 1)
+  await t.rejects(start('absent'), { code: 'ERR_CONFIG', message: /in the JAAS entry, ssl.truststore.location=/ })
+})
+
+test('a redirect of the provider is not followed, and the error says so', async t => {
+  const { provider, world } = await withProvider(t)
+  const key = 'sasl.oauthbearer.token.endpoint.url'
+  const moved = { ...CLIENT, ...provider.settings, [key]: provider.settings[key]!.replace('/token', '/moved') }
+  await t.rejects(connectWith(world, moved), { message: /HTTP status 307; redirects are not followed/ })
+  t.equal(provider.state.tokenRequests, 1)
 })
 
 test('unsigned tokens are accepted if the validator for unsigned tokens is configured', async t => {

@@ -1,6 +1,8 @@
 // Tests typical security settings of Kafka installations, and the errors for settings that cannot work.
+import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { readServerSection } from '../../../broker/security/sasl/jaas-file.ts'
 import { format } from '../../../broker/startup/format.ts'
 import { shows } from '../../harness/shows.ts'
 import { withSlashes } from '../../systems.ts'
@@ -38,11 +40,6 @@ test('a broker does not start with security settings that it cannot honour', asy
     ['SSL', { ...KEYS, 'principal.builder.class': 'com.example.Builder' }, /Java classes cannot be loaded/],
     ['SSL', { ...KEYS, 'security.inter.broker.protocol': 'SASL_SSL' }, /no advertised listener has this protocol/],
     ['SASL_PLAINTEXT', {}, /Kerberos .* is not supported; use one of PLAIN/],
-    [
-      'SASL_PLAINTEXT',
-      { 'sasl.enabled.mechanisms': 'PLAIN' },
-      /PLAIN needs .* listener.name.secure.plain.sasl.jaas.config/
-    ],
     ['SASL_PLAINTEXT', { ...SCRAM, 'sasl.server.callback.handler.class': 'com.example.Ldap' }, /Java classes/],
     [
       'SASL_PLAINTEXT',
@@ -80,6 +77,48 @@ test("users come from the listener's section of the JAAS file that KAFKA_OPTS na
   const world = await secureWorld(t, 'SASL_PLAINTEXT', { 'sasl.enabled.mechanisms': 'PLAIN', 'moldau.jaas.file': path })
   t.equal(await userOf(connectWith(world, passwordLogin('PLAIN', 'b', '2'))), 'b')
   await t.rejects(connectWith(world, passwordLogin('PLAIN', 'a', '1')))
+})
+
+test('PLAIN users come from all entries of a section, and the first entry with a user decides', async t => {
+  const entries = [`${SCRAM_MODULE} username="n" password="0" user_c="4"`, `${PLAIN_MODULE} user_a="1"`]
+  const text = `KafkaServer {\r\n${entries.join(';\r\n')};\r\n${PLAIN_MODULE} user_a="2" user_b="ü";\r\n};`
+  for (const bytes of [
+    Buffer.from(`\ufeff${text}`),
+    Buffer.from(`\ufeff${text}`, 'utf16le'),
+    Buffer.from(text, 'latin1')
+  ]) {
+    await t.test('in this encoding', async t => {
+      const world = await secureWorld(t, 'SASL_PLAINTEXT', {
+        'sasl.enabled.mechanisms': 'PLAIN',
+        'inter.broker.listener.name': 'SECURE',
+        'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+        'moldau.jaas.file': pathToFileURL(`${t.testdir({ 'jaas.conf': bytes })}/jaas.conf`).href
+      })
+      const logIn = ([name, password]: string) =>
+        userOf(connectWith(world, passwordLogin('PLAIN', name!, password!))).catch(() => null)
+      t.strictSame(await Promise.all(['a1', 'a2', 'bü', 'c4', 'n0'].map(logIn)), ['a', null, 'b', null, null])
+      t.match(
+        world.broker.services.security.interBrokerProperties().get('sasl.jaas.config'),
+        'username="n" password="0"'
+      )
+    })
+  }
+})
+
+test('a placeholder in a JAAS file stands for a system property, and never for itself', async t => {
+  const text = `KafkaServer { M required user_a="${placeholder('one')}-${placeholder('two')}"; };`
+  const read = (options: string) => readServerSection({ readFile: async () => Buffer.from(text) }, 'f', 'A', options)
+  t.equal((await read('-Xss1m -Done=1 -Dtwo="2 3"'))[0]?.options.get('user_a'), '1-2 3')
+  await t.rejects(read('-Done=1'), { code: 'ERR_CONFIG', message: /^f: user_a has a placeholder that no -D/ })
+})
+
+test('PLAIN without users starts with a warning, and admits nobody', async t => {
+  const world = await secureWorld(t, 'SASL_PLAINTEXT', {
+    'sasl.enabled.mechanisms': 'PLAIN',
+    'listener.name.secure.plain.sasl.jaas.config': `${PLAIN_MODULE} username="a" password="1";`
+  })
+  shows(t, linesOf(world, 'settings'), [{ warning: /nobody can log in with PLAIN; .*secure.plain.sasl.jaas.config/ }])
+  await t.rejects(connectWith(world, passwordLogin('PLAIN', 'a', '1')), { code: 'ERR_AUTHENTICATION' })
 })
 
 test('config.providers take values from a file, a directory and the environment', async t => {
