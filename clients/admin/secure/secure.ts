@@ -1,11 +1,11 @@
 // What `moldau secure` does. All settings are changed and checked in memory before the first file is written. The
 // settings files are written last, so that they never name a certificate that does not exist.
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { WITHOUT_FILE } from '../../../broker/config/sources/sources.ts'
 import { SECURITY_FILE, securityText } from '../../../broker/startup/secured-directory.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
+import { META_PROPERTIES, parseMetaProperties } from '../../../storage/catalog/directory/checkpoints.ts'
 import type { Login } from './client-settings.ts'
 import {
   hostsOf,
@@ -96,8 +96,12 @@ export async function secure(paths: readonly string[], options: SecureOptions): 
 function markDirectory({ config }: NodeFile): void {
   const directory = resolve(config.dataDirectory)
   const isDefault = directory === resolve(WITHOUT_FILE['log.dirs'] as string)
-  if (!isDefault && !existsSync(join(directory, META_PROPERTIES))) return
+  const meta = join(directory, META_PROPERTIES)
   try {
+    const isOwn = existsSync(meta)
+      ? parseMetaProperties(readFileSync(meta, 'utf8'), meta).nodeId === config.nodeId
+      : isDefault
+    if (!isOwn) return
     mkdirSync(directory, { recursive: true })
     writeFileSync(join(directory, SECURITY_FILE), securityText(config))
   } catch {

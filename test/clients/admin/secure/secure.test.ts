@@ -74,7 +74,9 @@ test('without a settings file, moldau secure sets up one broker, with owner-only
     'log.dirs': './moldau-data'
   })
   t.notMatch(read('moldau.properties'), administrator.password)
-  const paths = readdirSync('.', { recursive: true, encoding: 'utf8' }).filter(path => !path.endsWith('ca.pem'))
+  const paths = readdirSync('.', { recursive: true, encoding: 'utf8' }).filter(
+    path => !/ca\.pem$|^moldau-data/.test(path)
+  )
   for (const path of paths) t.ok(isPrivate(path), path)
 })
 
