@@ -12,7 +12,7 @@ COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY --from=build /moldau /opt/moldau
 COPY container /opt/moldau/
 RUN /opt/moldau/install
-ENV MOLDAU_HTTP_LISTENER=:8080
+ENV MOLDAU_IMAGE_HTTP_LISTENER=:8080
 EXPOSE 9092 8080
 VOLUME /data
 HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/opt/moldau/entry", "health"]

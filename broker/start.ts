@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isFailure } from '../protocol/failure.ts'
 import type { Broker, Outside } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
-import type { Sources } from './config/sources/sources.ts'
+import type { Arguments } from './config/sources/sources.ts'
 import { loadStartSettings } from './config/start-settings.ts'
 import { Monitoring } from './http/monitoring.ts'
 import type { ParentLink } from './http/parent.ts'
@@ -36,6 +36,8 @@ export interface StartOptions {
   readonly readyLines?: readonly string[]
   /** Adds the routes of the console to the HTTP server. */
   readonly addRoutes?: AddRoutes
+  /** Runs before the broker opens its directories. */
+  readonly prepare?: (config: BrokerConfig) => Promise<void>
   /** Set if this broker is one of several under a parent process (moldau.brokers). */
   readonly parent?: ParentLink
   /**
@@ -46,7 +48,7 @@ export interface StartOptions {
 }
 
 export interface Starting {
-  readonly sources: Pick<Sources, 'file' | 'set'>
+  readonly sources: Arguments
   readonly config: BrokerConfig
   readonly logger: Logger
   readonly readyLines: readonly string[]
@@ -55,7 +57,7 @@ export interface Starting {
   readonly end: (why: Error | null) => void
 }
 
-export async function start(sources: Pick<Sources, 'file' | 'set'>, options: StartOptions = {}): Promise<void> {
+export async function start(sources: Arguments, options: StartOptions = {}): Promise<void> {
   const { withParent = false, readyLines = [], parent } = options
   const { config, warnings } = await loadStartSettings({ ...sources, env: process.env })
   const logger = createLogger({ level: config.get('moldau.log.level'), readable: process.stderr.isTTY === true })
@@ -74,6 +76,7 @@ export async function start(sources: Pick<Sources, 'file' | 'set'>, options: Sta
   })
   endOnSignals(logger, () => end(null), parent === undefined)
   if (withParent) endWithParent(logger, () => end(null))
+  await options.prepare?.(config)
   const starting = { sources, config, logger, readyLines, ended, end }
   await (options.runInstead?.(starting) ?? runBroker(starting, options))
   process.stdout.write('moldau has stopped\n')

@@ -49,6 +49,8 @@ interface StartOptions {
   readonly brokers?: string
   readonly withParent?: boolean
   readonly askParent?: boolean
+  readonly asKafka?: boolean
+  readonly override: readonly string[]
   readonly readyLine: readonly string[]
 }
 
@@ -84,6 +86,8 @@ program
     []
   )
   .option('--brokers <auto|N>', 'run several broker processes; auto: one for each core (moldau.brokers)')
+  .addOption(new Option('--as-kafka', 'FILE overrides the environment, as in kafka-server-start').hideHelp())
+  .addOption(new Option('--override <key=value>', "Kafka's form of --set").argParser(assignment).default([]).hideHelp())
   .addOption(new Option('--ask-parent', 'get the settings from the parent process').hideHelp())
   .addOption(
     new Option('--ready-line <TEXT>', 'print this when the broker is ready; may be repeated')
@@ -98,8 +102,11 @@ program
     const { serveConsole } = await import('./console/serve.ts')
     const topics = options.topic.length === 0 ? [] : [`moldau.topics=${options.topic.join('\n')}`]
     const brokers = options.brokers === undefined ? [] : [`moldau.brokers=${options.brokers}`]
+    const read = options.asKafka ? (await import('./image/arguments.ts')).fileOfKafkaScript : settingsFile
     const sources = {
-      file: file === undefined ? undefined : settingsFile(file),
+      file: file === undefined ? undefined : read(file),
+      isFileFirst: options.asKafka === true,
+      overrides: options.override,
       set: [...options.set, ...topics, ...brokers]
     }
     const how = {
@@ -171,7 +178,9 @@ program
   .option('--set <key=value>', 'a setting, as for start; may be repeated', assignment, [])
   .action(async (file: string | undefined, { set }: Pick<StartOptions, 'set'>) => {
     const { describeData } = await import('../broker/startup/check-data.ts')
-    const sources = { file: file === undefined ? undefined : settingsFile(file), set, env: process.env }
+    const { completeSources } = await import('../broker/config/images/complete.ts')
+    const named = { file: file === undefined ? undefined : settingsFile(file), set, env: process.env }
+    const { sources } = await completeSources(named)
     process.stdout.write(`${await describeData(sources)}\n`)
   })
 
@@ -238,6 +247,7 @@ async function run(): Promise<void> {
   }
   // Both arguments are needed, because in `moldau help topic` the second argument names the command.
   await addCommands(program, config, process.argv.slice(2, 4))
+  if (process.argv[2] === 'image') (await import('./image/command.ts')).define(program.command('image'))
   await program.parseAsync()
 }
 

@@ -26,6 +26,7 @@ import {
   unknownReason,
   withoutSingleNodeDefaults
 } from './sources/sources.ts'
+import { refuseUnhonoured } from './unhonoured.ts'
 import { bootstrapServersOf, checkVoters, namesOtherNodes, type VoterAddress, votersOf } from './voters.ts'
 
 export type { AdvertisedListener, Listener } from './endpoints.ts'
@@ -51,13 +52,14 @@ export interface LoadedConfig {
  * ERR_CONFIG.
  */
 export function loadConfig(sources: Sources = {}, facts: MemoryFacts = memoryFacts()): LoadedConfig {
-  const { values: given, warnings }: Gathered = gather(sources)
+  const { values: given, warnings, unused }: Gathered = gather(sources)
   const found = processMemory(facts, given.get('moldau.brokers')?.text.trim() ?? '1')
   const heapBytes = Number(given.get('moldau.heap.bytes')?.text)
   const memory = heapBytes > 0 ? { ...found, heapBytes } : found
   const values = withDefaultsFor(memory, given)
   const alone = new BrokerConfig(values, memory)
   const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values), memory) : alone
+  refuseUnhonoured(config, given, unused)
   const prefixes = config.listeners.concat(config.outgoingListener ?? []).map(({ name }) => namesFor(name, '')[0]!)
   const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))
   const why = `the name must be in lower case and begin with ${prefixes.join(' or ')}`

@@ -5,17 +5,25 @@ import path from 'node:path'
 import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/directory/checkpoints.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type LoadedConfig, loadConfig } from './config.ts'
+import { completeSources } from './images/complete.ts'
+import type { Disk } from './images/draft.ts'
 import { clusterIdVariable, withoutClusterId } from './sources/environment.ts'
 import type { Sources } from './sources/sources.ts'
 
 const KEY = 'moldau.cluster.id'
 
-export async function loadStartSettings(sources: Sources): Promise<LoadedConfig> {
+export async function loadStartSettings(named: Sources, disk: Disk = new NodeFiles()): Promise<LoadedConfig> {
+  const completed = await completeSources(named, disk)
+  const { config, warnings } = await loadForDirectory(completed.sources, disk)
+  return { config, warnings: [...completed.warnings, ...warnings] }
+}
+
+async function loadForDirectory(sources: Sources, disk: Disk): Promise<LoadedConfig> {
   const loaded = loadConfig(sources)
   const variable = clusterIdVariable(sources.env ?? {})
   if (variable === null || loaded.config.givenBy(KEY) !== variable.name) return loaded
   const file = path.join(loaded.config.dataDirectory, META_PROPERTIES)
-  const text = (await new NodeFiles().readFile(file))?.toString('utf8')
+  const text = (await disk.readFile(file))?.toString('utf8')
   if (text === undefined) return loaded
   const { clusterId } = parseMetaProperties(text, file)
   if (clusterId === loaded.config.get(KEY)) return loaded

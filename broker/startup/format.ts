@@ -6,7 +6,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { formatDirectories } from '../../storage/catalog/directory/directory-set.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
-import { loadConfig } from '../config/config.ts'
+import { type BrokerConfig, loadConfig } from '../config/config.ts'
 import { CLUSTER_ID_FORM } from '../config/settings/moldau.ts'
 import type { Sources } from '../config/sources/sources.ts'
 import { bootstrapCheckpoint } from '../controller/open.ts'
@@ -14,12 +14,13 @@ import { type Clock, type Random, systemClock, systemRandom } from '../runtime/c
 import { parseFirstUsers } from '../security/first-users.ts'
 import { type FirstVoterFlags, firstVotersOf } from './first-voters.ts'
 
-export interface FormatOptions extends FirstVoterFlags {
-  readonly file: NonNullable<Sources['file']>
+interface FormatFlags extends FirstVoterFlags {
   readonly clusterId: string
   readonly ignoreFormatted: boolean
   readonly addScram?: readonly string[]
 }
+
+export type FormatOptions = FormatFlags & Sources
 
 interface System {
   readonly files: Files
@@ -28,15 +29,19 @@ interface System {
 }
 
 /** Returns one line for each directory, saying what was done there. Throws MoldauError. */
-export async function format(
-  options: FormatOptions,
+export async function format(options: FormatOptions, system?: System): Promise<string> {
+  return await formatNode(loadConfig(options).config, options, system)
+}
+
+export async function formatNode(
+  config: BrokerConfig,
+  options: FormatFlags,
   system: System = { files: new NodeFiles(), random: systemRandom, clock: systemClock }
 ): Promise<string> {
-  const { file, clusterId, ignoreFormatted, addScram = [] } = options
+  const { clusterId, ignoreFormatted, addScram = [] } = options
   if (!CLUSTER_ID_FORM.like.test(clusterId)) {
     throw new MoldauError('ERR_CONFIG', `--cluster-id ${clusterId}: use only ${CLUSTER_ID_FORM.says}`)
   }
-  const { config } = loadConfig({ file })
   const voters = firstVotersOf(options, config, system.random)
   const own = config.get('moldau.cluster.id')
   if (own !== null && own !== clusterId) {

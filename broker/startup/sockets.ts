@@ -2,6 +2,7 @@
 // them. The ports for clients stay closed until the broker is about to serve: a client whose connection is refused tries
 // again or tries another broker, but kafkajs never recovers from a first request without a response. Requests that
 // arrive at an open port too early wait at a gate.
+import { isFailure } from '../../protocol/failure.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { type BoundListener, connectionsPerIp, connectionsWithin } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -115,6 +116,9 @@ export async function listenOn(
   for (const each of closed) await listeners.check(each)
   const openForClients = async (): Promise<void> => {
     for (const each of closed) await listeners.listen(each)
+    const [first, port] = [closed[0], config.get('moldau.second.port')]
+    if (first === undefined || port === null) return
+    await listeners.listen({ ...first, port }).catch(error => isFailure(error, 'ERR_LISTEN') || Promise.reject(error))
   }
   return { bound, openForClients }
 }

@@ -41,7 +41,8 @@ function waitingForLeader({ voters, isFresh, troubles }: QuorumFacts): string {
 
 function searchingForLeader(searched: ReadonlyMap<string, string>): string {
   const results = [...searched].map(([address, result]) => `${address}: ${result}`)
-  const advice = "this node is not a voter; 'moldau format' names the first voters of a new cluster"
+  const ways = "KAFKA_INITIAL_CONTROLLERS (moldau.initial.controllers) or 'moldau format'"
+  const advice = `this node is not a voter; ${ways} names the first voters of a new cluster`
   return `waiting for the metadata quorum: ${[...results, advice].join('; ')}`
 }
 

@@ -7,12 +7,13 @@ import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { loadStartSettings } from '../../broker/config/start-settings.ts'
 import type { Address, Network } from '../../broker/net/network.ts'
-import { clientNetwork } from '../../broker/security/client-network.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { sourcesOfRunningBroker } from '../image/running-broker.ts'
 import { readInputFile } from '../input-file.ts'
 import { addressText } from '../remote/addresses.ts'
+import { networkOfNode } from '../remote/node-login.ts'
 import { Remote, ResponseError } from '../remote/remote.ts'
 import { listenerProblem, whatAnswers } from '../remote/what-answers.ts'
 import { printLine } from './base/print.ts'
@@ -32,16 +33,51 @@ export function define(command: Command): void {
 
 async function check(path: string | undefined, { set }: { readonly set: readonly string[] }): Promise<void> {
   const file = path === undefined ? undefined : readSettingsFile(path, readInputFile(path, 'settings file'))
-  const { config } = await loadStartSettings({ file, set, env: process.env })
+  const running = file === undefined && set.length === 0 ? sourcesOfRunningBroker() : null
+  const { config } = await loadStartSettings(running ?? { file, set, env: process.env })
+  try {
+    await checkListener(config)
+  } catch (error) {
+    const why = isFailure(error) ? await whyStarting(config) : null
+    throw why === null ? error : new MoldauError('ERR_DISCONNECTED', why)
+  }
+}
+
+/** Null unless the node waits for other nodes. Such a node has opened only its controller listener, if it has one, and
+ *  its HTTP port. */
+async function whyStarting(config: BrokerConfig): Promise<string | null> {
+  if (!config.hasOtherNodes || !(await isStarting(config))) return null
+  const hasNoVoters = config.voters.length === 0 && config.get('moldau.initial.controllers').length === 0
+  const advice = hasNoVoters ? '; a new cluster needs its first voters in KAFKA_INITIAL_CONTROLLERS' : ''
+  return `node ${config.nodeId} is starting, and its log says what it waits for${advice}`
+}
+
+async function isStarting(config: BrokerConfig): Promise<boolean> {
+  const [, host = '', port] = /^(.*):(\d+)$/.exec(config.get('moldau.http.listener')) ?? []
+  const url = `http://${EVERY_ADDRESS.has(host) ? 'localhost' : host}:${port}/readyz`
+  const asked = port && fetch(url, { signal: AbortSignal.timeout(500) }).then(response => response.text())
+  const answer = await (asked || Promise.resolve('')).catch(() => '')
+  if (answer !== '') return answer.includes('"starting"')
+  const [controller, client] = [true, false].map(is => config.listeners.find(each => each.controller === is))
+  if (controller === undefined || client === undefined) return false
+  const found = await Promise.all([controller, client].map(each => whatAnswers(localAddress(each), 500)))
+  return found[0] !== 'refused' && found[1] === 'refused'
+}
+
+function localAddress({ host, port }: Listener): Address {
+  return { host: EVERY_ADDRESS.has(host) ? 'localhost' : host, port }
+}
+
+async function checkListener(config: BrokerConfig): Promise<void> {
   const fixed = config.listeners.filter(each => each.controller !== config.isBroker && each.port !== 0)
   const listener =
     fixed.find(each => each.protocol === 'PLAINTEXT') ??
     fixed.find(each => each.name === config.interBrokerListener) ??
     fixed[0]
   if (listener === undefined) throw new MoldauError('ERR_CONFIG', 'no listener in the settings has a fixed port')
-  const address = { host: EVERY_ADDRESS.has(listener.host) ? 'localhost' : listener.host, port: listener.port }
+  const address = localAddress(listener)
   try {
-    await checkHasJoined(config, address, await networkOfBroker(config, listener))
+    await checkHasJoined(config, address, await networkOfNode(config, listener, true))
   } catch (error) {
     // The login has failed or is not configured. A single broker may still be healthy, because it never connects to
     // itself and so needs no login in its settings.
@@ -55,20 +91,6 @@ async function check(path: string | undefined, { set }: { readonly set: readonly
       `${config.isBroker ? 'broker' : 'controller'} ${config.nodeId} accepts connections; other checks skipped: ${why}`
     )
   }
-}
-
-/** Connects with the certificate and the login that the broker uses towards other brokers. */
-function networkOfBroker(config: BrokerConfig, { name, protocol, controller }: Listener): Promise<Network> {
-  const mechanism = config.get(
-    controller ? 'sasl.mechanism.controller.protocol' : 'sasl.mechanism.inter.broker.protocol'
-  )
-  const properties = config.propertiesOf(name, mechanism)
-  properties.set('security.protocol', protocol)
-  properties.set('sasl.mechanism', mechanism)
-  // Disables host name verification: the certificate names the advertised host, but this check connects to the local
-  // address.
-  properties.set('ssl.endpoint.identification.algorithm', '')
-  return clientNetwork(properties)
 }
 
 async function checkHasJoined(config: BrokerConfig, address: Address, network: Network): Promise<void> {

@@ -6,6 +6,11 @@ export const connectionsSettings = {
     'PLAINTEXT://:9092',
     'Where to listen: NAME://host:port, comma-separated. An empty host means all addresses, including IPv6; port 0 means any free port.'
   ),
+  'moldau.second.port': int(null, 'A further port of the first listener, which is opened if it is free.', {
+    min: 1,
+    max: 65535,
+    internal: true
+  }),
   'advertised.listeners': list(
     null,
     "The addresses that clients use and, in a cluster, the other brokers; default: those of listeners. If an address has no host, a single node returns the address to which the client has connected, and a node of a cluster returns this machine's host name. If clients or brokers cannot resolve that name, set a host."

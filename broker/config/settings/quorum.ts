@@ -36,6 +36,10 @@ export const quorumSettings = {
     min: 0,
     ignored: "the pause is 20 ms, Kafka's default, and grows with each failure"
   }),
+  'moldau.initial.controllers': list(
+    '',
+    'The first voters of a new cluster without controller.quorum.voters, the same on all nodes: id@host:port, or id@host:port:directory-id for kraft.version 1. The variable KAFKA_INITIAL_CONTROLLERS sets it too.'
+  ),
   'controller.quorum.auto.join.enable': boolean(
     false,
     'Whether a new controller adds itself to the voters, and removes any voter that has the same node id but another directory id. Needs kraft.version 1.'

@@ -1,10 +1,10 @@
 // Reads settings from a properties file, the environment, and flags. Flags take precedence over the environment, and
-// the environment over the file. An unknown key in a file or in the environment only causes a warning, because the key
-// may belong to a plug-in. An unknown key in a flag is an error.
+// the environment over the file. An unknown key in a file or in the environment causes a warning, because the key may
+// belong to a plug-in; ../unhonoured.ts refuses those that protect the broker. An unknown key in `--set` is an error.
 import { MoldauError } from '../../../protocol/failure.ts'
 import { differsByListener } from '../settings/of-listener.ts'
 import { nearestKey, settingOf, settingRefusal } from '../settings/table.ts'
-import { clusterIdVariable, jaasFileVariable, settingVariables } from './environment.ts'
+import { clusterIdVariable, jaasFileVariable, jvmProperties, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
 import { readProperties } from './properties.ts'
 import { withProvidedValues } from './providers.ts'
@@ -23,6 +23,24 @@ export interface Sources {
   readonly set?: readonly string[] | undefined
   /** How messages name the source of `set`, if it is not the flag `--set`. */
   readonly setOrigin?: string | undefined
+  /** Like `set`, from Kafka's flag `--override`, which accepts unknown keys. */
+  readonly overrides?: readonly string[] | undefined
+  /** True if the file takes precedence over the environment, as in kafka-server-start and in Bitnami's image. */
+  readonly isFileFirst?: boolean | undefined
+  /** True if the file was found and not named, so that the defaults of a start without a file apply too. */
+  readonly isFileFound?: boolean | undefined
+  /** Values that were derived from all other sources (../images), and that replace theirs. */
+  readonly derived?: ReadonlyMap<string, Given> | undefined
+}
+
+/** The sources that a command line names. */
+export type Arguments = Pick<Sources, 'file' | 'set' | 'overrides' | 'isFileFirst'>
+
+/** A value that was given, but has no effect. */
+export interface Unused extends Given {
+  readonly key: string
+  /** The source of the value that is used instead. */
+  readonly replacedBy?: string
 }
 
 /** How messages name the source of built-in values. */
@@ -58,25 +76,33 @@ const RETIRED =
 export interface Gathered {
   readonly values: ReadonlyMap<string, Given>
   readonly warnings: readonly string[]
+  readonly unused: readonly Unused[]
 }
 
-export function gather({ file, env = {}, set = [], setOrigin = '--set' }: Sources): Gathered {
-  const values = new Map<string, Given>()
-  const warnings: string[] = []
-  if (file === undefined) {
-    for (const [key, text] of Object.entries(WITHOUT_FILE)) values.set(key, { text, origin: BUILT_IN })
-  } else {
-    fromFile(file, values, warnings)
-  }
-  fromEnvironment(env, values, warnings)
+interface Gathering {
+  readonly values: Map<string, Given>
+  readonly warnings: string[]
+  readonly unused: Unused[]
+}
+
+export function gather(sources: Sources): Gathered {
+  const { file, env = {}, set = [], setOrigin = '--set', overrides = [], derived = [] } = sources
+  const found: Gathering = { values: new Map(), warnings: [], unused: [] }
+  const { values, warnings } = found
+  if (file !== undefined) fromFile(file, found)
+  fromEnvironment(env, new Set(sources.isFileFirst ? values.keys() : []), found)
+  for (const assignment of overrides) take(...assigned(assignment, '--override'), found)
   for (const assignment of set) fromFlag(assignment, setOrigin, values)
   if (file !== undefined && values.size === 0) {
     const why = 'it has no settings (to start with defaults on localhost, omit the file)'
     throw new MoldauError('ERR_CONFIG', `settings file ${file.path}: ${why}`)
   }
+  const defaults = file === undefined || sources.isFileFound ? Object.entries(WITHOUT_FILE) : []
+  for (const [key, text] of defaults) if (!values.has(key)) values.set(key, { text, origin: BUILT_IN })
   replacePlaceholders(values, { ...process.env, ...env }, warnings)
+  for (const [key, given] of derived) values.set(key, given)
   warnings.push(...ignoredOnes(values))
-  return { values, warnings }
+  return found
 }
 
 function replacePlaceholders(values: Map<string, Given>, env: NonNullable<Sources['env']>, warnings: string[]): void {
@@ -100,7 +126,7 @@ export function mayBeSecret(key: string): boolean {
  * If a line of a PEM key or of a JAAS entry lacks its final backslash, the next line is read as the name of a setting.
  * That name is really part of a secret, so messages must not show it.
  */
-function shownKey(key: string): string {
+export function shownKey(key: string): string {
   return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
 }
 
@@ -110,7 +136,8 @@ export function withoutSingleNodeDefaults(values: ReadonlyMap<string, Given>): R
 
 /** Throws if the file contains no known setting. The file is then probably damaged, or is not a settings file. If the
  *  file were accepted, the broker would start with the defaults and listen on all addresses. */
-function fromFile(file: SettingsFile, values: Map<string, Given>, warnings: string[]): void {
+function fromFile(file: SettingsFile, found: Gathering): void {
+  const { values, warnings } = found
   const properties = readProperties(file.text, file.path)
   const [first] = properties
   if (first !== undefined && properties.every(({ key }) => underlyingKey(key) === null)) {
@@ -130,7 +157,7 @@ function fromFile(file: SettingsFile, values: Map<string, Given>, warnings: stri
     }
     const pitfall = pitfallIn(key, value)
     if (pitfall !== null) warnings.push(`${origin}: ${key}: ${pitfall}`)
-    take(key, { text: value, origin }, values, warnings)
+    take(key, { text: value, origin }, found)
   }
 }
 
@@ -145,12 +172,19 @@ function pitfallIn(key: string, value: string): string | null {
   return lostBackslash ? `it is read as ${value}; write / or \\\\ instead of a single backslash` : null
 }
 
-function fromEnvironment(
-  env: Readonly<Record<string, string | undefined>>,
-  values: Map<string, Given>,
-  warnings: string[]
-): void {
-  for (const { name, key, text } of settingVariables(env)) take(key, { text, origin: name }, values, warnings)
+/** The variables do not change the settings in `fixed`. */
+function fromEnvironment(env: NonNullable<Sources['env']>, fixed: ReadonlySet<string>, found: Gathering): void {
+  const { values, warnings, unused } = found
+  for (const { name, key, text } of settingVariables(env)) {
+    const [given, earlier] = [{ text, origin: name }, values.get(key)]
+    if (earlier !== undefined && earlier.text !== text && (fixed.has(key) || Object.hasOwn(env, earlier.origin))) {
+      const [used, other] = fixed.has(key) ? [earlier, given] : [given, earlier]
+      if (fixed.has(key)) warnings.push(`${other.origin}: without effect, because ${used.origin} sets ${key}`)
+      unused.push({ ...other, key, replacedBy: used.origin })
+    }
+    if (!fixed.has(key)) take(key, given, found)
+  }
+  for (const { name, key, text } of jvmProperties(env)) unused.push({ key, text, origin: name })
   const jaas = jaasFileVariable(env)
   if (jaas !== null && !values.has(jaas.key)) values.set(jaas.key, { text: jaas.text, origin: jaas.name })
   const cluster = clusterIdVariable(env)
@@ -161,17 +195,22 @@ function fromEnvironment(
   else warnings.push(`${cluster.name}: ignored as the id of the cluster; ${refusal}`)
 }
 
-function fromFlag(assignment: string, origin: string, values: Map<string, Given>): void {
+function assigned(assignment: string, origin: string): [key: string, given: Given] {
   const at = assignment.indexOf('=')
   if (at < 1) throw new MoldauError('ERR_CONFIG', `${origin} ${assignment}: must be key=value`)
-  const key = assignment.slice(0, at).trim()
-  if (underlyingKey(key) === null) throw new MoldauError('ERR_CONFIG', `${origin}: ${unknownReason(key)}`)
-  values.set(key, { text: assignment.slice(at + 1), origin })
+  return [assignment.slice(0, at).trim(), { text: assignment.slice(at + 1), origin }]
 }
 
-function take(key: string, given: Given, values: Map<string, Given>, warnings: string[]): void {
-  if (underlyingKey(key) === null) warnings.push(`${given.origin}: ${unknownReason(key)}`)
-  else values.set(key, given)
+function fromFlag(assignment: string, origin: string, values: Map<string, Given>): void {
+  const [key, given] = assigned(assignment, origin)
+  if (underlyingKey(key) === null) throw new MoldauError('ERR_CONFIG', `${origin}: ${unknownReason(key)}`)
+  values.set(key, given)
+}
+
+function take(key: string, given: Given, { values, warnings, unused }: Gathering): void {
+  if (underlyingKey(key) !== null) return void values.set(key, given)
+  warnings.push(`${given.origin}: ${unknownReason(key)}`)
+  unused.push({ ...given, key })
 }
 
 /** Returns why a key is not accepted, with a similar key as a suggestion. */

@@ -2,11 +2,9 @@
 // modules, and a JAAS file has named sections that each contain a list of login modules. Errors give a position and
 // never quote the text, because the text contains passwords.
 import { MoldauError } from '../../../protocol/failure.ts'
+import type { LoginModule } from '../../config/login-module.ts'
 
-export interface LoginModule {
-  readonly className: string
-  readonly options: ReadonlyMap<string, string>
-}
+export { jaasText, type LoginModule } from '../../config/login-module.ts'
 
 interface Token {
   readonly text: string
@@ -51,14 +49,6 @@ export function mergedModule(modules: readonly LoginModule[], className: string)
   const entries = modules.filter(each => each.className === className)
   if (entries.length === 0) return null
   return { className, options: new Map(entries.toReversed().flatMap(each => [...each.options])) }
-}
-
-/** The value of sasl.jaas.config for a module. */
-export function jaasText({ className, options }: LoginModule): string {
-  const quoted = (text: string): string =>
-    `"${text.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n').replaceAll('\r', '\\r')}"`
-  const pairs = [...options].map(([name, value]) => ` ${/^\w+$/.test(name) ? name : quoted(name)}=${quoted(value)}`)
-  return `${className} required${pairs.join('')};`
 }
 
 /** The options whose names begin with `prefix`, without the prefix. */

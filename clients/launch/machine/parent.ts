@@ -28,7 +28,7 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
       onLine: line => forward(line, nodeId, logger),
       onPrinted: line => index === 0 && greeting.add(line),
       onLink(link) {
-        link.on('settings', () => ({ file: sources.file, set }))
+        link.on('settings', () => ({ ...sources, set }))
         link.on('readiness', () => readinessOf(brokers))
         link.on('metrics', () => metricsOf(brokers))
       }

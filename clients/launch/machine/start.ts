@@ -1,16 +1,18 @@
 // Decides whether the process of `moldau start` runs a single broker, the parent of several brokers, or a child broker.
 import { existsSync } from 'node:fs'
-import type { Sources } from '../../../broker/config/sources/sources.ts'
+import type { Arguments } from '../../../broker/config/sources/sources.ts'
 import { ANSWER_MS, type ParentLink } from '../../../broker/http/parent.ts'
 import { ProcessLink } from '../../../broker/runtime/process-link.ts'
 import { type Starting, type StartOptions, start } from '../../../broker/start.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { prepareDirectory } from './first-start.ts'
 import { directoryOf, usableCores } from './host.ts'
 import { BROKERS_MAX, brokerIdOf } from './layout.ts'
 
-export function startMachine(sources: Pick<Sources, 'file' | 'set'>, options: StartOptions): Promise<void> {
+export function startMachine(sources: Arguments, options: StartOptions): Promise<void> {
   return start(sources, {
     ...options,
+    prepare: prepareDirectory,
     runInstead(starting) {
       const count = brokerCount(starting)
       return count === 1 ? null : import('./parent.ts').then(({ runBrokers }) => runBrokers(starting, count))

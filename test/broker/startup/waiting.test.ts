@@ -53,7 +53,7 @@ test('a starting broker reports the node or the quorum that it waits for', async
       'quorum',
       facts({ searched: new Map([['a:9093', 'it knows no leader']]) }),
       'waiting for the metadata quorum: a:9093: it knows no leader; ' +
-        "this node is not a voter; 'moldau format' names the first voters of a new cluster"
+        "this node is not a voter; KAFKA_INITIAL_CONTROLLERS (moldau.initial.controllers) or 'moldau format' names the first voters of a new cluster"
     ],
     ['logs', refused, 'waiting for the logs of partitions to be opened'],
     ['registration', facts({ leader: voters[0] }), 'waiting to be registered by the controller, voter 1 at a:9093'],

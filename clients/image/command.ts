@@ -1,0 +1,46 @@
+// `moldau image`: what the scripts in container/ need from the program. The command is not in the help.
+import type { Command } from 'commander'
+import { completeSources } from '../../broker/config/images/complete.ts'
+import { withoutClusterId } from '../../broker/config/sources/environment.ts'
+import { systemRandom } from '../../broker/runtime/clock.ts'
+import { type FormatOptions, format } from '../../broker/startup/format.ts'
+import { fileOfKafkaScript } from './arguments.ts'
+import { ownData } from './own-data.ts'
+
+function printLine(line: string): void {
+  process.stdout.write(`${line}\n`)
+}
+
+export function define(command: Command): void {
+  command
+    .command('own-data')
+    .argument('[WORDS...]')
+    .action(async (words: string[]) => printLine(await ownData(words, process.env.MOLDAU_IMAGE_DATA ?? '/data')))
+  const storage = command
+    .command('storage')
+    .description("Kafka's kafka-storage; 'moldau check-data' replaces its info.")
+  storage.command('random-uuid').action(() => printLine(systemRandom.uuid()))
+  storage
+    .command('format')
+    .requiredOption('-t, --cluster-id <id>')
+    .requiredOption('-c, --config <FILE>')
+    .option('-g, --ignore-formatted')
+    .option('-s, --standalone')
+    .option('-I, --initial-controllers <LIST>')
+    .option('-N, --no-initial-controllers')
+    .option('-S, --add-scram <USER...>')
+    .option('-r, --release-version <VERSION>', 'without effect')
+    .option('-f, --feature <NAME=LEVEL...>', 'without effect')
+    .action(async (flags: Omit<FormatOptions, 'file'> & { readonly config: string }) => {
+      const named = { file: fileOfKafkaScript(flags.config), isFileFirst: true, env: withoutClusterId(process.env) }
+      const { sources } = await completeSources(named)
+      printLine(
+        await format({
+          ...flags,
+          ...sources,
+          standalone: flags.standalone === true,
+          ignoreFormatted: flags.ignoreFormatted === true
+        })
+      )
+    })
+}
