@@ -90,8 +90,10 @@ class Printer {
 
   constructor(flags: Flags) {
     this.#format = flags.pairs('formatter-property')
-    for (const name of this.#format.keys())
-      if (!FORMAT_PROPERTY.test(name)) refuse(`the property ${name} is not supported`)
+    for (const [name, value] of this.#format) {
+      const isText = name.endsWith('.deserializer') && value.endsWith('.StringDeserializer')
+      if (!isText && !FORMAT_PROPERTY.test(name)) refuse(`the property ${name} is not supported`)
+    }
     const max = flags.number('max-messages') ?? -1
     this.#max = max < 0 ? Number.POSITIVE_INFINITY : max
     this.#timeoutMs = flags.number('timeout-ms') ?? -1

@@ -25,6 +25,8 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
   'kafka-metadata-quorum': { instead: 'quorum', load: ofNodes('metadataQuorum') },
   'kafka-topics': { instead: 'topic', load: () => import('./topics.ts') },
   cub: { instead: 'health', load: () => import('./cub.ts') },
+  // The name of cub since Confluent Platform 8.
+  ub: { instead: 'health', load: () => import('./cub.ts') },
   nc: { instead: 'health', load: () => import('./nc.ts') },
   'kafka-console-share-consumer': { instead: 'consume' },
   'kafka-features': { instead: 'features' },
@@ -54,7 +56,8 @@ export async function runScript([typed = '', ...args]: readonly string[]): Promi
     await (await script.load()).run(args)
   } catch (error) {
     if (!isFailure(error)) throw error
-    note(`${name}: ${error.message}${error.code === 'ERR_USAGE' ? `; ${script?.load ? 'or ' : ''}${advice}` : ''}`)
+    const why = error.message.replace('--config FILE', '--command-config FILE')
+    note(`${name}: ${why}${error.code === 'ERR_USAGE' ? `; ${script?.load ? 'or ' : ''}${advice}` : ''}`)
     process.exitCode = 1
   }
 }
