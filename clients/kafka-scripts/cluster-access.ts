@@ -44,8 +44,10 @@ export async function withCluster<T>(
   const origin = flags.one('command-config') ?? '--command-property'
   const servers =
     flags.one('bootstrap-controller') ?? flags.one('bootstrap-server') ?? properties.get('bootstrap.servers')
+  // For Kafka's clients, an address without a host is on this machine.
+  const list = (servers ?? refuse('--bootstrap-server is missing')).replace(/(?<=^|,|\/\/)\s*(?=:\d)/g, 'localhost')
   const options = {
-    addresses: parseAddresses(servers ?? refuse('--bootstrap-server is missing'), '--bootstrap-server'),
+    addresses: parseAddresses(list, '--bootstrap-server'),
     network: await networkOf(properties, origin),
     clientId: properties.get('client.id') ?? 'moldau',
     onWait: (reason: string) => note(`still trying: ${reason}`),

@@ -68,7 +68,7 @@ test('the checks of a running broker succeed', async t => {
     (await call(`kafka-broker-api-versions --bootstrap-server ${at}`)).out,
     /\(id: 1 rack: null .*\n\tProduce\(0\): /
   )
-  t.match((await call(`kafka-cluster cluster-id -b ${at}`)).out, /^Cluster ID: \S{22}\n$/)
+  t.match((await call(`kafka-cluster cluster-id -b :${at.split(':')[1]}`)).out, /^Cluster ID: \S{22}\n$/)
   t.match((await call(`kafka-metadata-quorum --bootstrap-server ${at} describe --status`)).out, /^LeaderId: {15}1$/m)
   t.strictSame(await call(`cub kafka-ready -b ${at} 1 30`), printed(''))
   t.match(await call(`cub kafka-ready -b ${at} 2 0`), { code: 1, err: /Expected 2 brokers but found only 1/ })
