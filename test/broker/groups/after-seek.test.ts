@@ -9,9 +9,11 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { SimulatedClock } from '../../harness/clock.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { until, worldOf } from '../broker-fixture.ts'
 
@@ -98,6 +100,11 @@ test("within a heartbeat interval, a group seek ends an idle member's pending fe
   const session = { sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000 }
   const join = { groupId: 'g', ...session, memberId: '', protocolType: 'consumer', protocols: [subscription] }
   await world.passing(client.send(findCoordinator, 2, { key: 'g', keyType: 0 }))
+  // The coordinator refuses requests until it has loaded its partition.
+  await eventually(
+    () => world.passing(client.send(offsetFetch, 5, { groupId: 'g', topics: null })),
+    each => each.errorCode === 0
+  )
   const joined = await world.passing(client.send(joinGroup, 3, join))
   t.equal(joined.errorCode, 0)
   const { generationId, memberId } = joined
