@@ -1,15 +1,18 @@
 // The programs that compose files call in Kafka's images. Those without standard input run in this process, to save time.
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { readlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { STANDARD_AUTHORIZER } from '../../broker/config/settings/security.ts'
 import { startBroker } from '../../clients/index.ts'
 import { lineParser } from '../../clients/kafka-scripts/console-producer.ts'
 import { runScript } from '../../clients/kafka-scripts/scripts.ts'
 import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { needsUnix } from '../systems.ts'
 import { brokerWith, type Result, run, start } from './commands/command-process.ts'
 
 // Each call of a script adds a listener for errors of the output.
@@ -200,4 +203,14 @@ test("other forms and other scripts fail, and name moldau's command", async t =>
     'nc -l 9092': /write nc /
   }
   for (const [line, err] of Object.entries(forms)) t.match(await call(line), { code: 1, err }, line)
+})
+
+test('the image has the scripts at the paths of the other images', needsUnix('a shell script'), async t => {
+  const root = t.testdir()
+  execFileSync(fileURLToPath(new URL('../../../container/install-kafka-scripts', import.meta.url)), [root])
+  const paths = [
+    ...['usr/bin/kafka-topics', 'bin/kafka-configs', 'opt/kafka/bin/kafka-broker-api-versions.sh'],
+    ...['opt/bitnami/kafka/bin/kafka-cluster.sh', 'usr/bin/kafka-dump-log.sh', 'usr/bin/cub', 'usr/bin/nc']
+  ]
+  for (const path of paths) t.equal(readlinkSync(join(root, path)), '/opt/moldau/kafka-script', path)
 })
