@@ -21,7 +21,7 @@ export async function ownData(words: readonly string[], own: string): Promise<st
   const directories = await directoriesOf(words, own)
   const places = [...directories.map(each => nearestExisting(join(each, META_PROPERTIES))), nearestExisting(own)]
   const owner = places.map(each => statSync(each)).find(each => each.uid !== 0) ?? MOLDAU
-  for (const directory of directories) {
+  for (const directory of [own, ...directories]) {
     try {
       give(directory, owner, directory === own || directory.startsWith(`${own}/`))
     } catch {

@@ -46,7 +46,10 @@ async function deriveTls(draft: Draft, disk: Disk): Promise<void> {
   const keyStore = await find(draft, disk, `certs/kafka.keystore.${ending}`)
   const trustStore =
     draft.use('KAFKA_TLS_TRUSTSTORE_FILE') || (await find(draft, disk, `certs/kafka.truststore.${ending}`))
-  const clientAuth = draft.use('KAFKA_TLS_CLIENT_AUTH') || (keyStore === null ? '' : 'required')
+  // The image requires client certificates by default, but not if a mounted file has the settings.
+  const ownStores = draft.keys.filter(key => /ssl\.keystore\.(location|key)$/.test(key))
+  const isOfImage = keyStore !== null && ownStores.every(key => draft.originOf(key)?.startsWith('KAFKA_CFG_'))
+  const clientAuth = draft.use('KAFKA_TLS_CLIENT_AUTH') || (isOfImage ? 'required' : '')
   if (clientAuth !== '') draft.fill('ssl.client.auth', clientAuth, 'KAFKA_TLS_CLIENT_AUTH')
   for (const { name } of draft.usedListeners) {
     const variable = `KAFKA_TLS_${name}_CLIENT_AUTH`
@@ -63,7 +66,7 @@ async function deriveTls(draft: Draft, disk: Disk): Promise<void> {
   if (type === 'JKS') for (const store of ['keystore', 'truststore']) fillPassword(`ssl.${store}.password`)
   if (keyStore === null) return
   const isTrusting = draft.keys.some(key => /ssl\.truststore\.(location|certificates)$/.test(key))
-  if (trustStore === null && !isTrusting && draft.text('ssl.client.auth') !== 'none') {
+  if (trustStore === null && isOfImage && !isTrusting && draft.text('ssl.client.auth') !== 'none') {
     failSetting(
       `${keyStore}: client certificates need kafka.truststore.${ending} beside it, or KAFKA_TLS_CLIENT_AUTH=none`
     )
@@ -80,7 +83,11 @@ async function deriveSasl(draft: Draft, disk: Disk): Promise<void> {
   const jaasFile = await find(draft, disk, 'kafka_jaas.conf')
   if (jaasFile !== null) draft.fill('moldau.jaas.file', jaasFile, jaasFile)
   const hasLogins = Object.entries(draft.env).some(([name, text]) => LOGIN_VARIABLE.test(name) && text)
-  if (jaasFile === null && !hasLogins) return
+  if (jaasFile === null && !hasLogins) {
+    const hasSasl = draft.keys.some(key => /(sasl\.enabled\.mechanisms|jaas\.(config|file))$/.test(key))
+    if (hasSasl || draft.originOf('listeners') !== 'KAFKA_CFG_LISTENERS') return
+    failSetting(`a SASL listener needs ${USERS} and KAFKA_CLIENT_PASSWORDS; there is no default password`)
+  }
   draft.fill('sasl.enabled.mechanisms', 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512')
   if (!hasLogins) return
   // Files written for older versions of the image name this file, which the image made from the same variables.

@@ -23,8 +23,7 @@ export function usualPaths(env: Environment): string[] {
   const directories = ['/mnt/shared/config', mountedConfigOf(env), BITNAMI_CONFIG, '/opt/kafka/config', '/etc/kafka']
   const inEach = (name: string): string[] => directories.map(each => posix.join(each, name))
   return [
-    ...inEach('server.properties'),
-    RENDERED,
+    ...inEach('server.properties').toSpliced(-1, 0, RENDERED),
     ...inEach('kraft/server.properties'),
     '/etc/kafka/docker/server.properties'
   ]

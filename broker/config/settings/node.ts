@@ -1,6 +1,8 @@
 // The identity and the roles of this node. Names, types, defaults and bounds are Kafka's.
 import { boolean, className, int, LATER, list, long, NEVER, text } from './setting.ts'
 
+const NO_POLICIES = 'there is no JVM, so a policy stops the start'
+
 export const nodeSettings = {
   'node.id': int(
     1,
@@ -43,9 +45,11 @@ export const nodeSettings = {
   'delete.topic.enable': boolean(true, 'Whether topics can be deleted.'),
   'num.partitions': int(1, 'The number of partitions of a new topic if the request does not specify it.', { min: 1 }),
   'default.replication.factor': int(1, 'The number of replicas of a new topic if the request does not specify it.'),
-  'create.topic.policy.class.name': className(null, 'A Java class that can refuse new topics.', { ignored: LATER.jvm }),
+  'create.topic.policy.class.name': className(null, 'A Java class that can refuse new topics.', {
+    ignored: NO_POLICIES
+  }),
   'alter.config.policy.class.name': className(null, 'A Java class that can refuse changes of settings.', {
-    ignored: LATER.jvm
+    ignored: NO_POLICIES
   }),
   'config.providers': list(
     '',

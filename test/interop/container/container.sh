@@ -38,20 +38,20 @@ join() {
 }
 
 # begin VARIABLE=VALUE... -- COMMAND...: runs a command as process 1 of a container whose volume is $scratch/data.
-# Its root file system is read-only.
+# Its root file system is read-only unless root_mode is rw. The volume is at $volume_at, or at /data.
 begin() {
   local variables=()
   while [ "$1" != -- ]; do variables+=("$1"); shift; done
   shift
   rm -f "$scratch/go"
   unshare --net --mount --pid --fork --kill-child bash -c '
-    root=$1 scratch=$2; shift 2
-    mount -o remount,bind,ro "$root" || exit
+    root=$1 scratch=$2 root_mode=$3 volume_at=$4; shift 4
+    mount -o "remount,bind,$root_mode" "$root" || exit
     mount -t proc proc "$root/proc"; mount --rbind /dev "$root/dev"; mount -t tmpfs tmpfs "$root/tmp"
-    mount --bind "$scratch/data" "$root/data"
+    mount --bind "$scratch/data" "$root$volume_at"
     while [ ! -f "$scratch/go" ]; do sleep 0.05; done
     exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin "$@"' \
-    sh "$root" "$scratch" "${variables[@]}" chroot "$root" "$@" > "$scratch/log" 2>&1 &
+    sh "$root" "$scratch" "${root_mode:-ro}" "${volume_at:-/data}" "${variables[@]}" chroot "$root" "$@" > "$scratch/log" 2>&1 &
   outer=$!
   until box=$(pgrep -P "$outer"); do sleep 0.05; done
   join "$box" 2
@@ -75,6 +75,20 @@ check() {
     echo "not ok $name: $(echo "$output" | tail -3 | tr '\n' ' ') $(tail -2 "$scratch/log" | tr '\n' ' ')"
     exit 1
   fi
+}
+
+# inside COMMAND...: runs a command as a health check runs, as a root that may not look into other processes.
+inside() {
+  nsenter -t "$box" -a -r -w env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin setpriv --bounding-set -sys_ptrace "$@"
+}
+
+# Ends the container, and makes a new volume and new start scripts.
+reset() {
+  ip link delete host2
+  kill -KILL "$box"
+  wait "$outer"
+  rm -rf "$scratch/data" "$root/data" "$root/etc/kafka" && mkdir "$scratch/data"
+  chroot "$root" /opt/moldau/install
 }
 
 address_for() {
@@ -141,6 +155,100 @@ export KAFKA_ADVERTISED_LISTENERS=BROKER://container:9092,PLAINTEXT://172.31.0.2
 /etc/confluent/docker/run
 END
 check 'the broker starts with the steps of Testcontainers for Node' until_logged 'Kafka Server started'
-check 'the health check succeeds with these settings' nsenter -t "$box" -a -r -w \
-  env -i $(tr '\0' ' ' < "/proc/$box/environ") /opt/moldau/entry health
+check 'the health check succeeds with these settings' inside moldau health
 check 'a topic can be created on the published port' "${moldau[@]}" topic create orders -b 172.31.0.2:9093
+reset
+
+# The steps of Testcontainers for Go and for Python, which edit the scripts and call them one by one.
+single=(KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092,CONTROLLER://0.0.0.0:9094
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:PLAINTEXT
+  KAFKA_INTER_BROKER_LISTENER_NAME=BROKER KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER KAFKA_BROKER_ID=1
+  KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094 CLUSTER_ID=4L6g3nShT-eMCtK--X86sw)
+waiting="while [ ! -f $script ]; do sleep 0.1; done; sh $script"
+for entry in env /opt/moldau/entry; do
+  root_mode=rw begin "${single[@]}" -- "$entry" sh -c "$waiting"
+  write_script << 'END'
+. /etc/confluent/docker/bash-config
+set -e
+steps=/etc/confluent/docker
+sed -i /ZOOKEEPER/d $steps/configure
+echo 'kafka-storage format -t "$(kafka-storage random-uuid)" --ignore-formatted -c /etc/kafka/kafka.properties' >> $steps/configure
+echo > $steps/ensure
+export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://172.31.0.2:9093,BROKER://localhost:9092
+$steps/configure
+$steps/launch
+END
+  check "configure and launch start the broker behind $entry" until_logged 'KafkaServer id=1. started'
+  check "the formatted volume is used behind $entry" grep -q 'formatted log directory /data' "$scratch/log"
+  check "a topic can be created behind $entry" "${moldau[@]}" topic create orders -b 172.31.0.2:9093
+  reset
+done
+
+# withSaslSslListener of the module for Node, whose user comes from a step in configure.
+(cd "$scratch" && "${moldau[@]}" secure > /dev/null)
+install -m 644 "$scratch"/moldau-secrets/node-1.pem "$root/etc/kafka/secrets/node.pem"
+cat > "$scratch/client.properties" << END
+security.protocol=SASL_SSL
+ssl.truststore.type=PEM
+ssl.truststore.location=$scratch/moldau-secrets/ca.pem
+ssl.endpoint.identification.algorithm=
+sasl.mechanism=SCRAM-SHA-512
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="word";
+END
+root_mode=rw begin "${single[@]}" "${single[0]},SECURE://0.0.0.0:9096" KAFKA_SSL_KEYSTORE_TYPE=PEM \
+  KAFKA_SSL_KEYSTORE_FILENAME=node.pem KAFKA_SSL_PROTOCOL=TLSv1.2 KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512 \
+  'KAFKA_LISTENER_NAME_SECURE_SCRAM-SHA-512_SASL_JAAS_CONFIG=org.apache.kafka.common.security.scram.ScramLoginModule required;' \
+  -- sh -c "$waiting"
+write_script << 'END'
+echo 'kafka-storage format --ignore-formatted -t "$CLUSTER_ID" -c /etc/kafka/kafka.properties --add-scram "SCRAM-SHA-512=[name=ann,password=word]"' >> /etc/confluent/docker/configure
+/etc/confluent/docker/run
+END
+check 'run executes the steps in configure' until_logged 'Kafka Server started'
+check 'the user of that step logs in' "${moldau[@]}" topic create orders -b 172.31.0.2:9096 --config "$scratch/client.properties"
+reset
+
+printf 'listeners=PLAINTEXT://:9092\n' > "$root/etc/kafka/own.properties"
+begin -- /__cacert_entrypoint.sh kafka-server-start.sh /etc/kafka/own.properties --override listeners=PLAINTEXT://:9192
+check 'kafka-server-start takes a file and overrides' until_logged 'is ready on localhost:9192'
+check 'the health check knows the overrides' inside moldau health
+reset
+
+without_rights=(setpriv --bounding-set -all --inh-caps -all --no-new-privs)
+for user in 0 4321; do
+  chown --reference "$root/data" "$scratch/data" && chmod --reference "$root/data" "$scratch/data"
+  begin -- "${without_rights[@]}" --reuid $user --regid $user --clear-groups /opt/moldau/entry start
+  check "user $user starts the broker without capabilities" until_logged 'is ready on'
+  reset
+done
+
+mkdir "$scratch/data/data" && chown -R 1001:0 "$scratch/data"
+volume_at=/bitnami/kafka begin -- /opt/bitnami/scripts/kafka/entrypoint.sh /opt/bitnami/scripts/kafka/run.sh
+check "the broker starts with Bitnami's scripts" until_logged 'is ready on'
+check "Bitnami's volume keeps its owner" test "$(stat -c %u "$scratch/data/data/meta.properties")" = 1001
+reset
+
+controller=(KAFKA_NODE_ID=1 KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER)
+echo '172.31.0.2 service' >> "$root/etc/hosts"
+begin "${controller[@]}" KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=service:9093 -- /opt/moldau/entry start
+check 'a node that is its own bootstrap server starts a cluster' until_logged 'is ready on'
+reset
+
+begin "${controller[@]}" KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=service:9093,172.31.0.3:9093 -- /opt/moldau/entry start
+check 'the log of a node without first voters names the variable' until_logged KAFKA_INITIAL_CONTROLLERS
+check 'its health check names the variable too' grep -q KAFKA_INITIAL_CONTROLLERS <(inside /opt/moldau/entry health 2>&1)
+reset
+
+# Three first voters, as processes of this machine.
+voters=$(for id in 1 2 3; do echo "$id@127.0.0.1:930$id:$("${moldau[@]}" random-uuid)"; done | paste -sd,)
+start_voter() {
+  KAFKA_INITIAL_CONTROLLERS=$voters KAFKA_NODE_ID=$1 KAFKA_LOG_DIRS=$scratch/voter-$1 MOLDAU_HTTP_LISTENER=off \
+    KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:920$1,CONTROLLER://127.0.0.1:930$1 KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER \
+    "${moldau[@]}" start >> "$scratch/log" 2>&1 &
+}
+start_voter 1
+start_voter 2
+check 'two of three first voters start a cluster' until_logged 'is ready on 127.0.0.1:9202'
+start_voter 3
+check 'the third joins later' until_logged 'is ready on 127.0.0.1:9203'
+check 'it votes only after it has caught up, because it may have lost a volume' grep -q metadata-quorum-past-lost "$scratch/log"
+check 'the voters can change at run time' grep -Eq 'kraft.version +1' <("${moldau[@]}" features list -b 127.0.0.1:9203)

@@ -1,6 +1,6 @@
 // Runs container/entry, the program of the container image, in Linux namespaces of its own. Checks which addresses
-// clients inside and outside of the container get, who owns the volume, how signals are handled, and that a start with
-// Testcontainers works. The checks are in container.sh, which needs root on Linux.
+// clients inside and outside of the container get, who owns the volume, how signals are handled, the start scripts of
+// other images as Testcontainers uses them, and the first voters. The checks are in container.sh, which needs root.
 import { fileURLToPath } from 'node:url'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import type { Suite } from '../frame/suite.ts'
@@ -19,7 +19,7 @@ export const container: Suite = {
     if (missing.length > 0) return checks.skip('all', `${missing.join(', ')}: not installed`)
     if (process.getuid?.() !== 0) return checks.skip('all', 'namespaces need root')
     const outcome = await run('bash', [`${CLONE}/test/interop/container/container.sh`, CLONE, scratch], {
-      limitMs: 120_000
+      limitMs: 300_000
     })
     if (outcome.code === CANNOT_MOUNT) return checks.skip('all', 'this machine forbids mounts')
     for (const line of outcome.stdout.split('\n').filter(each => /^(not )?ok /.test(each))) {

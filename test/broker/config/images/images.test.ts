@@ -155,6 +155,7 @@ test("Bitnami's certificates ask for client certificates unless a variable says 
   const env = {
     KAFKA_CFG_LISTENERS: 'SSL://:1,SASL_SSL://:2',
     KAFKA_TLS_TYPE: 'pem',
+    KAFKA_CLIENT_PASSWORDS: 'a',
     KAFKA_TLS_SASL_SSL_CLIENT_AUTH: 'none'
   }
   const key = { [`${certs}.keystore.pem`]: 'CHAIN\n', [`${certs}.keystore.key`]: 'KEY\n' }
@@ -168,8 +169,12 @@ test("Bitnami's certificates ask for client certificates unless a variable says 
     ['KEY', `${certs}.truststore.pem`, []]
   )
   await t.rejects(load(env, { files: key }), /need kafka.truststore.pem/)
+  const file = { path: 'a', text: 'listeners=SSL://:1\nssl.keystore.location=/a.jks' }
+  const fromFile = await load({}, { file, files: { [`${certs}.keystore.jks`]: '' } })
+  t.equal(fromFile.config.get('ssl.client.auth'), 'none', 'a file with a key store of its own decides')
   const own = await load({
     KAFKA_CFG_LISTENERS: 'SASL_SSL://:2',
+    KAFKA_CLIENT_PASSWORDS: 'a',
     KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH: 'required'
   })
   t.equal(own.config.ofListener('SASL_SSL', 'ssl.client.auth'), 'required')
@@ -199,6 +204,7 @@ test("Bitnami's users log in with PLAIN and SCRAM, and there is no default passw
     ['ann@shop', 'bob', 'user', 'ann@shop', 'bob', 'user']
   )
   t.strictSame(warnings, [])
+  await t.rejects(load({ KAFKA_CFG_LISTENERS: 'SASL_PLAINTEXT://:1' }), /no default password/)
   await t.rejects(load({ ...env, KAFKA_CLIENT_PASSWORDS: '' }), /one password for each user/)
   await t.rejects(load({ ...env, KAFKA_CONTROLLER_PASSWORD: '', KAFKA_CONTROLLER_USER: 'x' }), /no default password/)
 })
