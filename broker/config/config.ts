@@ -199,6 +199,11 @@ export class BrokerConfig {
     return this.#given.get(key)?.origin ?? null
   }
 
+  /** The static value with what its config providers have at this moment; null if it uses none. Throws ERR_CONFIG. */
+  readAgain(key: string): string | null {
+    return this.#given.get(key)?.readAgain?.() ?? null
+  }
+
   /** Replication throttles of this broker, which exist only as dynamic settings. */
   get throttles(): ReadonlyMap<string, string> {
     return this.#throttles

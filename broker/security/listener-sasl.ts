@@ -108,7 +108,7 @@ async function moduleOf(listenerName: string, mechanism: string, { config, files
     if (name === names[0]) failSetting(`${name}: the login module must be ${className}`)
   }
   const path = config.get(JAAS_FILE)
-  const section = path ? await readServerSection(files, path, listenerName, process.env.KAFKA_OPTS ?? '') : []
+  const section = path ? await readServerSection(files, path, listenerName, process.env) : []
   const module = mergedModule(section, className) ?? { className, options: new Map() }
   return mechanism === 'PLAIN' ? withAccountOf(section, module) : module
 }

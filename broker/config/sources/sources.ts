@@ -14,6 +14,8 @@ export interface Given {
   readonly text: string
   /** The place as shown in messages: `server.properties:12`, `KAFKA_NODE_ID`, `--set`. */
   readonly origin: string
+  /** Set if config providers gave a part of the text. Returns the text with their present values. Throws ERR_CONFIG. */
+  readonly readAgain?: () => string
 }
 
 export interface Sources {
@@ -107,9 +109,11 @@ export function gather(sources: Sources): Gathered {
 
 function replacePlaceholders(values: Map<string, Given>, env: NonNullable<Sources['env']>, warnings: string[]): void {
   const texts = withProvidedValues(new Map([...values].map(([key, { text }]) => [key, text])), env)
-  for (const [key, { origin }] of values) {
+  const providers = [...texts].filter(([key]) => key.startsWith('config.providers'))
+  for (const [key, { text: written, origin }] of values) {
     const text = texts.get(key) as string
-    values.set(key, { text, origin })
+    const readAgain = (): string => withProvidedValues(new Map(providers).set(key, written), env).get(key) as string
+    if (text !== written) values.set(key, { text, origin, readAgain })
     const open = /\$\{[^}]*\}|\{\{.*\}\}/.exec(text)?.[0]
     if (open === undefined) continue
     const what = mayBeSecret(key) ? 'a placeholder' : open

@@ -101,6 +101,12 @@ export class KeySet {
     const { createLocalJWKSet } = await import('jose')
     const { keys } = this.#endpoint.parse(await this.#endpoint.read())
     if (!Array.isArray(keys)) throw this.#endpoint.failure('the document is not a JSON Web Key Set')
-    this.#keys = createLocalJWKSet({ keys: signingKeysIn(keys) })
+    const usable = signingKeysIn(keys)
+    // The set replaces the previous keys all the same, because the provider has withdrawn those.
+    if (usable.length === 0) {
+      const reason = this.#endpoint.failure('the key set has no public key for signatures').message
+      this.#o.logger.warn({ reason }, 'oauth-keys-unavailable')
+    }
+    this.#keys = createLocalJWKSet({ keys: usable })
   }
 }

@@ -3,28 +3,26 @@
 import { sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type FileReader, failSetting, readNamedFile } from '../../config/security-properties.ts'
+import { jvmProperties } from '../../config/sources/environment.ts'
 import { readSettingsFile } from '../../config/sources/file-text.ts'
 import { type LoginModule, parseJaasFile } from './jaas.ts'
 
 export const JAAS_FILE = 'moldau.jaas.file'
 
-const PROPERTY_OPTION = /(?:^|\s)-D([^\s=]+)=(?:"([^"]*)"|'([^']*)'|(\S*))/g
-
 /**
  * Returns the login modules of the section `listener.KafkaServer`, or else of `KafkaServer` (JaasContext.java).
- * `jvmOptions` has the system properties, as `-DNAME=VALUE`. Throws ERR_CONFIG.
+ * The variables for the JVM in `env` have the system properties. Throws ERR_CONFIG.
  */
 export async function readServerSection(
   files: FileReader,
   location: string,
   listenerName: string,
-  jvmOptions: string
+  env: Readonly<Record<string, string | undefined>>
 ): Promise<LoginModule[]> {
   const path = /^file:(\/\/)?\/[^/]/i.test(location) ? fileURLToPath(location) : location.replace(/^file:/i, '')
   const sections = parseJaasFile(readSettingsFile(path, await readNamedFile(files, JAAS_FILE, path)).text, path)
   const section = sections.get(`${listenerName.toLowerCase()}.KafkaServer`) ?? sections.get('KafkaServer') ?? []
-  const properties = new Map<string, string>([['/', sep]])
-  for (const [, name = '', ...values] of jvmOptions.matchAll(PROPERTY_OPTION)) properties.set(name, values.join(''))
+  const properties = new Map<string, string>(jvmProperties(env).map(({ key, text }) => [key, text])).set('/', sep)
   // Taken literally, the placeholder would be a password that everyone can guess.
   const expanded = (option: string, text: string): string =>
     text.replace(

@@ -2,6 +2,7 @@
 // the certificates of their handshake.
 import type { X509Certificate } from 'node:crypto'
 import type { BrokerConfig, Listener } from '../../config/config.ts'
+import { currentPropertiesOf } from '../../config/provided-properties.ts'
 import { type FileReader, failSetting, valueIn } from '../../config/security-properties.ts'
 import { namesFor } from '../../config/settings/of-listener.ts'
 import { ANONYMOUS } from '../../net/request-context.ts'
@@ -164,7 +165,7 @@ export class ListenerTls {
 
 async function sourcesOf(listener: Listener, config: BrokerConfig, files: FileReader): Promise<TlsSources> {
   const { name, protocol } = listener
-  const properties = config.propertiesOf(name)
+  const properties = currentPropertiesOf(config, name)
   // A node that only connects to the controllers need not know that they ask for its certificate, so assume that they do.
   if (name === config.outgoingListener?.name && !namesFor(name, 'ssl.client.auth').some(key => config.isGiven(key))) {
     properties.set('ssl.client.auth', 'required')

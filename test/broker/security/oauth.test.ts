@@ -204,6 +204,14 @@ test("the ssl. options of the JAAS entry apply to the provider's keys and tokens
   await t.rejects(start('absent'), { code: 'ERR_CONFIG', message: /in the JAAS entry, ssl.truststore.location=/ })
 })
 
+test('a key set without a usable key causes a warning', async t => {
+  const directory = t.testdir({ keys: JSON.stringify({ keys: [{ kty: 'rsa' }] }) })
+  const { world } = await withProvider(t, {
+    'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(`${directory}/keys`).href
+  })
+  shows(t, linesOf(world, 'oauth-keys-unavailable')[0], { reason: /has no public key for signatures/ })
+})
+
 test('a redirect of the provider is not followed, and the error says so', async t => {
   const { provider, world } = await withProvider(t)
   const key = 'sasl.oauthbearer.token.endpoint.url'

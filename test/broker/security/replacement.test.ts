@@ -1,5 +1,5 @@
 // Which changes of its stores a running listener accepts.
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { securityPieces } from '../../../broker/metrics/security.ts'
@@ -8,6 +8,7 @@ import { ListenerTls } from '../../../broker/security/tls/listener-tls.ts'
 import { type Issued, issue } from '../../../clients/admin/secure/authority.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../broker-fixture.ts'
 import {
   AUTHORITY,
   CLIENT_ONLY,
@@ -176,6 +177,43 @@ test('a refused file or request is logged and counted, and the broker and its co
   save('a.pem', nodeOf(root))
   t.strictSame(await metrics(), expected(0, 2))
   t.equal(linesOf(world, 'certificates-replaced').length, 1)
+})
+
+test('keys behind a config provider are read again, also if AlterConfigs has set the placeholder', async t => {
+  const directory = t.testdir()
+  const save = (name: string, { key, certificate }: Issued) => writeFileSync(`${directory}/${name}`, key + certificate)
+  const placeholder = (name: string): string => `$\{dir:${directory}:${name}}`
+  const [first, second, third, fourth] = [nodeOf(root), nodeOf(root), nodeOf(root), nodeOf(root)]
+  save('a', first)
+  const world = await secureWorld(t, 'SSL', {
+    'config.providers': 'dir',
+    'config.providers.dir.class': 'org.apache.kafka.common.config.provider.DirectoryConfigProvider',
+    ...keyStoreOf({ key: placeholder('a'), certificate: placeholder('a') })
+  })
+  world.clock.nowMs = Date.now
+  const { security } = world.broker.services
+  const inUse = async () => {
+    await security.refresh()
+    return String(security.tlsOf('SECURE')?.current.chain[0])
+  }
+  save('a', second)
+  t.equal(await inUse(), second.certificate)
+  rmSync(`${directory}/a`)
+  t.equal(await inUse(), second.certificate)
+  shows(t, linesOf(world, 'security-change-refused'), [{ reason: /has no value/ }])
+
+  save('a', second)
+  save('b', { ...second, certificate: '' })
+  const set = (key: string) => world.set(BROKER, '1', `listener.name.secure.${key}`, placeholder('b'))
+  t.equal(await set('ssl.keystore.key'), ErrorCode.NONE)
+  await until(() => world.broker.services.config.brokerOverrides.size > 0, 'the dynamic setting')
+  for (const next of [third, fourth]) {
+    save('a', { ...next, key: '' })
+    save('b', { ...next, certificate: '' })
+    t.equal(await inUse(), next.certificate)
+  }
+  t.equal(await set('ssl.truststore.location'), ErrorCode.INVALID_REQUEST)
+  t.notMatch(JSON.stringify(world.lines), /PRIVATE KEY/, 'a setting that errors show is not read from a provider')
 })
 
 test('a broker warns at its start if no client could use its certificate', async t => {

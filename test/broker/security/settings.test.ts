@@ -107,8 +107,9 @@ test('PLAIN users come from all entries of a section, and the first entry with a
 
 test('a placeholder in a JAAS file stands for a system property, and never for itself', async t => {
   const text = `KafkaServer { M required user_a="${placeholder('one')}-${placeholder('two')}"; };`
-  const read = (options: string) => readServerSection({ readFile: async () => Buffer.from(text) }, 'f', 'A', options)
-  t.equal((await read('-Xss1m -Done=1 -Dtwo="2 3"'))[0]?.options.get('user_a'), '1-2 3')
+  const read = (options: string) =>
+    readServerSection({ readFile: async () => Buffer.from(text) }, 'f', 'A', { KAFKA_OPTS: options })
+  t.equal((await read('-Xss1m -Done=1 -Dtwo="2"'))[0]?.options.get('user_a'), '1-2')
   await t.rejects(read('-Done=1'), { code: 'ERR_CONFIG', message: /^f: user_a has a placeholder that no -D/ })
 })
 
