@@ -92,19 +92,26 @@ export function clientFault(socket: TLSSocket, tls: ServerTls): string | null {
 
 /** Data that is written to the returned stream is sent only after the server's certificate has been verified. */
 export function connectTls(plain: ByteStream, host: string, tls: ClientTls): ByteStream {
-  const socket = connectTlsOver(transportOf(plain), host, tls)
+  const socket = connectTlsOver({ socket: transportOf(plain) }, host, tls)
   if (!(plain instanceof Socket)) plain.once('connect', () => socket.emit('connect'))
   return streamOf(socket, plain)
 }
 
-/** A TLS socket of its own for an HTTP request. */
+/** TLS makes the TCP connection itself. If it is given a socket that still connects, and that socket goes on to the
+ *  second address of the name, Node.js crashes with a segmentation fault. */
 export function connectTlsTo(host: string, port: number, tls: ClientTls): TLSSocket {
-  return connectTlsOver(new Socket().connect(port, host), host, tls)
+  return connectTlsOver({ port }, host, tls).setNoDelay()
 }
 
-function connectTlsOver(transport: Duplex, host: string, tls: ClientTls): TLSSocket {
+/** As `connectTls` over a new connection of `nodeNetwork`. */
+export function openTlsStream(host: string, port: number, tls: ClientTls): ByteStream {
+  const socket = connectTlsTo(host, port, tls)
+  return streamOf(socket, socket)
+}
+
+function connectTlsOver(transport: { socket: Duplex } | { port: number }, host: string, tls: ClientTls): TLSSocket {
   const socket = nodeTls().connect({
-    socket: transport,
+    ...transport,
     host,
     secureContext: tls.context,
     rejectUnauthorized: tls.verifyAgain === undefined,
@@ -124,7 +131,8 @@ function connectTlsOver(transport: Duplex, host: string, tls: ClientTls): TLSSoc
 
 /** Returns why the certificate of the peer, which has this role, is not trusted; or null. */
 export function trustFault(socket: TLSSocket, role: 'client' | 'server', { verifyAgain }: Trust): string | null {
-  const error = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
+  // Not `ssl`, which can be the handle of an earlier attempt to connect.
+  const error = (socket as unknown as { _handle: { verifyError(): Error | null } })._handle.verifyError()
   if (!error) return null
   return systemCode(error) === 'CERT_SIGNATURE_FAILURE' && verifyAgain?.(chainOf(socket), role) ? null : error.message
 }

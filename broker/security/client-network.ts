@@ -13,7 +13,7 @@ import { checkBuiltIn, type FileReader, failSetting, type Properties } from '../
 import { envelopeOf } from '../net/envelopes.ts'
 import { type Address, type Login, type Network, nodeNetwork, type Send, systemCode } from '../net/network.ts'
 import type { Caller } from '../net/request-context.ts'
-import { type ClientTls, connectTls, tlsReason } from '../net/tls.ts'
+import { type ClientTls, connectTls, openTlsStream, tlsReason } from '../net/tls.ts'
 import { type Clock, systemClock } from '../runtime/clock.ts'
 import { tokenSource } from './oauth/token-source.ts'
 import { optionsAfter, parseJaasModules } from './sasl/jaas.ts'
@@ -86,8 +86,10 @@ export function securedNetwork(plain: Network, { tls, credentials, onRefused }: 
   return {
     listen: (...all) => plain.listen(...all),
     connect(host, port) {
-      const stream = plain.connect(host, port)
-      return tls === null ? stream : connectTls(stream, host, tls())
+      if (tls === null) return plain.connect(host, port)
+      return plain === nodeNetwork
+        ? openTlsStream(host, port, tls())
+        : connectTls(plain.connect(host, port), host, tls())
     },
     loginAt(address) {
       let dueMs = Number.POSITIVE_INFINITY

@@ -1,6 +1,7 @@
 // TLS listeners on real sockets: certificates of both sides, their replacement, and clients that misbehave.
 
 import { randomBytes } from 'node:crypto'
+import dns from 'node:dns'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
@@ -72,6 +73,25 @@ test('large records pass through TLS unchanged, and requests sent just before a 
   await client.close()
   await until(async () => (await world.offset('orders', LATEST)) === 2012, 'all records with acks=0')
   t.equal(await userOf(connectWith(world, CLIENT)), 'ANONYMOUS')
+})
+
+test('a client reaches the second address of a name if the first one refuses, and checks the certificate', async t => {
+  const world = await secureWorld(t, 'SSL', SERVER)
+  const addresses = [
+    { address: '::1', family: 6 },
+    { address: '127.0.0.1', family: 4 }
+  ]
+  const lookup = (_: string, __: object, done: (error: null, found: object) => void) =>
+    setImmediate(done, null, addresses)
+  t.capture(dns, 'lookup', lookup)
+  const userAt = async (host: string, settings: Record<string, string> = CLIENT): Promise<string> => {
+    const stream = (await networkOf(settings, world.clock)).connect(host, world.portOf('SECURE'))
+    t.teardown(() => void stream.destroy())
+    return await userOf(new Connection(stream, { clientId: 'test' }))
+  }
+  t.equal(await userAt('localhost'), 'ANONYMOUS')
+  await t.rejects(userAt('another.test'))
+  await t.rejects(userAt('localhost', { ...CLIENT, 'ssl.truststore.certificates': otherAuthority.certificate }))
 })
 
 test('the broker stops reading from a throttled TLS connection, and loses none of its requests', async t => {
