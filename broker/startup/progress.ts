@@ -1,5 +1,7 @@
-// The state of a broker, for probes, metrics and the messages during the start. Reading the state changes nothing.
+// The state of a broker, for probes, metrics and the messages during the start.
 
+import type { BrokerId } from '../../protocol/types.ts'
+import { NO_LEADER, type Partition, type Topic } from '../../replication/metadata/partition.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import type { Registration } from '../controller/registration.ts'
 import type { Services } from '../handlers/base/services.ts'
@@ -7,8 +9,16 @@ import type { QuorumFacts } from '../quorum/facts.ts'
 import { type Stage, waitingFor } from './waiting.ts'
 
 /** `ready` means registered, unfenced, and in contact with a controller within the session timeout. A node that is only
- *  a controller is ready while it leads the quorum or while the quorum's leader responds. */
-export type Readiness = 'ready' | 'starting' | 'fenced' | 'no-controller' | 'storage-failed' | 'stopping'
+ *  a controller is ready while it leads the quorum or while the quorum's leader responds. `catching-up`
+ *  needs moldau.ready.when.in.sync. */
+export type Readiness =
+  | 'ready'
+  | 'starting'
+  | 'fenced'
+  | 'no-controller'
+  | 'catching-up'
+  | 'storage-failed'
+  | 'stopping'
 
 interface Assembled {
   readonly services: Pick<Services, 'nodeId' | 'config' | 'clock' | 'catalog' | 'metadata'> & {
@@ -22,6 +32,9 @@ interface Assembled {
 export class Progress<T extends Assembled = Assembled> {
   stage: Stage = 'storage'
   assembled: T | null = null
+  /** A replica that falls behind later does not make the broker unready: under heavy load, that could take all brokers
+   *  out of a load balancer. */
+  #hasBeenInSync = false
 
   get readiness(): Readiness {
     if (this.stage === 'stopping') return 'stopping'
@@ -37,11 +50,22 @@ export class Progress<T extends Assembled = Assembled> {
     // The metadata does not contain the current registration, or the broker is fenced.
     if (self === undefined || self.fenced || self.brokerEpoch !== registration.brokerEpoch) return 'fenced'
     const silentMs = clock.monotonicMs() - registration.heardMs
-    return silentMs > config.get('broker.session.timeout.ms') ? 'no-controller' : 'ready'
+    if (silentMs > config.get('broker.session.timeout.ms')) return 'no-controller'
+    if (!config.get('moldau.ready.when.in.sync')) return 'ready'
+    this.#hasBeenInSync ||= isInSync(metadata.image.topicsById.values(), nodeId)
+    return this.#hasBeenInSync ? 'ready' : 'catching-up'
   }
 
   /** What the broker waits for, in one line; null if it waits for nothing. */
   get waitingFor(): string | null {
     return waitingFor(this.stage, this.assembled?.services.controller.metadataLog.quorumFacts ?? null)
   }
+}
+
+/** A partition without a leader does not count, because nothing can be copied until another broker returns. Nor does a
+ *  replica that a reassignment is still adding. */
+function isInSync(topics: Iterable<Topic>, nodeId: BrokerId): boolean {
+  const isBehind = ({ leader, replicas, isr, addingReplicas }: Partition): boolean =>
+    leader !== NO_LEADER && replicas.includes(nodeId) && !isr.includes(nodeId) && !addingReplicas.includes(nodeId)
+  return ![...topics].some(each => each.partitions.some(isBehind))
 }

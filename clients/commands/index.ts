@@ -37,6 +37,11 @@ export const COMMANDS: readonly Definition[] = [
     load: () => import('./security/quota.ts')
   },
   {
+    name: 'apply',
+    description: 'Give a cluster the topics, users and ACLs of a file.',
+    load: () => import('./apply.ts')
+  },
+  {
     name: 'cluster',
     description: 'Show the brokers, or balance, drain or replace them.',
     load: () => import('./cluster/cluster.ts')

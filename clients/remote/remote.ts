@@ -184,8 +184,7 @@ export class Remote {
       try {
         return await operation()
       } catch (error) {
-        const mayPass = isLost(error) || (error instanceof ResponseError && isRetriable(error.errorCode))
-        if (!mayPass || performance.now() + RETRY_MS > endMs) throw error
+        if (!mayPass(error) || performance.now() + RETRY_MS > endMs) throw error
         if (performance.now() - startMs > WAIT_NOTED_MS) this.#noteWait((error as Error).message)
         await new Promise(resolve => setTimeout(resolve, RETRY_MS))
       }
@@ -336,6 +335,11 @@ function versionsOf(node: Node): NonNullable<Node['versions']> {
 
 function isLost(error: unknown): boolean {
   return isFailure(error, 'ERR_REFUSED') || isFailure(error, 'ERR_DISCONNECTED') || isFailure(error, 'ERR_TIMEOUT')
+}
+
+/** Whether a later attempt may succeed. */
+export function mayPass(error: unknown): boolean {
+  return isLost(error) || (error instanceof ResponseError && isRetriable(error.errorCode))
 }
 
 function isCoordinatorChange(code: number): boolean {

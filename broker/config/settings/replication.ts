@@ -66,6 +66,16 @@ export const replicationSettings = {
     'The name of the machine on which this broker runs. Replicas of a partition share a machine only if there are fewer machines than replicas. A broker without this setting counts as a machine of its own.',
     { pattern: { like: /^\S{1,255}$/, says: 'a name of at most 255 characters without blanks' } }
   ),
+  'moldau.applied.users': list('', 'The users that moldau apply has added. The command sets this value.', {
+    update: 'cluster-wide'
+  }),
+  'moldau.applied.principals': list('', 'The principals whose ACLs moldau apply keeps. The command sets this value.', {
+    update: 'cluster-wide'
+  }),
+  'moldau.ready.when.in.sync': boolean(
+    false,
+    'Whether /readyz of a starting broker also waits until its replicas are in sync. A rolling restart can then continue as soon as the broker is ready.'
+  ),
   'moldau.balance.run': text(
     null,
     'The id of the running balance, drain or replace command of moldau cluster, which sets this value.',

@@ -51,6 +51,19 @@ export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
   throw new MoldauError('ERR_UNKNOWN_NAME', `the cluster has no node ${unknown}; its nodes are ${list}`)
 }
 
+/** Returns the registered brokers whose id is `count` or higher. Throws if one of them is a voter. */
+export async function brokersFrom(remote: Remote, count: number): Promise<BrokerId[]> {
+  const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
+  const leaving = brokers.map(each => each.brokerId).filter(id => id >= count)
+  const { voters } = await remote.persist(() => describeQuorum(remote))
+  const voter = voters.find(each => leaving.includes(each.nodeId))
+  if (voter === undefined) return leaving
+  throw new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `broker ${voter.nodeId} is a voter, so the cluster cannot shrink to ${count}`
+  )
+}
+
 /** Returns the steps that remove the drained or replaced nodes from the cluster. Throws if that is not possible.
  *  `earlier` are the steps that were planned before the voters changed. */
 export async function removalSteps(
@@ -108,7 +121,7 @@ export async function performStep(remote: Remote, goal: Goal, { action, nodeId }
 
 /** Unregisters the node as a controller and then as a broker. With this order, repeating an interrupted command still
  *  finds the node. */
-async function unregister(remote: Remote, nodeId: BrokerId): Promise<void> {
+export async function unregister(remote: Remote, nodeId: BrokerId): Promise<void> {
   const check = ({ errorCode, errorMessage }: ResponseOf<typeof unregisterBroker>): void => {
     if (!UNREGISTERED.includes(errorCode)) throw new ResponseError(errorCode, `node ${nodeId}`, errorMessage, 'ALTER')
   }

@@ -10,11 +10,13 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printJson, printLine, printTable } from '../base/print.ts'
+import { defineCanStop } from './can-stop.ts'
 import { defineMoves } from './moves.ts'
 
 export function define(command: Command): void {
   withOutput(withConnection(command)).action(show)
   defineMoves(command)
+  defineCanStop(command)
 }
 
 async function show(flags: ConnectionFlags & OutputFlags): Promise<void> {

@@ -1,13 +1,13 @@
-// moldau cluster balance, drain and replace: move partitions between brokers while clients work.
+// moldau cluster balance, drain, shrink and replace: move partitions between brokers while clients work.
 import { randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
-import { parseAge, plainBytes } from '../../../broker/config/units.ts'
+import { plainBytes } from '../../../broker/config/units.ts'
 import { keepingAlive, systemClock } from '../../../broker/runtime/clock.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { MoveProgress } from '../../admin/balance/execution.ts'
 import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts'
-import { checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
+import { brokersFrom, checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
 import { stopRun } from '../../admin/balance/run-state.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
@@ -23,6 +23,7 @@ import { interrupts } from '../base/interrupt.ts'
 import { note, printJson, printLine } from '../base/print.ts'
 import { Progress } from '../base/progress.ts'
 import { parseCount, parsed, parsedList } from '../base/record-flags.ts'
+import { parseDuration } from '../base/waiting.ts'
 import { printPlan, warnOfLowRate } from './plan.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
@@ -63,6 +64,10 @@ export function defineMoves(cluster: Command): void {
     .action((nodes: BrokerId[], { replicationFactor }: Flags, command: Command) =>
       run({ kind: 'drain', nodes, replicationFactor }, command)
     )
+  withMoveFlags(cluster.command('shrink'))
+    .description('Drain all brokers whose id is COUNT or higher, before they are stopped for good.')
+    .argument('<COUNT>', 'how many brokers stay, if their ids begin with 0', parsed('COUNT', parseCount))
+    .action(shrink)
   withMoveFlags(cluster.command('replace'))
     .description('Move the replicas and the voter role of one node to another node.')
     .argument('<OLD>', 'the id of a running or dead node', parsed('OLD', parseNodeId))
@@ -83,7 +88,7 @@ function withMoveFlags(command: Command): Command {
     .addHelpText('after', HELP)
 }
 
-function parseNodeId(text: string): BrokerId {
+export function parseNodeId(text: string): BrokerId {
   if (/^\d{1,10}$/.test(text)) return Number(text)
   throw new MoldauError('ERR_USAGE', `'${text}' is not a node id; 'moldau cluster' lists the ids`)
 }
@@ -95,17 +100,19 @@ function parseRate(text: string): number {
   throw new MoldauError('ERR_USAGE', `'${text}' is not a rate of at least 1KB, such as 50MB, or off`)
 }
 
-function parseDuration(text: string): number {
-  const ms = text === '0' ? 0 : parseAge(text)
-  if (ms !== null) return ms
-  throw new MoldauError('ERR_USAGE', `'${text}' is not a time such as 3s or 1m`)
-}
-
 async function run(goal: Goal, command: Command): Promise<void> {
   // If the parent command `cluster` defines the same option, such as --bootstrap, commander stores its value on the
   // parent command.
   const flags = command.optsWithGlobals<Flags>()
   await keepingAlive(withRemote(flags, remote => (flags.stop ? stop(remote, flags) : reach(remote, goal, flags))))
+}
+
+async function shrink(count: number, _: Flags, command: Command): Promise<void> {
+  const flags = command.optsWithGlobals<Flags>()
+  const nodes = flags.stop ? [] : await withRemote(flags, remote => brokersFrom(remote, count))
+  if (nodes.length > 0 || flags.stop) await run({ kind: 'drain', nodes }, command)
+  else if (flags.output === 'json') printJson({ outcome: 'done', moves: [], finishedMoves: 0, cordoned: [], steps: [] })
+  else printLine(`no broker has the id ${count} or a higher one`)
 }
 
 async function stop(remote: Remote, { output }: Flags): Promise<void> {

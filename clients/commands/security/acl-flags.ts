@@ -93,6 +93,17 @@ export function rightsOf(flags: AclFlags, ofRoles: 'all' | 'essential'): Right[]
   })
 }
 
+/** The ACLs that `acl allow` or `acl deny` adds. */
+export function aclsOf(
+  permission: NamedAcl['permission'],
+  principal: string,
+  flags: AclFlags & { readonly host?: readonly string[] }
+): NamedAcl[] {
+  const rights = rightsOf(flags, permission === 'ALLOW' ? 'all' : 'essential')
+  for (const right of rights) checkNoPattern(right)
+  return rights.flatMap(right => (flags.host ?? [WILDCARD]).map(host => ({ principal, permission, ...right, host })))
+}
+
 /** Refuses a name such as orders*, which would match only a resource with a star in its name. */
 export function checkNoPattern({ resourceName, patternType }: Resource): void {
   if (!resourceName.includes(WILDCARD) || (resourceName === WILDCARD && patternType === 'LITERAL')) return
@@ -109,7 +120,7 @@ function collectNames(text: string, earlier: readonly string[] = []): readonly s
 }
 
 /** Accepts describe-configs, DESCRIBE_CONFIGS and DescribeConfigs. */
-function collectOperations(text: string, earlier: readonly Operation[] = []): readonly Operation[] {
+export function collectOperations(text: string, earlier: readonly Operation[] = []): readonly Operation[] {
   const letters = (name: string): string => name.replace(/[\s_-]/g, '').toUpperCase()
   const operations = text.split(',').map(typed => {
     const found = OPERATIONS.find(each => letters(each) === letters(typed))

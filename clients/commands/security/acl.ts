@@ -1,6 +1,6 @@
 // moldau acl: list, allow, deny, remove, check.
 import { type Command, Option } from 'commander'
-import { EVERY_USER, OPERATIONS_OF, WILDCARD } from '../../../protocol/acls.ts'
+import { EVERY_USER, OPERATIONS_OF } from '../../../protocol/acls.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type AccessQuestion, checkAccess } from '../../admin/access-check.ts'
 import {
@@ -25,7 +25,7 @@ import { note, printJson, printLine, printTable } from '../base/print.ts'
 import { collectWords } from '../base/settings-text.ts'
 import {
   type AclFlags,
-  checkNoPattern,
+  aclsOf,
   collectHosts,
   namesOperations,
   parsePrincipal,
@@ -116,11 +116,7 @@ async function selected(remote: Remote, selections: readonly AclSelection[]): Pr
 }
 
 async function add(permission: NamedAcl['permission'], principal: string, flags: ChangeFlags): Promise<void> {
-  const rights = rightsOf(flags, permission === 'ALLOW' ? 'all' : 'essential')
-  for (const right of rights) checkNoPattern(right)
-  const acls = rights.flatMap(right =>
-    (flags.host ?? [WILDCARD]).map(host => ({ principal, permission, ...right, host }))
-  )
+  const acls = aclsOf(permission, principal, flags)
   await withRemote(flags, remote => addAcls(remote, acls))
   report('added', acls, flags)
   if (permission === 'ALLOW' && flags.consumer && flags.group === undefined) {

@@ -1,0 +1,68 @@
+// When nodes can be stopped, and the commands that go before a stop: `cluster can-stop` and `cluster shrink`.
+import { test } from 'tap'
+import { type StopFacts, stopObstacle } from '../../../clients/admin/stop-check.ts'
+import { startCluster } from '../../../clients/index.ts'
+import { shows } from '../../harness/shows.ts'
+import { run } from '../commands/command-process.ts'
+
+function facts(replicas: number[], isr: number[], minInSync: number): StopFacts {
+  return { partitions: [{ topic: 'a', partition: 0, replicas, isr, minInSync }], voters: [] }
+}
+
+function voters(count: number, ...stopped: number[]): StopFacts {
+  const all = Array.from({ length: count }, (_, nodeId) => ({ nodeId, isRunning: !stopped.includes(nodeId) }))
+  return { partitions: [], voters: all }
+}
+
+test('a node cannot stop while a partition needs it for its minimum', async t => {
+  const oneBehind = facts([0, 1, 2], [1, 2], 2)
+  t.equal(
+    stopObstacle(oneBehind, [2]),
+    'without node 2, a:0 would be below min.insync.replicas, because broker 0 is not in sync'
+  )
+  t.equal(stopObstacle(oneBehind, [0]), null, 'the node that is behind')
+  t.equal(stopObstacle(oneBehind, [3]), null, 'a node without a replica')
+  t.equal(stopObstacle(facts([0, 1, 2], [0, 1, 2], 2), [2, 1, 0]), null)
+  t.equal(stopObstacle(facts([0, 1, 2], [1, 2], 1), [2]), null)
+  t.match(stopObstacle(facts([0, 1, 2], [2], 2), [2]), /broker 0, 1 is not in sync/, 'the last replica')
+})
+
+test('what can never do without a node does not keep it', async t => {
+  t.equal(stopObstacle(facts([0], [0], 1), [0]), null)
+  t.equal(stopObstacle(facts([0, 1], [0], 2), [0]), null)
+  t.equal(stopObstacle(voters(1), [0]), null)
+  t.equal(stopObstacle(voters(2), [0]), null)
+})
+
+test('a voter cannot stop while the majority needs it', async t => {
+  t.equal(
+    stopObstacle(voters(3, 0), [2]),
+    'without node 2, the voters would have no majority, because voter 0 is not running'
+  )
+  t.equal(stopObstacle(voters(3, 0), [0]), null)
+  t.equal(stopObstacle(voters(3, 0), [7]), null)
+  t.equal(stopObstacle(voters(5, 0), [2]), null)
+  t.match(stopObstacle(voters(5, 0, 1), [2]), /no majority/)
+})
+
+test('a node that is restarted earlier counts as in sync', async t => {
+  t.equal(stopObstacle(facts([0, 1, 2], [0, 1], 2), [2, 1, 0]), null)
+  t.match(stopObstacle(facts([0, 1, 2], [0, 2], 2), [2, 1, 0]), /^without node 2/)
+  t.equal(stopObstacle(voters(3, 2), [2, 1, 0]), null)
+  t.match(stopObstacle(voters(3, 1), [2, 1, 0]), /^without node 2/)
+})
+
+test('the commands ask a running cluster', async t => {
+  const cluster = await startCluster({ topics: ['orders:1'] })
+  t.teardown(() => cluster.stop())
+  await cluster.node(3).stop()
+  const [refused, voter, nothing] = await Promise.all(
+    ['can-stop 2', 'shrink 3', 'shrink 4'].map(words => run(cluster.node(1), ['cluster', ...words.split(' ')]))
+  )
+  shows(t, refused, { code: 1, err: /^moldau: without node 2, .*orders:0.* broker 3 is not in sync\n$/ })
+  shows(t, voter, { code: 1, err: 'moldau: broker 3 is a voter, so the cluster cannot shrink to 3\n' })
+  t.equal(`${nothing?.out}`, 'no broker has the id 4 or a higher one\n')
+  const waiting = run(cluster.node(1), ['cluster', 'can-stop', '2', '--wait', '1m'])
+  await cluster.restart(3)
+  t.equal(`${(await waiting).out}`, 'node 2 can stop\n')
+})
