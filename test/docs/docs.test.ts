@@ -83,6 +83,17 @@ test('the log event scanner finds event names in source code', t => {
   t.end()
 })
 
+test('the chart has the version of the package, and the alert rules of the documentation', t => {
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const versions = readFileSync('chart/Chart.yaml', 'utf8').match(/(?<=^(version|appVersion): )\S+/gm) ?? []
+  t.strictSame([...versions], [version, version])
+  // Helm reads no file outside of the chart.
+  const [rules, copy] = [readFileSync('docs/alerts.yml', 'utf8'), 'chart/files/alerts.yml']
+  if (process.env.UPDATE === '1') writeFileSync(copy, rules)
+  t.ok(readFileSync(copy, 'utf8') === rules, `${copy} is current; UPDATE=1 writes it`)
+  t.end()
+})
+
 test('the README does not exceed its maximum number of lines', t => {
   const lines = readFileSync('README.md', 'utf8').split('\n')
   t.ok(lines.length <= README_LINES + 1, `${lines.length} lines`)

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { endAll } from '../../scripts/kafka/process.ts'
 import { findTools, Tools } from '../../scripts/kafka/tools.ts'
+import { chart } from './chart/chart.ts'
 import { commands } from './clients/commands.ts'
 import { compression } from './clients/compression.ts'
 import { kafkajs } from './clients/kafkajs.ts'
@@ -87,6 +88,7 @@ const suites: Suite[] = [
   upgradeFromFirst,
   securing,
   container,
+  chart,
   alerts,
   wine,
   librdkafka,

@@ -1,0 +1,112 @@
+# Alert rules for Prometheus. docs/metrics.md explains the metrics and what to do.
+groups:
+  - name: moldau
+    rules:
+      # Every other rule reads metrics of living nodes. A job with another name is recognized by its earlier metrics.
+      - alert: MoldauNodeDown
+        expr: up{job=~".*moldau.*"} == 0 or (up == 0 and on (job, instance) last_over_time(moldau_heap_used_bytes[1d]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer. Start it, or check its HTTP listener and the login of Prometheus."
+      # Service discovery removes dead targets, and `up` with them.
+      - alert: MoldauAllNodesDown
+        expr: (group by (job, namespace) (last_over_time(moldau_heap_used_bytes[1d]) or up{job=~".*moldau.*"}) unless group by (job, namespace) (moldau_heap_used_bytes)) or on () absent(moldau_heap_used_bytes)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: No node of the cluster answers.
+      - alert: MoldauBrokersFenced
+        expr: kafka_controller_kafkacontroller_fencedbrokercount > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} registered brokers are out of service. Start them, or remove them with moldau cluster drain --remove."
+      - alert: MoldauNoController
+        expr: sum by (job, namespace) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster has {{ $value }} active controllers instead of 1.
+      - alert: MoldauPartitionsWithoutLeader
+        expr: sum by (job, namespace) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} partitions have no leader. Start the brokers that have their replicas."
+      - alert: MoldauWritesRefused
+        expr: sum by (job, namespace) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} partitions have too few in-sync replicas for acks=all."
+      - alert: MoldauUnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} have replicas out of sync."
+      - alert: MoldauLogFailed
+        expr: kafka_server_replicamanager_offlinereplicacount > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} logs on {{ $labels.instance }} have failed. Check its disk."
+      - alert: MoldauDiskLow
+        expr: moldau_disk_free_bytes < 2 * moldau_disk_reserve_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is nearly full. Below its reserve it takes no records.
+      - alert: MoldauBusy
+        expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The event loop of {{ $labels.instance }} is busy for more than 90 % of the time.
+      - alert: MoldauGroupBehind
+        expr: max by (job, namespace, consumergroup, topic) (moldau_group_lag_seconds) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.consumergroup }} reads records of {{ $labels.topic }} that are {{ $value | humanizeDuration }} old.
+      - alert: MoldauDeadLettersNotWritten
+        expr: sum by (job, namespace, consumergroup, topic) (rate(moldau_share_dead_letter_failures_total[2m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log has the reason.
+      - alert: MoldauQueueRecordsFail
+        expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Records of {{ $labels.topic }} have reached the limit of deliveries in group {{ $labels.consumergroup }}.
+      - alert: MoldauShareSessionsRefused
+        expr: rate(moldau_share_sessions_refused_total[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Workers get no records from {{ $labels.instance }}. Raise group.share.max.share.sessions.
+      - alert: MoldauHangingTransaction
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A transaction on {{ $labels.instance }} holds back consumers. Run moldau transaction list.
+      - alert: MoldauCertificateExpires
+        expr: moldau_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate {{ $labels.subject }} of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left. Replace it.
+      # Certificate and key may arrive in two files, so a refusal of a few seconds is normal.
+      - alert: MoldauSecurityChangeRefused
+        expr: moldau_security_change_refused == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Listener {{ $labels.listener }} on {{ $labels.instance }} refuses its new certificates or settings, and the next start would use them. The log event security-change-refused says why.
+      - alert: MoldauLoginsFail
+        expr: rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 1 or rate(moldau_http_logins_total{result="failed"}[5m]) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: More than one login per second fails on {{ $labels.instance }}. Its log names the addresses.

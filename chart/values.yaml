@@ -1,0 +1,124 @@
+# docs/kubernetes.md explains these values, and values.schema.json checks them.
+
+# The number of brokers. Without separate controllers: 1, or 3 and more.
+replicas: 3
+
+# How many of the first brokers vote: 1, 3 or 5. It is fixed at the first install. Empty: 3, or 1 for a single broker.
+# Set it only if the chart is rendered without access to the cluster, as by `helm template` or Argo CD.
+firstVoters: null
+
+controllers:
+  # 3 or 5 for controllers in pods of their own. It is fixed at the first install.
+  replicas: 0
+  volumeSize: 2Gi
+  resources:
+    requests: { cpu: 100m, memory: 512Mi }
+    limits: { memory: 512Mi }
+
+image:
+  repository: moldau
+  # Empty: the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Half of the memory limit is the heap. The broker derives its caches and its limits on clients from both.
+resources:
+  requests: { cpu: 250m, memory: 1Gi }
+  limits: { memory: 1Gi }
+
+# One volume for each pod. Kubernetes does not let an upgrade change these two values.
+volume:
+  size: 10Gi
+  # Empty: the default class of the cluster.
+  storageClass: ""
+
+# Settings of all nodes, by Kafka's names. A change restarts the pods one at a time.
+settings: {}
+#  log.retention.hours: 24
+
+# Topics, users and ACLs are applied after each install and upgrade.
+topics: []
+#  - name: orders
+#    partitions: 6
+#    settings: { retention.ms: 7d }
+
+users: []
+#  - name: shop
+#    passwordSecret: ''  # a Secret with the key `password`; empty: the chart generates one
+
+acls: []
+#  - { user: shop, producer: true, topics: [orders] }
+#  - { user: shop, consumer: true, topics: [orders], groups: [billing] }
+
+security:
+  # TLS on every port, SCRAM logins, and ACLs.
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt. Empty: the chart makes an authority and a certificate.
+  tlsSecret: ""
+  # An issuer of cert-manager, such as { name: own-authority, kind: ClusterIssuer }, instead of tlsSecret.
+  issuerRef: {}
+  # A Secret with one key for each user, including moldau-node and admin. Empty: the chart generates the passwords.
+  passwordSecret: ""
+
+# Access from outside of Kubernetes, through one Service for each broker and one for the first connection.
+external:
+  enabled: false
+  # NodePort or LoadBalancer.
+  type: NodePort
+  # The name under which clients reach a broker; {id} stands for its number. Empty with NodePort: the node's address.
+  host: ""
+  # The name of the Service for the first connection, if clients use one. The certificate includes it.
+  bootstrapHost: ""
+  # With NodePort: the port for the first connection. Broker 0 has the next one, and so on.
+  nodePort: 31090
+  # For each Service. {host} stands for its name, and {id} for the broker's number or `bootstrap`.
+  annotations: {}
+  loadBalancerSourceRanges: []
+  # Without security.enabled, everyone who reaches these ports can read and delete everything.
+  allowWithoutLogins: false
+
+# Both need the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+
+# preferred: pods use different nodes and zones where possible. required: a pod waits rather than share a node.
+spread: preferred
+
+# These two create objects outside of the namespace. Switch them off if you lack the right for that.
+# Reads the zone of a pod's node for broker.rack, with a ClusterRole that may get nodes.
+readNodeZone: true
+# Refuses `kubectl scale`, which would not move the replicas first, with a ValidatingAdmissionPolicy (Kubernetes 1.30).
+refuseManualScaling: true
+
+# Bytes per second that each broker copies before the number of brokers goes down, or 'off'.
+drainThrottle: 50MB
+
+# A pod that is told to stop waits up to this long, less one minute, until its partitions can do without it.
+terminationGracePeriodSeconds: 600
+
+fullnameOverride: ""
+clusterDomain: cluster.local
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+nodeAffinity: {}
+priorityClassName: ""
+# On OpenShift, which chooses the user itself, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+# For the container of each node, for example for the files and secrets that `settings` name.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

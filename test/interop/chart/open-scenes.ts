@@ -1,0 +1,83 @@
+// Releases of the other shapes: one broker that becomes three, and separate controllers.
+import assert from 'node:assert/strict'
+import type { QuorumDescription } from '../../../clients/remote/quorum.ts'
+import { until } from '../frame/suite.ts'
+import { succeeds } from './control-plane.ts'
+import { kafkaWith, Load, PARTITIONS } from './load.ts'
+import { Release, type Stage, WAIT_MS } from './release.ts'
+
+const topics = [{ name: 'orders', partitions: PARTITIONS }]
+
+async function install(release: Release): Promise<void> {
+  await release.stage.plane.addNamespace(release.namespace)
+  await release.setValues({})
+  await release.moldau('topic create greetings')
+  await release.moldau('produce greetings', 'hello\n')
+  assert.equal(await release.moldau('consume greetings --exit'), 'hello\n')
+}
+
+export async function playGrown(stage: Stage): Promise<void> {
+  const release = new Release(stage, 'grown', { replicas: 1, readNodeZone: false, topics })
+  let load!: Load
+  await release.scene('one broker takes a record', () => install(release))
+  await release.scene('1 to 3', async () => {
+    load = new Load(kafkaWith({ brokers: [release.bootstrap] }))
+    await release.setValues({ replicas: 3 })
+    assert.deepEqual(await release.voters(), [0, 1, 2])
+    await release.moldau('cluster balance --replication-factor 3 --measure 0s')
+    await release.moldau('config set broker min.insync.replicas=2')
+    await load.checkNothingIsLost(release)
+  })
+  await release.scene('the first broker loses its volume, and founds no second cluster', async () => {
+    const directory = async (): Promise<string | undefined> =>
+      (await release.json<QuorumDescription>('quorum describe')).voters.find(each => each.nodeId === 0)?.directoryId
+    const before = await directory()
+    await release.lose(0, { withVolume: true })
+    await until(
+      'the new volume votes',
+      WAIT_MS,
+      async () => ![before, undefined].includes(await directory()) || undefined
+    )
+    assert.deepEqual(await release.voters(), [0, 1, 2])
+    await load.checkNothingIsLost(release)
+  })
+  load?.stop()
+  await release.scene('a rollback to one broker is refused', async () => {
+    assert.notEqual((await release.tool('helm', 'rollback', 'moldau', '1')).code, 0)
+    await release.logged('check', 'is a voter, so the cluster cannot shrink to 1')
+    assert.notEqual(release.uidOf(2), undefined)
+    await succeeds(release.tool('helm', 'uninstall', 'moldau'))
+  })
+}
+
+export async function playSeparate(stage: Stage): Promise<void> {
+  const release = new Release(stage, 'separate', { replicas: 3, controllers: { replicas: 3 }, topics })
+  await release.scene('three controllers and three brokers take a record', async () => {
+    await install(release)
+    assert.deepEqual(await release.voters(), [1000, 1001, 1002])
+  })
+  await release.scene('rolling update, and a controller that loses its volume', async () => {
+    const load = new Load(kafkaWith({ brokers: [release.bootstrap] }))
+    try {
+      await release.setValues({ settings: { 'num.partitions': 2 } })
+      assert.equal(load.fewestInSync, 2)
+      await release.lose('controller-0', { withVolume: true })
+      await load.checkNothingIsLost(release)
+    } finally {
+      load.stop()
+    }
+  })
+  await release.scene('a new install with security.enabled finds the volumes', async () => {
+    const secured = { security: { enabled: true } }
+    assert.match((await release.tryValues(secured)).stderr, /security.enabled cannot change/)
+    await succeeds(release.tool('helm', 'uninstall', 'moldau', '--cascade=foreground', '--wait'))
+    await release.setValues(secured)
+    assert.equal(await release.moldau('consume greetings --exit'), 'hello\n')
+  })
+  await release.scene('a drained broker takes replicas again', async () => {
+    await release.setValues({ replicas: 4 })
+    await release.setValues({ replicas: 3 })
+    await release.setValues({ replicas: 4 })
+    await release.moldau('topic create wide -r 4')
+  })
+}

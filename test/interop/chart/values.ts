@@ -1,0 +1,42 @@
+// What Helm says to the chart without a cluster: its lint, and the messages for wrong values.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { run } from '../../../scripts/kafka/process.ts'
+import type { Checks } from '../frame/suite.ts'
+import { succeeds } from './control-plane.ts'
+import { CHART } from './release.ts'
+
+const SECURE = 'security.enabled=true'
+const WRONG: readonly (readonly [values: string, message: RegExp])[] = [
+  ['replicaCount=3', /replicaCount/],
+  ['replicas=0', /replicas.*minimum/],
+  ['replicas=2', /needs separate controllers/],
+  ['replicas=3,firstVoters=5', /at least 5/],
+  ['controllers.replicas=1', /controllers.replicas/],
+  ['security.enable=true', /enable/],
+  ['resources.limits.memory=512m', /limits.memory/],
+  ['users[0].name=shop', /users needs security.enabled/],
+  ['security.tlsSecret=own', /tlsSecret needs security.enabled/],
+  ['settings.ssl\\.client\\.auth=required', /ssl.client.auth needs security.enabled/],
+  ['settings.listeners=PLAINTEXT://:1', /sets listeners itself/],
+  [`${SECURE},settings.super\\.users=User:a`, /sets super.users itself/],
+  [`${SECURE},users[0].name=moldau-node`, /login of the nodes/],
+  [`${SECURE},acls[0].user=shop,acls[0].producer=true`, /acls\[0\] needs/],
+  ['topics[0].name=a,topics[1].name=a', /a is listed twice/],
+  ['topics[0].name=a,topics[0].replicas=4', /more than there are brokers/],
+  ['external.enabled=true', /allowWithoutLogins/],
+  [`${SECURE},external.enabled=true`, /external.host is needed/],
+  [`${SECURE},external.enabled=true,external.type=LoadBalancer,external.host=a`, /a name for each broker/]
+]
+
+export async function checkValues(scratch: string, checks: Checks): Promise<void> {
+  const helm = (...args: string[]) => run('helm', args, { env: { HOME: scratch, KUBECONFIG: join(scratch, 'none') } })
+  await checks.check('helm lint accepts the chart', () => succeeds(helm('lint', '--strict', CHART)))
+  await checks.check('wrong values are refused with their name and a reason', async () => {
+    for (const [values, message] of WRONG) {
+      const { code, stderr } = await helm('template', CHART, '--set', values)
+      assert.equal(code, 1, values)
+      assert.match(stderr, message)
+    }
+  })
+}
