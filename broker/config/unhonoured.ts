@@ -102,7 +102,7 @@ const PROTECTIONS: readonly Protection[] = [
 
 /** Access control that only other products or plug-ins have. */
 const OTHER_ACCESS_CONTROL =
-  /^(ldap\.|ranger\.|(confluent|opa|strimzi)\.authoriz|confluent\.metadata\.server\.(authentication|token)|confluent\.(.+\.)?ip\.filter|java\.security\.policy$)/
+  /^(ldap\.|ranger\.|(confluent|opa|strimzi)\.authoriz|confluent\.metadata\.server\.(authentication|token)|confluent\.(.+\.)?ip\.filter)/
 /** Restrictions of TLS that only Java has. */
 const OTHER_TLS_RULES =
   /^(ssl\.(.+\.)?(crl|ocsp|revocation)|(enable\.fips|security\.providers|java\.security\.properties|ocsp\.enable|com\.sun\.net\.ssl\.checkrevocation)$|jdk\.(tls|certpath)\.disabledalgorithms$)/
@@ -202,7 +202,11 @@ function listenersMeantBy(prefix: string, config: Config): readonly Listener[] {
 function hasValue(config: Config, { name }: Listener, key: BrokerKey, text: string): boolean {
   const plain = (value: unknown): string => String(value).replace(/\s/g, '').toLowerCase()
   const values = differsByListener(key) ? MECHANISMS.map(each => config.ofListener(name, key, each)) : [config.get(key)]
-  return values.some(each => plain(each) === plain(text))
+  // A list protects as well if it has only a part of the entries.
+  const asked = plain(text).split(',')
+  const isPart = (value: unknown) =>
+    Array.isArray(value) && value.length > 0 && value.every(each => asked.includes(plain(each)))
+  return values.some(each => plain(each) === plain(text) || isPart(each))
 }
 
 /** Whether the broker has each listener with TLS or logins that the list names. */

@@ -1,9 +1,13 @@
 // `moldau image`: what the scripts in container/ need from the program. The command is not in the help.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Command } from 'commander'
+import { loadConfig } from '../../broker/config/config.ts'
 import { completeSources } from '../../broker/config/images/complete.ts'
 import { withoutClusterId } from '../../broker/config/sources/environment.ts'
 import { systemRandom } from '../../broker/runtime/clock.ts'
-import { type FormatOptions, format } from '../../broker/startup/format.ts'
+import { type FormatOptions, formatNode } from '../../broker/startup/format.ts'
+import { META_PROPERTIES } from '../../storage/catalog/directory/checkpoints.ts'
 import { fileOfKafkaScript } from './arguments.ts'
 import { ownData } from './own-data.ts'
 
@@ -34,13 +38,10 @@ export function define(command: Command): void {
     .action(async (flags: Omit<FormatOptions, 'file'> & { readonly config: string }) => {
       const named = { file: fileOfKafkaScript(flags.config), isFileFirst: true, env: withoutClusterId(process.env) }
       const { sources } = await completeSources(named)
-      printLine(
-        await format({
-          ...flags,
-          ...sources,
-          standalone: flags.standalone === true,
-          ignoreFormatted: flags.ignoreFormatted === true
-        })
-      )
+      const { config } = loadConfig(sources)
+      // Start commands format at each start, often with a new random id.
+      if (existsSync(join(config.dataDirectory, META_PROPERTIES)) && flags.ignoreFormatted)
+        return printLine(`log directory ${config.dataDirectory} is already formatted`)
+      printLine(await formatNode(config, { ...flags, standalone: flags.standalone === true }))
     })
 }

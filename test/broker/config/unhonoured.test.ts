@@ -70,6 +70,7 @@ test('other values without effect do not stop the start', async t => {
     [TLS, 'ssl.trustmanager.algorithm=SunX509'],
     [TLS, 'listener.name.other.ssl.client.auth=required'],
     [TLS, 'listener.name.out_tls.ssl.client.auth=required'],
+    [`${SASL}\nsasl.enabled.mechanisms=PLAIN`, 'KAFKA_SSL_ENABLED_MECHANISMS=PLAIN,SSL'],
     [MUTUAL, 'ssl.client.authentication=required'],
     [SASL, 'listener.name.sasl_plaintext.plain.connections.max.reauth.ms=1000']
   ] as const) {

@@ -181,6 +181,7 @@ END
   check "configure and launch start the broker behind $entry" until_logged 'KafkaServer id=1. started'
   check "the formatted volume is used behind $entry" grep -q 'formatted log directory /data' "$scratch/log"
   check "a topic can be created behind $entry" "${moldau[@]}" topic create orders -b 172.31.0.2:9093
+  check "configure can run again behind $entry" inside /etc/confluent/docker/configure
   reset
 done
 
