@@ -1,11 +1,12 @@
 // TLS for the HTTP server, with the certificate and the TLS settings of the listener in moldau.http.tls.listener.
 import type { IncomingMessage, RequestListener } from 'node:http'
 import { createServer, type Server } from 'node:https'
+import type { Duplex } from 'node:stream'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { type Listener, usesSasl, usesTls } from '../config/endpoints.ts'
 import { isLoopback } from '../net/network.ts'
-import { type TlsPeer, trustFault } from '../net/tls.ts'
+import { serverSocket, type TlsPeer, trustFault } from '../net/tls.ts'
 import type { ListenerTls } from '../security/tls/listener-tls.ts'
 
 const HANDSHAKE_MS = 10_000
@@ -23,13 +24,27 @@ export class Https {
   createServer(handler: RequestListener): Server {
     const limits = { handshakeTimeout: HANDSHAKE_MS, keepAliveTimeout: KEEP_ALIVE_MS }
     const server = createServer({ ...this.#tls.options, ...limits }, handler)
-    server.prependListener('secureConnection', socket => {
-      if (this.#tls.current.verifyAgain === undefined || this.#tls.current.clientAuth === 'none') return
-      socket.authorized ||= trustFault(socket, 'client', this.#tls.current) === null
+    const [accept] = server.listeners('connection')
+    server.removeAllListeners('connection').on('connection', (plain: Duplex) => {
+      if (this.#tls.current.verifyAgain === undefined) accept?.call(server, plain)
+      else this.#acceptWithSecondCheck(server, plain)
     })
     const unsubscribe = this.#tls.onChange(() => server.setSecureContext(this.#tls.options))
     server.once('close', unsubscribe)
     return server
+  }
+
+  /** Node's own server would refuse the clients of all but one authority of a name. */
+  #acceptWithSecondCheck(server: Server, plain: Duplex): void {
+    const tls = this.#tls.current
+    const socket = serverSocket(plain, tls, false)
+    const close = (): void => void socket.destroy()
+    socket.on('error', close).once('end', close).setTimeout(HANDSHAKE_MS, close)
+    socket.once('secure', () => {
+      socket.off('end', close).off('timeout', close).setTimeout(0)
+      socket.authorized = tls.clientAuth !== 'none' && trustFault(socket, 'client', tls) === null
+      server.emit('secureConnection', socket)
+    })
   }
 
   /** True if ssl.client.auth of the listener is `required`, and the client has sent no trusted certificate. */

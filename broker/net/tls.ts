@@ -51,15 +51,8 @@ export function nodeTls() {
 export function acceptTls(plain: ByteStream, hello: Buffer, tls: ServerTls): Promise<Encrypted | null> {
   const transport = transportOf(plain)
   transport.unshift(hello)
-  const { context, clientAuth } = tls
-  const socket = new (nodeTls().TLSSocket)(transport, {
-    isServer: true,
-    secureContext: context,
-    requestCert: clientAuth !== 'none',
-    rejectUnauthorized: clientAuth === 'required'
-  })
-  // Without a tls.Server, Node reports an invalid TLS record only through this event, and leaves the socket open.
-  socket.on('_tlsError', error => socket.destroy(error))
+  const { clientAuth } = tls
+  const socket = serverSocket(transport, tls, clientAuth === 'required')
   const stream = streamOf(socket, plain)
   return new Promise((resolve, reject) => {
     const refuse = (reason: string): void => {
@@ -77,6 +70,37 @@ export function acceptTls(plain: ByteStream, hello: Buffer, tls: ServerTls): Pro
       if (fault !== null) refuse(fault)
       else resolve({ stream, certificate: clientAuth === 'none' ? undefined : socket.getPeerX509Certificate() })
     })
+  })
+}
+
+/** Begins the server's side of a handshake. The caller must check the client's certificate, with `clientFault`. */
+export function serverSocket(transport: Duplex, tls: ServerTls, needsCertificate: boolean): TLSSocket {
+  const socket = new (nodeTls().TLSSocket)(transport, {
+    isServer: true,
+    secureContext: tls.context,
+    requestCert: tls.clientAuth !== 'none',
+    rejectUnauthorized: needsCertificate
+  })
+  // Without a tls.Server, Node reports an invalid TLS record only through this event, and leaves the socket open.
+  socket.on('_tlsError', error => socket.destroy(error))
+  if (tls.verifyAgain !== undefined) ignoreWrongAuthority(socket)
+  return socket
+}
+
+/**
+ * OpenSSL keeps the error of the signature that it checked with the wrong authority. If the rest of the handshake has
+ * not arrived yet, Node takes this error for a failure, and closes the socket. If the handshake has really failed, it
+ * never ends, whatever is ignored here.
+ */
+function ignoreWrongAuthority(socket: TLSSocket): void {
+  const { ssl } = socket as unknown as { ssl: { onerror(error: Error & { library?: string }): void } }
+  const { onerror } = ssl
+  ssl.onerror = error => {
+    ssl.onerror = onerror
+    if (error.library === 'SSL routines') ssl.onerror(error)
+  }
+  socket.once('secure', () => {
+    ssl.onerror = onerror
   })
 }
 

@@ -1,7 +1,7 @@
 // A TLS handshake in memory, which shows whether two configurations can connect to each other.
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { type ClientTls, clientFault, nodeTls, type ServerTls, tlsReason, trustFault } from './tls.ts'
+import { type ClientTls, clientFault, nodeTls, type ServerTls, serverSocket, tlsReason, trustFault } from './tls.ts'
 
 /** Why each side could not play its role, or null. If the sides share no version or no cipher suite, both fail. */
 export interface HandshakeFaults {
@@ -14,11 +14,9 @@ const CLOSED = 'the connection was closed'
 /** Host names are not checked. */
 export async function tryHandshake(client: ClientTls, server: ServerTls): Promise<HandshakeFaults> {
   const [near, far] = connectedPair()
-  const { connect, TLSSocket } = nodeTls()
   // Each side goes on with a peer that it does not trust, so that one handshake judges both certificates.
-  const requestCert = server.clientAuth !== 'none'
-  const accepted = new TLSSocket(far, { isServer: true, secureContext: server.context, requestCert })
-  const connected = connect({ socket: near, secureContext: client.context, rejectUnauthorized: false })
+  const accepted = serverSocket(far, server, false)
+  const connected = nodeTls().connect({ socket: near, secureContext: client.context, rejectUnauthorized: false })
   const [ofServer, ofClient] = await Promise.all([
     faultSeenBy(connected, () => trustFault(connected, 'server', client)),
     faultSeenBy(accepted, () => clientFault(accepted, server))

@@ -1,8 +1,9 @@
 // Authorities that share a name, cross-signed chains, and weak certificates, on real sockets.
 import { once } from 'node:events'
-import { get } from 'node:https'
-import type { AddressInfo } from 'node:net'
-import { connect, createServer } from 'node:tls'
+import { type AddressInfo, connect as connectTcp } from 'node:net'
+import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
+import { type ConnectionOptions, connect, createServer, type TLSSocket } from 'node:tls'
 import { test } from 'tap'
 import { Https } from '../../../../broker/http/https.ts'
 import { readKeyStore } from '../../../../broker/security/certificates/stores.ts'
@@ -65,6 +66,25 @@ const UNFIT: Record<string, Issued> = {
   )
 }
 
+/** A client whose handshake reaches the server in many pieces, as over a real network. */
+function slowClient(port: number, { key, certificate: cert }: Issued, more: ConnectionOptions = {}): TLSSocket {
+  const tcp = connectTcp({ host: '127.0.0.1', port, noDelay: true })
+  const socket = new Duplex({
+    read() {},
+    async write(chunk: Buffer, _, done) {
+      for (let at = 0; at < chunk.length; at += 40) {
+        tcp.write(chunk.subarray(at, at + 40))
+        await setImmediate()
+      }
+      done()
+    }
+  })
+  tcp.on('data', chunk => socket.push(chunk))
+  tcp.on('error', () => {}).on('close', () => socket.push(null))
+  socket.on('close', () => tcp.destroy())
+  return connect({ socket, key, cert, rejectUnauthorized: false, ...more })
+}
+
 for (const version of ['TLSv1.2', 'TLSv1.3']) {
   test(`${version}: all authorities of one name are trusted, and unfit certificates stay refused`, async t => {
     const world = await secureWorld(t, 'SSL', {
@@ -78,6 +98,7 @@ for (const version of ['TLSv1.2', 'TLSv1.3']) {
     for (const own of [...fit, shopBelow(second), withChain(shopOf(second), second)]) {
       t.equal(await userWith(own), 'CN=shop')
     }
+    t.equal(await userOf(new Connection(slowClient(world.portOf('SECURE'), shopOf(second)))), 'CN=shop')
     for (const [what, own] of Object.entries(UNFIT)) await t.rejects(userWith(own), what)
   })
 }
@@ -116,9 +137,9 @@ test('the HTTP server accepts the clients of all authorities of one name', async
   t.teardown(() => server.close().closeAllConnections())
   const { port } = server.address() as AddressInfo
   const users = [first, second, stranger].map(async issuer => {
-    const { key, certificate: cert } = shopOf(issuer)
-    const [response] = await once(get({ host: '127.0.0.1', port, ca: first.certificate, key, cert }), 'response')
-    return (await response.toArray()).join('')
+    const socket = slowClient(port, shopOf(issuer))
+    socket.write('GET / HTTP/1.0\r\n\r\n')
+    return (await socket.toArray()).join('').split('\r\n').at(-1)
   })
   t.strictSame(await Promise.all(users), ['User:CN=shop', 'User:CN=shop', 'nobody'])
 })
@@ -142,10 +163,8 @@ test('a cross-signed chain serves the clients of the old root and of the new roo
 
 test('a client certificate that is signed with SHA-1 is refused, whichever authority of one name signed it', async t => {
   const world = await secureWorld(t, 'SSL', { ...keyStoreOf(serverOf(first)), ...TRUST, 'ssl.client.auth': 'required' })
-  const userWith = ({ key, certificate: cert }: Issued) => {
-    const options = { key, cert, ca: first.certificate, ciphers: 'DEFAULT@SECLEVEL=0' }
-    return userOf(new Connection(connect({ host: '127.0.0.1', port: world.portOf('SECURE'), ...options })))
-  }
+  const userWith = (own: Issued) =>
+    userOf(new Connection(slowClient(world.portOf('SECURE'), own, { ciphers: 'DEFAULT@SECLEVEL=0' })))
   t.equal(await userWith(shopOf(second)), 'CN=shop')
   for (const issuer of [first, second]) await t.rejects(userWith(shopOf(issuer, { digest: 'sha1' })))
 })
