@@ -91,11 +91,11 @@ export function gather(sources: Sources): Gathered {
   const { file, env = {}, set = [], setOrigin = '--set', overrides = [], derived = [] } = sources
   const found: Gathering = { values: new Map(), warnings: [], unused: [] }
   const { values, warnings } = found
-  if (file !== undefined) fromFile(file, found)
+  if (file !== undefined) fromFile(file, sources.isFileFound === true, found)
   fromEnvironment(env, new Set(sources.isFileFirst ? values.keys() : []), found)
   for (const assignment of overrides) take(...assigned(assignment, '--override'), found)
   for (const assignment of set) fromFlag(assignment, setOrigin, values)
-  if (file !== undefined && values.size === 0) {
+  if (file !== undefined && !sources.isFileFound && values.size === 0) {
     const why = 'it has no settings (to start with defaults on localhost, omit the file)'
     throw new MoldauError('ERR_CONFIG', `settings file ${file.path}: ${why}`)
   }
@@ -140,11 +140,14 @@ export function withoutSingleNodeDefaults(values: ReadonlyMap<string, Given>): R
 
 /** Throws if the file contains no known setting. The file is then probably damaged, or is not a settings file. If the
  *  file were accepted, the broker would start with the defaults and listen on all addresses. */
-function fromFile(file: SettingsFile, found: Gathering): void {
+function fromFile(file: SettingsFile, isFound: boolean, found: Gathering): void {
   const { values, warnings } = found
   const properties = readProperties(file.text, file.path)
   const [first] = properties
-  if (first !== undefined && properties.every(({ key }) => underlyingKey(key) === null)) {
+  // A mounted file may have only the settings of a plug-in.
+  const isPlausible = (key: string): boolean =>
+    underlyingKey(key) !== null || (isFound && /^[a-z\d]+\.[a-z\d.]+$/.test(key))
+  if (first !== undefined && !properties.some(({ key }) => isPlausible(key))) {
     const where = `${file.path}:${first.line}`
     const what = `the first is '${shownKey(first.key).slice(0, 60)}'`
     throw new MoldauError('ERR_CONFIG', `${where}: this file contains no known setting; ${what}`)

@@ -68,6 +68,7 @@ test('a mounted file that is not read stops the start only if it may ask for sec
     '/etc/kafka/admin.properties': new Error('EACCES')
   }
   t.strictSame((await load({}, { files })).warnings, [])
+  await t.resolves(load({}, { files: { [MOUNTED]: 'zookeeper.connect=zoo:2181' } }))
   const two = await load({}, { files: { [MOUNTED]: CLOSED, '/etc/kafka/server.properties': open } })
   t.strictSame(two.warnings, [`/etc/kafka/server.properties is not read; ${MOUNTED} is read instead`])
 })
