@@ -41,10 +41,11 @@ export async function watchedMember(place: Place): Promise<() => Promise<Beats>>
 export async function joined(
   connection: Connection,
   groupId: string,
-  metadata = Buffer.alloc(0)
+  metadata = Buffer.alloc(0),
+  sessionTimeoutMs = SETTINGS.sessionTimeoutMs
 ): Promise<MemberIdentity> {
   await coordinatorOf(connection, groupId)
-  const member = new RawMember({ ...SETTINGS, groupId })
+  const member = new RawMember({ ...SETTINGS, sessionTimeoutMs, groupId })
   return await untilAnswered(async () => {
     const errorCode = await member.join(connection, metadata, metadata)
     if (errorCode !== 0) throw new Refused(errorCode, 'join')

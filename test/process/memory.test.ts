@@ -337,7 +337,8 @@ test('memory stays within its limit with 1,000 groups of one member', LONG_ON_LI
     groupId: `group-${index}`,
     connection: connections[index % connections.length]!
   }))
-  const joins = groups.map(each => joined(each.connection, each.groupId, METADATA))
+  // The first members send no heartbeat until the last has joined.
+  const joins = groups.map(each => joined(each.connection, each.groupId, METADATA, 300_000))
   await eventually(async () => (await figure('moldau_memory_bytes{of="small-requests"}')) > 100 * METADATA.length)
   const members = await Promise.all(joins)
   await Promise.all(groups.map((each, index) => live(each.connection, members[index]!)))
