@@ -1,5 +1,5 @@
 // Stands in for the scheduler and the kubelets of three nodes in three zones. Runs the pods that the real controllers
-// create, and reports their state. Probes are sent more often than the pods ask for.
+// create, and reports their state. Until a pod is ready, it is probed more often than it asks for.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs'
@@ -149,9 +149,11 @@ export class Kubelet {
       const sent = httpRequest({ ...target, rejectUnauthorized: false, timeout: timeoutSeconds * 1000 })
       return (await sent.catch(() => null))?.status === 200
     }
-    let [hasStarted, wasReady] = [false, false]
+    let [hasStarted, wasReady, nextMs] = [false, false, 0]
     for (; !running.pod.metadata.deletionTimestamp && !running.isLost; await pause(POLL_MS)) {
       if (process.exitCode !== null) throw new Error(`the node ended by itself with ${process.exitCode}`)
+      if (wasReady && performance.now() < nextMs) continue
+      nextMs = performance.now() + container.readinessProbe!.periodSeconds * 1000
       hasStarted ||= (await passes(container.startupProbe!)) && (await passes(container.livenessProbe!))
       const isReady: boolean = hasStarted && (await passes(container.readinessProbe!))
       if (isReady !== wasReady) await this.#report(running, 'Running', isReady)

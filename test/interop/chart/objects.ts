@@ -12,6 +12,7 @@ export interface Metadata {
 
 export interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string; readonly scheme: string }
+  readonly periodSeconds: number
   readonly timeoutSeconds: number
 }
 

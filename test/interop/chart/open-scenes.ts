@@ -1,4 +1,4 @@
-// Releases of the other shapes: one broker that becomes three, and separate controllers.
+// Releases that begin without security: one broker that becomes three, and separate controllers.
 import assert from 'node:assert/strict'
 import type { QuorumDescription } from '../../../clients/remote/quorum.ts'
 import { until } from '../frame/suite.ts'
@@ -80,4 +80,16 @@ export async function playSeparate(stage: Stage): Promise<void> {
     await release.setValues({ replicas: 4 })
     await release.moldau('topic create wide -r 4')
   })
+  await release.scene('running nodes load a new certificate of the same authority', () => renewCertificate(release))
+}
+
+async function renewCertificate(release: Release): Promise<void> {
+  const authority = await release.secret('moldau-tls', 'ca.crt')
+  await succeeds(release.tool('kubectl', 'delete', 'secret', 'moldau-tls'))
+  await release.setValues({})
+  assert.equal(await release.secret('moldau-tls', 'ca.crt'), authority)
+  const pods = [0, 1, 2, 3, 'controller-0', 'controller-1', 'controller-2']
+  for (const each of pods) await release.stage.kubelet.find(release.pod(each))!.sandbox.fillVolumes()
+  for (const each of pods) await release.logged(each, 'certificates-replaced')
+  assert.equal(await release.moldau('consume greetings --exit'), 'hello\n')
 }
