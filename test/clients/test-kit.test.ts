@@ -3,6 +3,7 @@
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { type Test, test } from 'tap'
 import { type RunningBroker, type StartBrokerOptions, startBroker, startCluster } from '../../clients/index.ts'
+import { longOnly } from '../form.ts'
 
 async function brokerFor(t: Test, options: StartBrokerOptions): Promise<{ broker: RunningBroker; kafka: Kafka }> {
   const broker = await startBroker(options)
@@ -104,7 +105,7 @@ test('a test can make the broker return errors and delay responses', async t => 
   t.strictSame(order, ['shorter timer', 'response'])
 })
 
-test('a cluster from startCluster has the same functions for tests as a single broker', async t => {
+test('a cluster from startCluster has the same functions for tests as a single broker', longOnly, async t => {
   const cluster = await startCluster({ brokers: 3, topics: ['orders:3:3:retention.ms=3600000'] })
   t.teardown(() => cluster.stop())
   const kafka = new Kafka({ brokers: cluster.bootstrap.split(','), logLevel: logLevel.NOTHING })

@@ -6,6 +6,7 @@ import { test } from 'tap'
 import { startCluster } from '../../clients/index.ts'
 import { until } from '../../clients/launch/processes/cluster.ts'
 import { Watch } from '../../clients/launch/processes/watch.ts'
+import { longOnly } from '../form.ts'
 
 const TOPIC = 'orders'
 
@@ -20,7 +21,10 @@ function kafkaOf(brokers: string[]): Kafka {
   })
 }
 
-test('no acknowledged record is lost while nodes are killed, paused and isolated', { timeout: 120_000 }, async t => {
+test('no acknowledged record is lost while nodes are killed, paused and isolated', {
+  timeout: 120_000,
+  ...longOnly
+}, async t => {
   const startedAt = performance.now()
   const cluster = await startCluster({ settings: { 'broker.session.timeout.ms': 2000 } })
   t.comment(`ready after ${Math.round(performance.now() - startedAt)} ms`)

@@ -8,6 +8,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   truncateSync,
@@ -114,6 +115,11 @@ test(
 /** Starts a broker with a simulated disk error. Operations fail after a call of `fail`, until a call of `heal`. */
 async function faultyBroker(directory: string, set: Record<string, string | number> = {}) {
   const faultFile = join(directory, 'fault.json')
+  // The broker reads the file at each of its operations, so the file is replaced in one step and never deleted.
+  const replace = (fault: Fault | null): void => {
+    writeFileSync(`${faultFile}.new`, JSON.stringify(fault))
+    renameSync(`${faultFile}.new`, faultFile)
+  }
   const options = {
     directory: join(directory, 'data'),
     set,
@@ -125,8 +131,8 @@ async function faultyBroker(directory: string, set: Record<string, string | numb
     broker,
     options,
     connection: await broker.connect(),
-    fail: (fault: Fault) => writeFileSync(faultFile, JSON.stringify(fault)),
-    heal: () => rmSync(faultFile, { force: true })
+    fail: replace,
+    heal: () => replace(null)
   }
 }
 

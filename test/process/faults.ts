@@ -1,5 +1,5 @@
 // Simulates a broken disk in a broker process, which loads this file before everything else (node --import). The
-// variable MOLDAU_FAULT names a file. While that file exists, it contains a `Fault` as JSON: the operation fails for
+// variable MOLDAU_FAULT names a file. While that file exists, it contains null or a `Fault` as JSON: the operation fails for
 // all files whose path contains `path`.
 import fs from 'node:fs'
 import { withSlashes } from '../systems.ts'
@@ -15,8 +15,8 @@ function inject(faultFile: string): void {
   const { openSync, writeSync, writevSync, fdatasync, read, readSync, existsSync, readFileSync } = fs
   const failureOf = (operation: Fault['operation'], fd: number): Error | null => {
     if (!existsSync(faultFile)) return null
-    const fault = JSON.parse(readFileSync(faultFile, 'utf8')) as Fault
-    if (fault.operation !== operation || !names.get(fd)?.includes(fault.path)) return null
+    const fault = JSON.parse(readFileSync(faultFile, 'utf8')) as Fault | null
+    if (fault?.operation !== operation || !names.get(fd)?.includes(fault.path)) return null
     return Object.assign(new Error(`${fault.code}: injected`), { code: fault.code })
   }
   const guard = <F>(operation: Fault['operation'], original: F): F =>

@@ -9,12 +9,13 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { upTo } from '../broker/limits/fixture.ts'
+import { longOnly } from '../form.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 
 const PARTITIONS = 50
 const PRODUCERS = 2500
 
-test('many producers and a huge Fetch do not end a broker with a heap of 64 MiB', async t => {
+test('many producers and a huge Fetch do not end a broker with a heap of 64 MiB', longOnly, async t => {
   const directory = mkdtempSync(join(tmpdir(), 'moldau-small-heap-'))
   const options = {
     directory,

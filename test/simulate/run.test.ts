@@ -17,31 +17,34 @@ import {
 import { Dice } from '../../clients/simulate/world/random.ts'
 import { addUp, countFaults, inFull, noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
 import { Violation } from '../../clients/simulate/world/violation.ts'
-import { byForm, longOnly } from '../form.ts'
+import { longOnly } from '../form.ts'
 import { shows } from '../harness/shows.ts'
 
 const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000
 const WITH_ALL_FAULTS = { seed: 2, ms: 20_000, brokers: 3, kinds: FAULT_KINDS, everyMs: 2000 }
 
-/** Checks that a run with faults violates no invariant, and in the long form that a second run is the same. */
+/** Checks that a run with faults violates no invariant, and that a second run with its seed is the same. */
 async function runTwice(t: Test, clients: readonly ClientKind[]): Promise<Statistics> {
   const { violation, statistics, struck, traceHash } = await simulate({ ...WITH_ALL_FAULTS, clients })
   t.equal(violation, null, violation?.message ?? 'no invariant is violated')
   t.ok(struck.length > 1, `${struck.length} faults`)
-  if (byForm({ short: true, long: false })) return statistics
   const again = await simulate({ ...WITH_ALL_FAULTS, clients })
   t.equal(again.traceHash, traceHash)
   t.strictSame({ ...again.statistics, cpuMs: 0 }, { ...statistics, cpuMs: 0 })
   return statistics
 }
 
-test('producers, consumers and transactions violate no invariant under faults; the run is reproducible', async t => {
-  const statistics = await runTwice(t, ['basic', 'transactions'])
-  t.ok(statistics.ackedRecords > 150, `${statistics.ackedRecords} records acknowledged`)
-  t.ok(statistics.committedTransactions > 10 && statistics.timedOutTransactions > 0, 'transactions have ended')
-  t.ok(statistics.elections > 2 && statistics.generations > 2, 'leaders and group generations have changed')
-})
+test(
+  'producers, consumers and transactions violate no invariant under faults; the run is reproducible',
+  longOnly,
+  async t => {
+    const statistics = await runTwice(t, ['basic', 'transactions'])
+    t.ok(statistics.ackedRecords > 150, `${statistics.ackedRecords} records acknowledged`)
+    t.ok(statistics.committedTransactions > 10 && statistics.timedOutTransactions > 0, 'transactions have ended')
+    t.ok(statistics.elections > 2 && statistics.generations > 2, 'leaders and group generations have changed')
+  }
+)
 
 test(
   'consumer, streams and share groups violate no invariant under faults; the run is reproducible',

@@ -55,48 +55,52 @@ test('a topic can be created, changed and deleted in the console', options, asyn
   await page.getByText('There are no topics yet.').waitFor()
 })
 
-test('the console writes records, finds them by content and time, and shows them as plain text', options, async t => {
-  const { address, remote } = await startConsole(t)
-  await createEach(remote, [{ name: 'orders', partitions: 2 }])
-  const writer = await RecordWriter.open(remote)
-  const now = Date.now()
-  for (let i = 0; i < 400; i++) {
-    const value = Buffer.from(JSON.stringify({ order: i, customer: { id: i % 10 } }))
-    const key = Buffer.from(`customer-${i % 10}`)
-    await writer.write({ topic: 'orders', key, value, timestamp: now - 48 * HOUR_MS + i * 420_000 })
+test(
+  'the console writes records, finds them by content and time, and shows them as plain text',
+  LONG_IN_CHROMIUM,
+  async t => {
+    const { address, remote } = await startConsole(t)
+    await createEach(remote, [{ name: 'orders', partitions: 2 }])
+    const writer = await RecordWriter.open(remote)
+    const now = Date.now()
+    for (let i = 0; i < 400; i++) {
+      const value = Buffer.from(JSON.stringify({ order: i, customer: { id: i % 10 } }))
+      const key = Buffer.from(`customer-${i % 10}`)
+      await writer.write({ topic: 'orders', key, value, timestamp: now - 48 * HOUR_MS + i * 420_000 })
+    }
+    await writer.write({ topic: 'orders', key: Buffer.from([0, 255, 1]), value: null })
+    await writer.flush()
+    const page = await openPage(t, `${address}/#/topics/orders`)
+    const records = page.getByRole('list', { name: 'Records' }).getByRole('listitem')
+    await page.getByText('50 records of 401').waitFor()
+    t.match(await records.first().textContent(), /3 B binary.*null/, 'the newest record is on top')
+
+    await page.getByRole('button', { name: 'Write a record' }).click()
+    const harmful = '<img src=x onerror="alert(1)"><script>alert(2)</script>'
+    await page.getByLabel('Key', { exact: false }).first().fill(harmful)
+    await page.getByLabel('Value', { exact: true }).fill(harmful)
+    await page.getByRole('button', { name: 'Write', exact: true }).click()
+    await page.getByText('Written.').waitFor()
+    await page.getByRole('button', { name: 'Close' }).click()
+    await page.reload()
+    await page.getByText('50 records of 402').waitFor()
+    t.match(await records.first().textContent(), harmful)
+    t.equal(await page.locator('main img, main script').count(), 0, 'the record stays text')
+
+    await page.getByLabel('Search in records').fill('value.customer.id=7')
+    await page.getByRole('button', { name: 'Search', exact: true }).click()
+    await page.getByText('40 records found, 402 of 402 searched').waitFor()
+    await records.first().getByRole('button').first().click()
+    await page.getByRole('heading', { name: 'Value' }).waitFor()
+    t.match(await records.first().textContent(), /"?customer"?: \{.*id: 7/s, 'JSON is shown as a tree')
+
+    const from = new Date(now - 24 * HOUR_MS).toISOString()
+    await page.goto(`${address}/#/topics/orders?view=time&from=${from}&search=customer-7`)
+    await page.reload()
+    await page.getByText(/records found,/).waitFor()
+    t.match(await records.first().textContent(), /"order":207/, 'a link opens the same view')
   }
-  await writer.write({ topic: 'orders', key: Buffer.from([0, 255, 1]), value: null })
-  await writer.flush()
-  const page = await openPage(t, `${address}/#/topics/orders`)
-  const records = page.getByRole('list', { name: 'Records' }).getByRole('listitem')
-  await page.getByText('50 records of 401').waitFor()
-  t.match(await records.first().textContent(), /3 B binary.*null/, 'the newest record is on top')
-
-  await page.getByRole('button', { name: 'Write a record' }).click()
-  const harmful = '<img src=x onerror="alert(1)"><script>alert(2)</script>'
-  await page.getByLabel('Key', { exact: false }).first().fill(harmful)
-  await page.getByLabel('Value', { exact: true }).fill(harmful)
-  await page.getByRole('button', { name: 'Write', exact: true }).click()
-  await page.getByText('Written.').waitFor()
-  await page.getByRole('button', { name: 'Close' }).click()
-  await page.reload()
-  await page.getByText('50 records of 402').waitFor()
-  t.match(await records.first().textContent(), harmful)
-  t.equal(await page.locator('main img, main script').count(), 0, 'the record stays text')
-
-  await page.getByLabel('Search in records').fill('value.customer.id=7')
-  await page.getByRole('button', { name: 'Search', exact: true }).click()
-  await page.getByText('40 records found, 402 of 402 searched').waitFor()
-  await records.first().getByRole('button').first().click()
-  await page.getByRole('heading', { name: 'Value' }).waitFor()
-  t.match(await records.first().textContent(), /"?customer"?: \{.*id: 7/s, 'JSON is shown as a tree')
-
-  const from = new Date(now - 24 * HOUR_MS).toISOString()
-  await page.goto(`${address}/#/topics/orders?view=time&from=${from}&search=customer-7`)
-  await page.reload()
-  await page.getByText(/records found,/).waitFor()
-  t.match(await records.first().textContent(), /"order":207/, 'a link opens the same view')
-})
+)
 
 test('the live view shows new records, and stays usable while thousands arrive', LONG_IN_CHROMIUM, async t => {
   const { address, remote } = await startConsole(t)
@@ -173,30 +177,34 @@ test('the console previews a range of records, and replays it into a new topic',
   await page.getByText('50 records of 100').waitFor()
 })
 
-test('a web page of another origin can neither read nor change anything through the console', options, async t => {
-  const { address, remote } = await startConsole(t)
-  await createEach(remote, [{ name: 'orders', partitions: 1 }])
-  const elsewhere = createServer((_, response) => {
-    response.setHeader('content-type', 'text/html').end(foreignPage(address))
-  })
-  elsewhere.listen(0)
-  await once(elsewhere, 'listening')
-  t.teardown(() => elsewhere.close())
-  const { port } = elsewhere.address() as AddressInfo
-  for (const host of ['127.0.0.1', 'localhost']) {
-    const page = await openPage(t, `http://${host}:${port}`)
-    await page.getByText('["","","","",""]').waitFor()
-    t.equal(await page.frames()[1]?.getByText('Overview').count(), 0, 'the console does not load in a frame')
-    await page.getByRole('button', { name: 'Win a prize' }).click()
-    await page.getByText(/pages of .* may not use this broker/).waitFor()
+test(
+  'a web page of another origin can neither read nor change anything through the console',
+  LONG_IN_CHROMIUM,
+  async t => {
+    const { address, remote } = await startConsole(t)
+    await createEach(remote, [{ name: 'orders', partitions: 1 }])
+    const elsewhere = createServer((_, response) => {
+      response.setHeader('content-type', 'text/html').end(foreignPage(address))
+    })
+    elsewhere.listen(0)
+    await once(elsewhere, 'listening')
+    t.teardown(() => elsewhere.close())
+    const { port } = elsewhere.address() as AddressInfo
+    for (const host of ['127.0.0.1', 'localhost']) {
+      const page = await openPage(t, `http://${host}:${port}`)
+      await page.getByText('["","","","",""]').waitFor()
+      t.equal(await page.frames()[1]?.getByText('Overview').count(), 0, 'the console does not load in a frame')
+      await page.getByRole('button', { name: 'Win a prize' }).click()
+      await page.getByText(/pages of .* may not use this broker/).waitFor()
+    }
+    const { topics } = await remote.metadata(null)
+    t.strictSame(
+      topics.map(each => each.name),
+      ['orders'],
+      'nothing has changed'
+    )
   }
-  const { topics } = await remote.metadata(null)
-  t.strictSame(
-    topics.map(each => each.name),
-    ['orders'],
-    'nothing has changed'
-  )
-})
+)
 
 test('a topic page shows a message when the topic is deleted or the broker stops', LONG_IN_CHROMIUM, async t => {
   const { address, remote, child } = await startConsole(t)

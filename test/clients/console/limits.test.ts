@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
 import { PIPELINED_MAX } from '../../../broker/http/connections.ts'
 import { JSON_VALUES_MAX } from '../../../clients/console/api/json-size.ts'
+import { longOnly } from '../../form.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { startProcess } from './console-process.ts'
@@ -28,7 +29,7 @@ function figure(metrics: string, name: string, limit: string): number {
   return Number(new RegExp(`^moldau_limit_${name}\\{limit="${limit}"\\} (\\d+)`, 'm').exec(metrics)?.[1])
 }
 
-test('uploads stay within their memory, and frozen ones give it up', async t => {
+test('uploads stay within their memory, and frozen ones give it up', longOnly, async t => {
   const { address } = await startProcess(t, ['moldau.memory.bytes=8388608', 'moldau.topics=scans'])
   const used = async (): Promise<number> =>
     figure((await send(address, {}, 'GET /metrics')).text, 'used_bytes', 'http-bodies')

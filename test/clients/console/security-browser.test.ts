@@ -1,48 +1,50 @@
 // The login form and the Security area in Chromium.
 import { test } from 'tap'
-import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startSecured } from './secured-console.ts'
 
-test('an administrator adds a user with an ACL, and that user sees only the allowed topic', {
-  skip: WITHOUT_CHROMIUM
-}, async t => {
-  const { address } = await startSecured(t, ['moldau.topics=orders,salaries'])
-  const page = await openPage(t, `${address}/#/security`)
-  const press = (name: string) => page.getByRole('button', { name, exact: true }).click()
-  const follow = (name: string) => page.getByRole('link', { name, exact: true }).click()
-  const fill = (name: string, text: string) => page.getByRole('textbox', { name }).fill(text)
-  const logIn = async (name: string, password: string): Promise<void> => {
-    await fill('User name', name)
-    await page.getByLabel('Password').fill(password)
-    await press('Log in')
+test(
+  'an administrator adds a user with an ACL, and that user sees only the allowed topic',
+  LONG_IN_CHROMIUM,
+  async t => {
+    const { address } = await startSecured(t, ['moldau.topics=orders,salaries'])
+    const page = await openPage(t, `${address}/#/security`)
+    const press = (name: string) => page.getByRole('button', { name, exact: true }).click()
+    const follow = (name: string) => page.getByRole('link', { name, exact: true }).click()
+    const fill = (name: string, text: string) => page.getByRole('textbox', { name }).fill(text)
+    const logIn = async (name: string, password: string): Promise<void> => {
+      await fill('User name', name)
+      await page.getByLabel('Password').fill(password)
+      await press('Log in')
+    }
+    await logIn('admin', 'wrong')
+    await page.getByText('the user name or the password is wrong').waitFor()
+    await logIn('admin', 'admin-password')
+    await press('Add a user')
+    await fill('Name', 'alice')
+    await press('Add')
+    const password = String(await page.getByLabel('Generated password').textContent())
+    await press('Done')
+
+    await follow('ACLs')
+    await press('Allow…')
+    await fill('User', 'alice')
+    await fill('Name', 'orders')
+    await page.getByLabel('Write').check()
+    await press('Allow')
+    await page.getByText('allow Write').waitFor()
+    await follow('Check')
+    await fill('User', 'alice')
+    await fill('Name', 'orders')
+    await press('Check')
+    await page.getByText('Allowed', { exact: true }).waitFor()
+
+    await follow('Users')
+    await press('Log out')
+    await logIn('alice', password)
+    await page.getByText('this needs Describe on the cluster').waitFor()
+    await follow('Topics')
+    await page.getByRole('link', { name: 'orders' }).waitFor()
+    t.equal(await page.getByText('salaries').count(), 0)
   }
-  await logIn('admin', 'wrong')
-  await page.getByText('the user name or the password is wrong').waitFor()
-  await logIn('admin', 'admin-password')
-  await press('Add a user')
-  await fill('Name', 'alice')
-  await press('Add')
-  const password = String(await page.getByLabel('Generated password').textContent())
-  await press('Done')
-
-  await follow('ACLs')
-  await press('Allow…')
-  await fill('User', 'alice')
-  await fill('Name', 'orders')
-  await page.getByLabel('Write').check()
-  await press('Allow')
-  await page.getByText('allow Write').waitFor()
-  await follow('Check')
-  await fill('User', 'alice')
-  await fill('Name', 'orders')
-  await press('Check')
-  await page.getByText('Allowed', { exact: true }).waitFor()
-
-  await follow('Users')
-  await press('Log out')
-  await logIn('alice', password)
-  await page.getByText('this needs Describe on the cluster').waitFor()
-  await follow('Topics')
-  await page.getByRole('link', { name: 'orders' }).waitFor()
-  t.equal(await page.getByText('salaries').count(), 0)
-})
+)

@@ -17,6 +17,7 @@ import {
   reserveRange
 } from '../../../clients/launch/processes/layout.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { longOnly } from '../../form.ts'
 import { type NodeProgram, startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 import { needsUnix } from '../../systems.ts'
@@ -259,27 +260,32 @@ test("moldau dev ends with the broker's error if a broker cannot start", async t
   t.match(wrong.output, /^moldau: .*'three' is invalid\. It must be a whole number\.\n$/m)
 })
 
-test('moldau dev --secure runs three brokers; the administrator can log in to the brokers and console', async t => {
-  const cwd = t.testdir()
-  const dev = await startDev(t, cwd, '--secure')
-  const [, address] = await dev.outputs(/console (http:\S+)[\s\S]*Ctrl-C/)
-  const admin = `${cwd}/moldau-cluster/secrets/admin`
-  const password = readFileSync(`${admin}.password`, 'utf8').trim()
-  const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
-  shows(t, written, { code: 0 })
-  const statusWith = async (headers = {}): Promise<number> => (await fetch(`${address}/api/topics`, { headers })).status
-  // A broker opens its HTTP port after it has begun to serve Kafka clients.
-  const isOpen = async (): Promise<boolean> => (await fetch(`${address}/livez`).catch(() => null)) !== null
-  await until(isOpen, 60_000, 'the console')
-  t.strictSame(
-    [await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })],
-    [401, 200]
-  )
-  t.notMatch(dev.output, password)
-  dev.child.stdin.write('kill 2\n')
-  await dev.outputs(/node 2 was killed/)
-  dev.child.kill('SIGINT')
-  t.equal((await dev.ended).code, 0)
-  t.notMatch(dev.output, 'wrong-security-protocol')
-  await (await startDev(t, cwd)).outputs(/contains a secured cluster; start it with --secure/)
-})
+test(
+  'moldau dev --secure runs three brokers; the administrator can log in to the brokers and console',
+  longOnly,
+  async t => {
+    const cwd = t.testdir()
+    const dev = await startDev(t, cwd, '--secure')
+    const [, address] = await dev.outputs(/console (http:\S+)[\s\S]*Ctrl-C/)
+    const admin = `${cwd}/moldau-cluster/secrets/admin`
+    const password = readFileSync(`${admin}.password`, 'utf8').trim()
+    const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
+    shows(t, written, { code: 0 })
+    const statusWith = async (headers = {}): Promise<number> =>
+      (await fetch(`${address}/api/topics`, { headers })).status
+    // A broker opens its HTTP port after it has begun to serve Kafka clients.
+    const isOpen = async (): Promise<boolean> => (await fetch(`${address}/livez`).catch(() => null)) !== null
+    await until(isOpen, 60_000, 'the console')
+    t.strictSame(
+      [await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })],
+      [401, 200]
+    )
+    t.notMatch(dev.output, password)
+    dev.child.stdin.write('kill 2\n')
+    await dev.outputs(/node 2 was killed/)
+    dev.child.kill('SIGINT')
+    t.equal((await dev.ended).code, 0)
+    t.notMatch(dev.output, 'wrong-security-protocol')
+    await (await startDev(t, cwd)).outputs(/contains a secured cluster; start it with --secure/)
+  }
+)

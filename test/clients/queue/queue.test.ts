@@ -11,6 +11,7 @@ import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
 import { END, listedOffsets } from '../../../clients/remote/topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../interop/frame/suite.ts'
 import { SCENARIOS, surviveFaults } from './scenarios.ts'
@@ -100,7 +101,7 @@ test('a worker warns if its topic is deleted and created again', async t => {
   })
 })
 
-test('a worker handles every record while three brokers are killed one after the other', async t => {
+test('a worker handles every record while three brokers are killed one after the other', longOnly, async t => {
   const cluster = await startCluster({ settings: QUEUE_SETTINGS })
   t.teardown(() => cluster.stop())
   const kill = async (nodeId: number): Promise<void> => {

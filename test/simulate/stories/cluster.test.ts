@@ -3,7 +3,7 @@
 // interrupted for less than a second.
 import { test } from 'tap'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
-import { byForm } from '../../form.ts'
+import { byForm, longOnly } from '../../form.ts'
 import { runWithFaults } from './cluster-story.ts'
 import { measureStopGaps } from './gap-story.ts'
 
@@ -35,20 +35,24 @@ test('failures that close connections lose no acknowledged record, and delay cli
   }
 })
 
-test('a controlled shutdown makes partitions and the controller unavailable for only a few round trips', async t => {
-  for (const isController of [false, true]) {
-    const { gapsMs, stoppedMs } = await measureStopGaps({ seed: 7, isController })
-    t.ok(Math.max(...gapsMs) < 30, `controller: ${isController}: gaps of ${gapsMs} ms`)
-    t.ok(stoppedMs < 100, `stopped after ${stoppedMs} ms`)
+test(
+  'a controlled shutdown makes partitions and the controller unavailable for only a few round trips',
+  longOnly,
+  async t => {
+    for (const isController of [false, true]) {
+      const { gapsMs, stoppedMs } = await measureStopGaps({ seed: 7, isController })
+      t.ok(Math.max(...gapsMs) < 30, `controller: ${isController}: gaps of ${gapsMs} ms`)
+      t.ok(stoppedMs < 100, `stopped after ${stoppedMs} ms`)
+    }
+    // The slow node is the last one that learns about the new leader. Some producers wait for a response of this node.
+    // They must get an error, and not a timeout.
+    for (const seed of [1, 6]) {
+      const { gapsMs, stoppedMs } = await measureStopGaps({ seed, isController: false, slowness: 20 })
+      t.ok(Math.max(...gapsMs) < 30, `with a slow disk: gaps of ${gapsMs} ms`)
+      t.ok(stoppedMs < 1500, `seed ${seed}: stopped after ${stoppedMs} ms`)
+    }
   }
-  // The slow node is the last one that learns about the new leader. Some producers wait for a response of this node.
-  // They must get an error, and not a timeout.
-  for (const seed of [1, 6]) {
-    const { gapsMs, stoppedMs } = await measureStopGaps({ seed, isController: false, slowness: 20 })
-    t.ok(Math.max(...gapsMs) < 30, `with a slow disk: gaps of ${gapsMs} ms`)
-    t.ok(stoppedMs < 1500, `seed ${seed}: stopped after ${stoppedMs} ms`)
-  }
-})
+)
 
 test('a node with a failing disk hands over its leaderships before it exits, even if it is the controller', async t => {
   for (const isController of [true, false]) {
@@ -92,10 +96,17 @@ test('a topic that is requested while the controller changes is created, or repo
   world.end()
 })
 
-test('silent node failures lose no acknowledged record, and writes resume once the broker sessions expire', async t => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const story = await runWithFaults({ seed, rounds: 3, faults: SILENT })
-    t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
-    t.ok(story.longestGapMs < 15_000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
+test(
+  'silent node failures lose no acknowledged record, and writes resume once the broker sessions expire',
+  longOnly,
+  async t => {
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const story = await runWithFaults({ seed, rounds: 3, faults: SILENT })
+      t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
+      t.ok(
+        story.longestGapMs < 15_000,
+        `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`
+      )
+    }
   }
-})
+)

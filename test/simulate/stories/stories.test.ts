@@ -1,5 +1,6 @@
 // Plays the scenes of stories.ts with the program as it is, and again with the bug that each is meant to find.
 import { type Test, test } from 'tap'
+import { longOnly } from '../../form.ts'
 import { one, type Plant } from '../plants/planted.ts'
 import * as stories from './stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
@@ -29,7 +30,7 @@ test('a topic is refused exactly if the file system of a broker cannot store it'
   t.match((await planted.topicNames('macos')).damaged.join(), /^orders/i)
 })
 
-test('on Windows a topic is deleted while its files are open', async t => {
+test('on Windows a topic is deleted while its files are open', longOnly, async t => {
   t.equal(await stories.deletionUnderLoad('windows'), 0)
   t.equal(await stories.deletionUnderLoad('macos'), 0)
   const planted = await withBug(
@@ -45,7 +46,7 @@ test('a replaced transaction coordinator does not approve a late write', async t
   t.strictSame(await planted.lateWrite(), { error: 'NONE', isStable: false })
 })
 
-test('after a restart or a failover, pending dead letters are written without a fetch', async t => {
+test('after a restart or a failover, pending dead letters are written without a fetch', longOnly, async t => {
   t.equal(await stories.deadLetterWithoutWorkers(1), 1)
   t.equal(await stories.deadLetterWithoutWorkers(3), 1)
   const planted = await withBug(t, one('broker/shares/pending-dead-letters.js', 'void this.#search()', '{}'))
