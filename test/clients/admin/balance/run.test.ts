@@ -1,9 +1,17 @@
 // Runs of balance and drain on three real brokers: stopping, continuing, and the settings that remain.
+import { isDeepStrictEqual } from 'node:util'
 import { test } from 'tap'
 import { systemClock } from '../../../../broker/runtime/clock.ts'
 import { Execution } from '../../../../clients/admin/balance/execution.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../../../clients/admin/balance/run.ts'
-import { addPartitions, beginRun, endRun, runStateOf, stopRun } from '../../../../clients/admin/balance/run-state.ts'
+import {
+  addPartitions,
+  beginRun,
+  endRun,
+  type RunState,
+  runStateOf,
+  stopRun
+} from '../../../../clients/admin/balance/run-state.ts'
 import { measureLoads, pause } from '../../../../clients/admin/balance/survey.ts'
 import { startCluster } from '../../../../clients/index.ts'
 import { parseAddresses } from '../../../../clients/remote/addresses.ts'
@@ -14,6 +22,7 @@ import { topicsOf } from '../../../../clients/remote/topics.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
+import { eventually } from '../../../harness/eventually.ts'
 import { shows } from '../../../harness/shows.ts'
 import { run } from '../../commands/command-process.ts'
 
@@ -50,6 +59,14 @@ function blocked(more: Partial<RebalanceOptions> = {}): Promise<{ ended: Promise
   })
 }
 
+/** A broker can answer with the old settings until it has read the controller's change. */
+async function untilState(expected: RunState): Promise<void> {
+  await eventually(
+    () => runStateOf(remote),
+    state => isDeepStrictEqual(state, expected)
+  )
+}
+
 async function partitions() {
   return (await topicsOf(remote, null)).flatMap(each => each.partitions)
 }
@@ -73,7 +90,8 @@ test('cluster balance leaves no reassignment or setting behind after a dry run, 
     t.equal((await reassignmentsOf(remote)).length, 2)
     await end()
     t.equal((await ended).outcome, 'stopped')
-    t.strictSame([await reassignmentsOf(remote), await runStateOf(remote)], [[], NO_STATE])
+    t.strictSame(await reassignmentsOf(remote), [])
+    await untilState(NO_STATE)
   }
   t.equal(await stopRun(remote), null)
 })
@@ -86,7 +104,7 @@ test("a second balance run takes over the first run's moves, and keeps the opera
   await alterSettings(remote, { type: 'broker', name: '' }, [], ['moldau.balance.rate'])
   shows(t, await second.ended, { outcome: 'done', plan: { resumed: { length: 2 } } })
   t.strictSame((await partitions()).map(each => `${each.replicas}`).sort(), ['1', '2', '3'])
-  t.strictSame(await runStateOf(remote), NO_STATE)
+  await untilState(NO_STATE)
   shows(t, await settingsOf(remote, [ofTopic('a')], [THROTTLED.name]), [[THROTTLED]])
 })
 
@@ -94,6 +112,7 @@ test('an earlier balance run neither overwrites nor removes the stored state of 
   await beginRun(remote, 'later', 5)
   await addPartitions(remote, ['a:0'])
   await addPartitions(remote, ['a:1'])
+  await untilState({ runId: 'later', partitions: ['a:0', 'a:1'], rate: 5 })
   t.equal(await endRun(remote, { runId: 'earlier' }), null)
   t.strictSame(await runStateOf(remote), { runId: 'later', partitions: ['a:0', 'a:1'], rate: 5 })
   await stopRun(remote)
@@ -162,7 +181,7 @@ test('a dead node cannot be removed while it has the only replica of a partition
   await t.rejects(start(), /another tool is moving foreign:0/)
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: null }])
   await t.rejects(start({ goal: { kind: 'drain', nodes: [3] } }), /without a leader cannot be moved: single:0/)
-  t.strictSame(await runStateOf(remote), NO_STATE)
+  await untilState(NO_STATE)
   await run(cluster, ['topic', 'delete', 'single'])
   const removed = await run(cluster, ['cluster', 'drain', '3', '--remove', '--measure', '0s'])
   t.match(`${removed.out}${removed.err}`, /node 3 is no longer a voter\nnode 3 is unregistered/)
