@@ -223,8 +223,9 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
     t.pass('the cluster serves clients again')
   })
 
-  await load.goesOn(100)
+  await load.goesOn(200)
   t.strictSame((await load.end()).slice(0, 20), [], 'every acknowledged record is there exactly once')
+  t.ok(load.acked.size > 200, `${load.acked.size} records acknowledged`)
   const failures = [...lines.values()].flat().filter(line => /"level":"(error|fatal)"/.test(line))
   t.strictSame(failures.slice(0, 20), [], 'no node has logged an error')
   // The directory of the test cannot be removed while the nodes write to it.
