@@ -8,7 +8,7 @@ import type { Network } from '../../../broker/net/network.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { readInputFile } from '../../input-file.ts'
-import { BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'
+import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'
 import { Remote, type RemoteOptions } from '../../remote/remote.ts'
 import { timeLimits } from '../../remote/time-limits.ts'
 import { listenerProblem } from '../../remote/what-answers.ts'
@@ -63,6 +63,11 @@ export async function withRemote<T>(
   } finally {
     remote.close()
   }
+}
+
+/** Names the cluster in a question, so that nobody confirms a deletion in the wrong one. */
+export function clusterText(remote: Remote, _flags: ConnectionFlags): string {
+  return addressText(remote.address)
 }
 
 /** Rethrows the error, with advice added if no broker listens at the address. Other errors already contain advice. */
