@@ -5,6 +5,8 @@ import { CommanderError, InvalidArgumentError, Option } from 'commander'
 import { readSettingsFile, type SettingsFile } from '../broker/config/sources/file-text.ts'
 import { VERSION } from '../broker/version.ts'
 import { isFailure } from '../protocol/failure.ts'
+import { handleOutputFailures } from './commands/base/output-failure.ts'
+import { note } from './commands/base/print.ts'
 import { addCommands } from './commands/index.ts'
 import { CommandWithUsage } from './commands/usage.ts'
 import { readInputFile } from './input-file.ts'
@@ -18,9 +20,7 @@ function endWith(error: unknown): void {
     return
   }
   const operational = isFailure(error)
-  process.stderr.write(
-    operational ? `moldau: ${error.message}\n` : `moldau: ${error instanceof Error ? error.stack : error}\n`
-  )
+  note(operational ? `moldau: ${error.message}` : `moldau: ${error instanceof Error ? error.stack : error}`)
   // Exits explicitly, because parts of the broker may already be running and would keep the process alive.
   process.exit(isFailure(error, 'ERR_USAGE') ? 2 : 1)
 }
@@ -234,13 +234,16 @@ program
       }
     ) => {
       const { optionsFrom, sim } = await import('./simulate/command.ts')
-      // The reader of the output, such as `head`, has closed the pipe.
+      // Nobody reads the results of further runs.
       process.stdout.on('error', () => process.exit(0))
       process.exitCode = await sim(optionsFrom(options), line => process.stdout.write(`${line}\n`))
     }
   )
 
 async function run(): Promise<void> {
+  // A broker goes on without its output, and its exit code is about its data.
+  if (process.argv[2] === 'start') process.stdout.on('error', () => {})
+  else handleOutputFailures()
   // Kafka's scripts have their own syntax of flags, and exit codes of their own.
   if (process.argv[2] === 'kafka-script') {
     return await (await import('./kafka-scripts/scripts.ts')).runScript(process.argv.slice(3))

@@ -58,7 +58,9 @@ export function readableLine(json: string): string {
   const { time, level, msg, ...fields } = JSON.parse(json) as Record<string, unknown>
   const words = [String(time).slice(11, 23), String(level).padEnd(5), String(msg ?? '')]
   for (const [name, value] of Object.entries(fields)) words.push(`${name}=${shown(value)}`)
-  return `${words.join(' ')}\n`
+  // Clients choose names, and a terminal would act on control characters in them.
+  const line = words.join(' ').replace(/\p{Cc}/gu, each => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  return `${line}\n`
 }
 
 function shown(value: unknown): string {

@@ -11,6 +11,7 @@ import type { Remote } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { keyOf, type TopicInfo, topicsOf } from '../remote/topics.ts'
 import { RecordWriter } from '../remote/writer.ts'
+import { commandText } from '../shell-command.ts'
 import {
   type DeadLetter,
   deadLetterOf,
@@ -63,7 +64,7 @@ export async function redrive(remote: Remote, group: string, options: RedriveOpt
     throw new MoldauError('ERR_USAGE', `${group} is a ${type} group; only share groups have dead letters`)
   const topic = await deadLetterTopicOf(remote, group)
   if (topic === null) {
-    const advice = `'moldau group configure ${group} --dead-letters' sets one for later failures`
+    const advice = `'${commandText(['group', 'configure'], [group], ['--dead-letters'])}' sets one for later failures`
     throw new MoldauError('ERR_USAGE', `group ${group} has no dead-letter topic; ${advice}`)
   }
   return await new Redrive(remote, group, topic, options).run()

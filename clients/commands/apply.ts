@@ -1,7 +1,7 @@
 // moldau apply: gives a cluster the nodes, topics, users and ACLs of a file.
 import { dirname, resolve } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
-import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
+import { decodeText } from '../../broker/config/sources/file-text.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { applyAcls, applyUsers, type Login } from '../admin/apply/access.ts'
@@ -40,7 +40,7 @@ async function apply(path: string, flags: ConnectionFlags & { readonly wait: num
 }
 
 function textOf(path: string, title: string): string {
-  return readSettingsFile(path, readInputFile(path, title)).text
+  return decodeText(readInputFile(path, title), `${title} ${path}`).text
 }
 
 function loginOf(name: string, file: string): Login {

@@ -2,7 +2,7 @@
 // each of these names is a link that leads here. A form that is not supported fails and names moldau's command.
 import { VERSION } from '../../broker/version.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { endWithReader, note, printLine } from '../commands/base/print.ts'
+import { note, printLine } from '../commands/base/print.ts'
 
 interface Script {
   /** The command of moldau for the same purpose. */
@@ -49,7 +49,6 @@ export async function runScript([typed = '', ...args]: readonly string[]): Promi
     script === undefined
       ? "run it from Kafka's image, or see 'moldau --help'"
       : `use 'moldau ${script.instead}' (see 'moldau ${script.instead} --help')`
-  endWithReader()
   try {
     if (script?.load === undefined) throw new MoldauError('ERR_USAGE', "this script is not part of moldau's image")
     if (args.includes('--version')) return printLine(`${VERSION} (moldau)`)

@@ -26,7 +26,7 @@ export const jsonFormat: RecordFormat = (topic, partition, record) => {
 
 /** Parses the format that the user has typed. A line break is added after each record, unless the format ends with a
  *  line break or with \0. Throws ERR_USAGE for an unknown placeholder. */
-export function parseFormat(typed: string): RecordFormat {
+export function parseFormat(typed: string, isForTerminal = false): RecordFormat {
   const parts: RecordFormat[] = []
   const pattern = /%(?<placeholder>.?)|\\(?<escaped>[ntr0\\])|(?<text>[^%\\]+|\\)/gsu
   let end = ''
@@ -37,10 +37,14 @@ export function parseFormat(typed: string): RecordFormat {
     if (placeholder === undefined || placeholder === '%') {
       const bytes = [Buffer.from(literal)]
       parts.push(() => bytes)
-    } else parts.push(fieldFormat(placeholder))
+    } else parts.push(isForTerminal ? madeVisible(fieldFormat(placeholder)) : fieldFormat(placeholder))
   }
   if (end !== '\n' && end !== '\0') parts.push(() => [NEWLINE])
   return (topic, partition, record) => parts.flatMap(part => part(topic, partition, record))
+}
+
+function madeVisible(format: RecordFormat): RecordFormat {
+  return (...record) => [Buffer.from(visible(Buffer.concat(format(...record))))]
 }
 
 function fieldFormat(placeholder: string): RecordFormat {

@@ -22,8 +22,13 @@ const MARKS: readonly (readonly [readonly number[], Encoding | 'UTF-32'])[] = [
 
 /** Throws ERR_CONFIG if the content cannot be a settings file. */
 export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
+  return { path, ...decodeText(bytes, `settings file ${path}`) }
+}
+
+/** Decodes other short texts, such as a password, in the same way. Error messages begin with `title`. */
+export function decodeText(bytes: Buffer, title: string): Omit<SettingsFile, 'path'> {
   const refuse = (why: string): never => {
-    throw new MoldauError('ERR_CONFIG', `settings file ${path}: ${why}; save it as UTF-8`)
+    throw new MoldauError('ERR_CONFIG', `${title}: ${why}; save it as UTF-8`)
   }
   const [mark, marked] = MARKS.find(([start]) => start.every((byte, index) => bytes[index] === byte)) ?? [[], null]
   if (marked === 'UTF-32') return refuse('it is in UTF-32')
@@ -32,10 +37,10 @@ export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
   if (encoding === null) return refuse('it is not a text file')
   if (encoding !== 'utf8') {
     if (content.length % 2 !== 0) return refuse('it is in UTF-16, and its last character is incomplete')
-    return { path, text: encoding === 'utf16le' ? content.toString('utf16le') : swapped(content) }
+    return { text: encoding === 'utf16le' ? content.toString('utf16le') : swapped(content) }
   }
   const text = content.toString('utf8')
-  if (!text.includes('\ufffd') || Buffer.from(text).equals(content)) return { path, text }
+  if (!text.includes('\ufffd') || Buffer.from(text).equals(content)) return { text }
   // Bytes 0x80 to 0x9F are control characters in Latin-1, so a settings file that contains them is not Latin-1. The
   // file probably uses a Windows code page, where these bytes are letters or quotation marks.
   const stranger = content.findIndex(byte => byte >= 0x80 && byte < 0xa0)
@@ -43,7 +48,7 @@ export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
     const line = content.toString('latin1', 0, stranger).split(/\r\n|\r|\n/).length
     return refuse(`line ${line} is neither UTF-8 nor Latin-1`)
   }
-  return { path, text: content.toString('latin1'), isLatin1: true }
+  return { text: content.toString('latin1'), isLatin1: true }
 }
 
 /** Detects the encoding of a file without a byte order mark. Names of settings are ASCII. In UTF-16, one of the two

@@ -1,9 +1,11 @@
 // The directory with a cluster's certificate authority, the node certificates and the administrator's login. Existing
 // keys and passwords are kept, so that a second run cannot lock out running nodes or clients.
+
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join, resolve } from 'node:path'
+import { decodeText } from '../../../broker/config/sources/file-text.ts'
 import { readKeyStore, readTrustStore } from '../../../broker/security/certificates/stores.ts'
 import { EXPIRY_WARNING_MS } from '../../../broker/security/security.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -121,7 +123,10 @@ export class Secrets {
     }
     const base = join(this.directory, name)
     const passwordFile = `${base}.password`
-    const password = known.length === 0 ? generatePassword() : readInputFile(passwordFile, 'password').toString().trim()
+    const password =
+      known.length === 0
+        ? generatePassword()
+        : decodeText(readInputFile(passwordFile, 'password'), passwordFile).text.trim()
     if (!/^.+$/.test(password)) throw new MoldauError('ERR_CONFIG', `${passwordFile} must have one line: the password`)
     const { salt, saltedPassword, iterations } = await salted(MECHANISM, password)
     const credential = `salt=${salt.toString('base64')},saltedpassword=${saltedPassword.toString('base64')}`

@@ -12,7 +12,7 @@ import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } fr
 import { Remote, type RemoteOptions } from '../../remote/remote.ts'
 import { timeLimits } from '../../remote/time-limits.ts'
 import { listenerProblem } from '../../remote/what-answers.ts'
-import { endWithReader, note } from './print.ts'
+import { note } from './print.ts'
 
 export interface ConnectionFlags {
   readonly bootstrap?: string
@@ -38,9 +38,9 @@ export function withConnection(command: Command): Command {
 }
 
 export function withOutput(command: Command): Command {
-  return command
-    .hook('preAction', endWithReader)
-    .addOption(new Option('-o, --output <FORMAT>', 'table or json').choices(['table', 'json']).default('table'))
+  return command.addOption(
+    new Option('-o, --output <FORMAT>', 'table or json').choices(['table', 'json']).default('table')
+  )
 }
 
 /** Connects, runs the action, and closes the connections. `limits` are the default timeouts. */

@@ -1,7 +1,6 @@
 // Writes many records to standard output. Applies back-pressure while the reader of the pipe is slow, and detects when
 // the reader has closed the pipe.
 import type { Writable } from 'node:stream'
-import { isClosedPipe } from './print.ts'
 
 /** Output is buffered up to this size and then written at once. With a larger buffer, more records would be lost in the
  *  pipe when its reader exits. */
@@ -15,13 +14,11 @@ export class Output {
 
   constructor(stream: Writable = process.stdout) {
     this.#stream = stream
-    stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (!isClosedPipe(error)) throw error
-      this.#closed.abort()
-    })
+    // output-failure.ts reports the failure.
+    stream.on('error', () => this.#closed.abort())
   }
 
-  /** Aborted when the reader of the output, such as `head`, has closed the pipe. */
+  /** Aborted when the reader of the output, such as `head`, has closed the pipe, or the disk is full. */
   get closed(): AbortSignal {
     return this.#closed.signal
   }

@@ -1,34 +1,27 @@
 // Prints the results of commands, as tables for people or as JSON for programs. All other messages go to standard
-// error.
+// error. Clients choose the names of groups, members and users, so nothing here lets a control character through.
 import { relative, resolve } from 'node:path'
+import pc from 'picocolors'
+import { shellWord } from '../../shell-command.ts'
 
-/** Whether a write has failed because the reader has closed the pipe. Windows may report that as EOF, and macOS as
- *  ENOTCONN. */
-export function isClosedPipe({ code }: NodeJS.ErrnoException): boolean {
-  return code === 'EPIPE' || code === 'EOF' || code === 'ENOTCONN'
-}
+export { shellWord }
 
-/** Ends the process quietly when the reader of the output, such as `head`, has closed the pipe. */
-export function endWithReader(): void {
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (!isClosedPipe(error)) throw error
-    process.exit(0)
-  })
-}
+/** Control characters, and the marks that reverse the direction of the text after them. */
+const CONTROL = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu
 
 export function printLine(text: string): void {
-  process.stdout.write(`${text}\n`)
+  process.stdout.write(`${printableLines(text)}\n`)
 }
 
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value, null, 2)}\n`)
+  process.stdout.write(`${printableJson(JSON.stringify(value, null, 2))}\n`)
 }
 
 type Cell = string | number | null | undefined
 
 /** Columns are as wide as their content. Numbers are aligned to the right. */
 export function tableText(headings: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const texts = rows.map(row => row.map(cell => (cell === null || cell === undefined ? '-' : String(cell))))
+  const texts = rows.map(row => row.map(cell => (cell === null || cell === undefined ? '-' : printable(String(cell)))))
   const widths = headings.map((heading, column) => {
     return Math.max(heading.length, ...texts.map(row => (row[column] ?? '').length))
   })
@@ -49,7 +42,12 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
 
 /** Prints a progress message or a hint to standard error. */
 export function note(text: string): void {
-  process.stderr.write(`${text}\n`)
+  process.stderr.write(`${printableLines(text)}\n`)
+}
+
+/** Prints a dim hint, but only for a person at a terminal. */
+export function hint(text: string): void {
+  if (process.stderr.isTTY) process.stderr.write(`${pc.dim(printable(text))}\n`)
 }
 
 /** Formats a path so that it can be copied into a shell. The result is a relative path if the file is below the working
@@ -60,15 +58,23 @@ export function pathText(path: string): string {
   return shellWord(shown)
 }
 
-/** Quotes a text for a shell if necessary. On Windows, double quotes are the only quotes that cmd.exe, PowerShell and
- *  Git Bash all understand. */
-export function shellWord(text: string, platform: NodeJS.Platform = process.platform): string {
-  if (platform !== 'win32') return /^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
-  // Backslashes are special only before a quotation mark.
-  return /^[\w./:=+-]+$/.test(text) ? text : `"${text.replace(/\\+(?="|$)/g, '$&$&').replaceAll('"', '\\"')}"`
+/** Makes a text fit for one line. White space becomes a space, and other control characters are spelt out: `\x1b`. */
+export function printable(text: string): string {
+  return text.replace(CONTROL, character => {
+    if ('\t\n\r'.includes(character)) return ' '
+    return character < '\u0100' ? `\\x${hexOf(character, 2)}` : `\\u${hexOf(character, 4)}`
+  })
 }
 
-/** Replaces control characters, which would break a table or be interpreted by the terminal. */
-export function printable(text: string): string {
-  return text.replace(/\p{Cc}/gu, ' ')
+function printableLines(text: string): string {
+  return text.split('\n').map(printable).join('\n')
+}
+
+/** JSON.stringify escapes only the control characters below the space. The result is the same JSON value. */
+export function printableJson(json: string): string {
+  return json.replace(CONTROL, character => (character === '\n' ? character : `\\u${hexOf(character, 4)}`))
+}
+
+function hexOf(character: string, digits: number): string {
+  return character.charCodeAt(0).toString(16).padStart(digits, '0')
 }

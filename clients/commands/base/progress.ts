@@ -9,12 +9,14 @@ export class Progress {
   readonly #startMs = performance.now()
   #isShown = false
 
-  /** `text` is called once a second with the seconds since the start. */
-  constructor(text: (seconds: number) => string) {
+  /** `text` is called once a second with the seconds since the start. It returns null to show nothing yet. */
+  constructor(text: (seconds: number) => string | null) {
     if (!process.stderr.isTTY) return
     this.#timer = setInterval(() => {
+      const line = text((performance.now() - this.#startMs) / 1000)
+      if (line === null) return
       this.#isShown = true
-      process.stderr.write(`${CLEAR_LINE}${text((performance.now() - this.#startMs) / 1000)}`)
+      process.stderr.write(`${CLEAR_LINE}${line}`)
     }, INTERVAL_MS)
     this.#timer.unref()
   }

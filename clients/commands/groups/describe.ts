@@ -6,6 +6,7 @@ import { ageText, plural } from '../../admin/quantities.ts'
 import type { QueueRange } from '../../admin/queue-status.ts'
 import type { GroupMember } from '../../remote/group-types.ts'
 import { keyOf } from '../../remote/topics.ts'
+import { commandText } from '../../shell-command.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -58,11 +59,11 @@ function printGroup(report: GroupReport): void {
     plural(members.length, 'member'),
     queue ? '' : protocol
   ]
-  printLine(`${group}: ${facts.filter(each => each !== '').join(', ')}`)
+  printLine(printable(`${group}: ${facts.filter(each => each !== '').join(', ')}`))
   if (queue === null) printPositions(report)
   else printQueue(report, queue)
   const idle = members.filter(each => each.partitions.length === 0).map(nameOf)
-  if (idle.length > 0) printLine(`without partitions: ${idle.join(', ')}`)
+  if (idle.length > 0) printLine(`without partitions: ${printable(idle.join(', '))}`)
   if (type !== 'streams' || members.length === 0) return
   const tasks = members.map(each => [
     nameOf(each),
@@ -120,11 +121,12 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
 }
 
 function deadLettersText(group: string, { topic, pending }: DeadLetterStatus): string {
-  if (topic === null) return `off; 'moldau group configure ${group} --dead-letters' keeps failed records`
+  if (topic === null)
+    return `off; '${commandText(['group', 'configure'], [group], ['--dead-letters'])}' keeps failed records`
   if (pending === null) return `in ${topic}`
   return pending === 0
     ? `none in ${topic}`
-    : `${pending} in ${topic}; 'moldau group redrive ${group} --dry-run' shows them`
+    : `${pending} in ${topic}; '${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them`
 }
 
 function printRanges(ranges: readonly QueueRange[], members: readonly GroupMember[]): void {

@@ -21,7 +21,7 @@ import { type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
 import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { Output } from '../base/output.ts'
-import { note } from '../base/print.ts'
+import { hint, note, printableJson } from '../base/print.ts'
 import { PLACES_HELP, parseCount, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
 import { readAsMember } from './consume-group.ts'
 
@@ -76,7 +76,9 @@ export function define(command: Command): void {
       parsedList('--filter', parseFilter)
     )
     .addOption(
-      new Option('--format <FORMAT>', PLACEHOLDERS).argParser(parsed('--format', parseFormat)).conflicts('output')
+      new Option('--format <FORMAT>', PLACEHOLDERS)
+        .argParser(parsed('--format', text => parseFormat(text, process.stdout.isTTY)))
+        .conflicts('output')
     )
     .addOption(new Option('-o, --output <FORMAT>', 'text, or json for JSON lines').choices(['text', 'json']))
     .addOption(
@@ -101,9 +103,9 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   const printer = new Printer(output, formatOf(flags, topics), flags, signal)
   await withRemote(flags, async remote => {
     const spans = await spansOf(remote, topics, flags)
-    if (isEndless && process.stderr.isTTY) {
+    if (isEndless) {
       const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
-      note(pc.dim(`waiting for new records${older} (Ctrl-C ends)`))
+      hint(`waiting for new records${older} (Ctrl-C ends)`)
     }
     const options = { isolation: flags.isolation, signal, onGap: noteGap }
     if (flags.group === undefined) await printSpans(remote, spans, options, printer)
@@ -117,7 +119,7 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     // limit, the exit code is 0, because Ctrl-C is the normal way to stop it.
     process.exit(isEndless && flags.number === undefined ? 0 : interrupt.exitCode)
   }
-  if (!isEndless && printer.printed === 0 && process.stderr.isTTY) note(pc.dim('no records there'))
+  if (!isEndless && printer.printed === 0) hint('no records there')
 }
 
 async function printSpans(
@@ -131,9 +133,13 @@ async function printSpans(
   }
 }
 
+const terminalJsonFormat: RecordFormat = (...record) => {
+  return [Buffer.from(printableJson(Buffer.concat(jsonFormat(...record)).toString()))]
+}
+
 function formatOf({ format, output }: Flags, topics: readonly string[]): RecordFormat {
   if (format !== undefined) return format
-  if (output === 'json') return jsonFormat
+  if (output === 'json') return process.stdout.isTTY ? terminalJsonFormat : jsonFormat
   return process.stdout.isTTY ? terminalFormat(pc, topics.length > 1) : valueFormat
 }
 

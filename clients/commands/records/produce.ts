@@ -1,4 +1,5 @@
 // moldau produce: writes records from standard input or a file, and prints how many the cluster has acknowledged.
+
 import { fstatSync } from 'node:fs'
 import type { ReadStream } from 'node:tty'
 import { type Command, Option } from 'commander'
@@ -11,6 +12,7 @@ import { linesOf } from '../../records/lines.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { checkWritable, partitionOf, topicsOf } from '../../remote/topics.ts'
 import { type OutgoingRecord, RecordWriter, RefusedRecord } from '../../remote/writer.ts'
+import { commandText } from '../../shell-command.ts'
 import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note } from '../base/print.ts'
@@ -32,6 +34,8 @@ type LineParser = (line: Buffer) => OutgoingRecord
 
 /** In a Windows console, Node.js knows no key that ends the input. */
 const FINISH_KEY = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
+
+const TYPED_LINES = 100
 
 const [SPACE, TAB] = Buffer.from(' \t')
 
@@ -110,7 +114,7 @@ async function checkTopic(remote: Remote, name: string, partition: number | unde
     if (topic !== undefined && partition !== undefined) partitionOf(topic, partition)
   } catch (error) {
     if (!isFailure(error, 'ERR_UNKNOWN_NAME') || error.message.includes('partition')) throw error
-    const hint = `to create it: moldau topic create ${name}`
+    const hint = `to create it: ${commandText(['topic', 'create'], [name])}`
     throw new MoldauError('ERR_UNKNOWN_NAME', `${error.message} (${hint})`, { cause: error })
   }
 }
@@ -125,11 +129,16 @@ async function writeLines(
   if (input.isTTY && process.stderr.isTTY) note(`type one record per line; press ${FINISH_KEY} to finish`)
   const parse = parserFor(topic, flags)
   const size = sizeOfInput()
-  const progress = new Progress(seconds => {
+  let number = 0
+  const text = (seconds: number): string => {
     const share = size === null ? '' : `${Math.floor((100 * input.bytesRead) / size)} % read, `
     return `${share}${progressText(writer.acknowledged, null, seconds)}`
-  })
-  let number = 0
+  }
+  // The counter would overwrite the line that is being typed. That includes typing into `cat | moldau produce`, so
+  // input from a pipe is counted only once it is more than a person types.
+  const progress = new Progress(seconds =>
+    input.isTTY || (size === null && number < TYPED_LINES) ? null : text(seconds)
+  )
   try {
     for await (const lines of linesOf(input, signal)) {
       for (const line of lines) {

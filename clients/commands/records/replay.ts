@@ -174,14 +174,21 @@ function noteRest(copy: Copy): void {
   note('to copy the rest:')
   const typed = argumentsWithoutRange(process.argv.slice(2))
   for (const { partition, from, to } of rest) {
-    note(`  moldau ${typed.map(each => shellWord(each)).join(' ')} -p ${partition} --from ${from} --to ${to}`)
+    const words = typed.toSpliced(flagsEnd(typed), 0, '-p', `${partition}`, '--from', `${from}`, '--to', `${to}`)
+    note(`  moldau ${words.map(each => shellWord(each)).join(' ')}`)
   }
+}
+
+/** Whatever follows `--` is a name. */
+function flagsEnd(typed: readonly string[]): number {
+  return typed.includes('--') ? typed.indexOf('--') : typed.length
 }
 
 /** Removes --from, --to, --partition and --create from the arguments, in all forms that commander accepts. */
 export function argumentsWithoutRange(typed: readonly string[]): readonly string[] {
   return typed.filter((each, index) => {
     const isValue = /^(--from|--to|--partition|-p)$/.test(typed[index - 1] ?? '')
+    if (index >= flagsEnd(typed)) return true
     return !isValue && !/^(--(from|to|partition)(=|$)|-p|--create$)/.test(each)
   })
 }

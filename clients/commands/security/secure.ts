@@ -17,7 +17,7 @@ import {
   type SecureOptions,
   secure
 } from '../../admin/secure/secure.ts'
-import { endWithReader, note, pathText, printLine } from '../base/print.ts'
+import { note, pathText, printLine } from '../base/print.ts'
 import { numberBetween } from '../base/settings-text.ts'
 
 const EXAMPLES = `
@@ -54,7 +54,6 @@ export function define(command: Command): void {
     .addOption(new Option('--certificates-only', 'change no settings, and make no administrator').conflicts(ofSettings))
     .addOption(new Option('--renew', 'only replace the certificates of the nodes').conflicts(ofSettings))
     .addHelpText('after', EXAMPLES)
-    .hook('preAction', endWithReader)
     .action(run)
 }
 

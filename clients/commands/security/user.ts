@@ -1,4 +1,5 @@
 // moldau user: list, add, delete.
+
 import { rmSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -17,6 +18,7 @@ import { listAcls } from '../../remote/acls.ts'
 import { addressText } from '../../remote/addresses.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { deleteUser, generatePassword, listUsers, setPassword } from '../../remote/users.ts'
+import { commandText } from '../../shell-command.ts'
 import {
   type ClientProperties,
   type ConnectionFlags,
@@ -132,7 +134,7 @@ async function remove(name: string, flags: ConnectionFlags): Promise<void> {
     })
     if (acls.length === 0) return
     note(
-      `Its open connections keep the rights of ${plural(acls.length, 'ACL')}; to end that: moldau acl remove ${name} --all`
+      `Its open connections keep the rights of ${plural(acls.length, 'ACL')}; to end that: ${commandText(['acl', 'remove'], [name], ['--all'])}`
     )
   })
 }
