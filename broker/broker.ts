@@ -134,6 +134,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const isOneOfSeveral = parts.config.get('moldau.brokers') !== '1'
     const isAwaited = parts.config.isBroker && (running.controller.metadataLog.isOnlyVoter || isOneOfSeveral)
     await Promise.race([createFirstTopics({ topics: firstTopics, isAwaited, ...running.services }), parts.cancelled])
+    running.services.measures.connections = listeners.connections
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) =>
       isEnvelope(frame) ? actFor(frame, connection, running.services) : dispatch.handle(frame, connection)

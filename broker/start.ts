@@ -1,5 +1,6 @@
 // `moldau start`: runs a broker in this process. Prints the broker's address, its data directory and commands to try.
 // The first Ctrl-C or SIGTERM stops the broker cleanly; a second signal ends the process at once.
+
 import { hostname } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isFailure } from '../protocol/failure.ts'
@@ -10,6 +11,7 @@ import { loadStartSettings } from './config/start-settings.ts'
 import { Monitoring } from './http/monitoring.ts'
 import type { ParentLink } from './http/parent.ts'
 import type { AddRoutes } from './http/server.ts'
+import { recordLags } from './metrics/lag-recorder.ts'
 import { hostGateway } from './net/host-gateway.ts'
 import { keepingAlive, systemClock } from './runtime/clock.ts'
 import { keepHeapHeadroom } from './runtime/heap-headroom.ts'
@@ -119,7 +121,9 @@ async function runBroker(
       const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
       process.stdout.write(`${http.hasMore ? `  console ${address}\n` : ''}  http    ${address}/readyz\n`)
     }
+    const lags = recordLags(broker.services)
     const why = await ended
+    lags.cancel()
     if (why !== null) {
       await giveUp(broker, logger)
       throw why

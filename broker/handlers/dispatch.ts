@@ -84,6 +84,8 @@ export class Dispatch {
   ): Answer | DeferredRequest {
     const { clock, measures } = this.#services
     const arrivedMs = connection.receivedMs
+    measures.trafficHistory.advance(arrivedMs)
+    connection.clientId = header.clientId
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
     let metered: MeteredRequest | null = null

@@ -65,6 +65,8 @@ export class Connection {
   readonly canSendFiles: boolean
   /** Anonymous until the client authenticates with a certificate or a SASL login. */
   caller: Caller
+  /** The client id of the latest request. */
+  clientId: string | null = null
   /** True if the connection was closed to free its memory. */
   isAbandoned = false
   readonly #stream: ByteStream

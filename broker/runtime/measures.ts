@@ -1,6 +1,9 @@
 // The counters for /metrics that a broker updates while it works: requests and their times by API, records and bytes by
 // topic, changes of in-sync sets. All other metrics are computed when /metrics is read. These counters are updated for
 // every request, so an update takes only tens of nanoseconds and allocates almost no memory.
+import type { OpenConnection } from './client-counts.ts'
+import { LagHistory } from './lag-history.ts'
+import { TrafficHistory } from './traffic-history.ts'
 
 /** Upper bounds of the buckets in milliseconds. One more bucket counts all longer durations. */
 export const REQUEST_BUCKETS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000] as const
@@ -88,6 +91,13 @@ export class Measures {
   replicationBytesOut = 0
   isrShrinks = 0
   isrExpands = 0
+  /** The set that the listeners keep current. */
+  connections: ReadonlySet<OpenConnection> = new Set()
+  readonly lagHistory = new LagHistory()
+  readonly trafficHistory = new TrafficHistory(() => {
+    const { recordsIn, bytesIn, bytesOut } = this.allTopics()
+    return { recordsIn, bytesIn, bytesOut, produceCounts: [...(this.requests.get('Produce')?.total.counts ?? [])] }
+  })
 
   timesOf(api: string): RequestTimes {
     let times = this.requests.get(api)
