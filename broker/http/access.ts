@@ -34,6 +34,7 @@ export interface AccessOptions {
 const CODES = {
   401: 'ERR_AUTHENTICATION',
   403: 'ERR_FORBIDDEN',
+  409: 'ERR_CONFLICT',
   413: 'ERR_USAGE',
   429: 'ERR_BUSY',
   503: 'ERR_STARTING'
@@ -139,6 +140,12 @@ export class Access {
   may(caller: Caller, operation: Operation, type: ResourceKind, name: string): boolean {
     const { config, broker } = this.#o
     return broker.assembled?.authorizer.wouldAllow(caller, operation, type, name) ?? !hasAcls(config)
+  }
+
+  /** Whether the operation is allowed on at least one resource of this type. */
+  maySome(caller: Caller, operation: Operation, type: ResourceKind): boolean {
+    const { config, broker } = this.#o
+    return broker.assembled?.authorizer.allowsSome(caller, operation, type) ?? !hasAcls(config)
   }
 
   /** Throws a Refusal unless the caller may read /metrics. */

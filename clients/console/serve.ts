@@ -16,6 +16,7 @@ import type { ConsoleOptions, RequestSecurity } from './api/cluster/cluster.ts'
 import type { RunningReplay } from './api/records/replays.ts'
 import { type ApiResponse, ConsoleThread } from './console-thread.ts'
 import { type Allowed, hostProblem, originProblem, type RequestSource } from './guard.ts'
+import { addRightsRoute } from './rights-route.ts'
 import { addSessionRoutes } from './session-routes.ts'
 
 /** The maximum size of the body of a request. */
@@ -82,6 +83,7 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
     return problem === null ? undefined : refuse(response, problem)
   })
   addSessionRoutes(app, context)
+  addRightsRoute(app, context)
   app.register(async scope => addThreadRoutes(scope, context, thread))
 }
 

@@ -15,6 +15,7 @@ import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
 import { isDenied } from '../../remote/denied.ts'
 import { ResponseError } from '../../remote/remote.ts'
 import { Failure } from '../contract/contract.ts'
+import { IN_QUERY, withDotsInQuery } from '../contract/paths.ts'
 import type { Callers } from './callers.ts'
 import type { ClusterAccess, RequestSecurity } from './cluster/cluster.ts'
 import { hasTooManyValues, JSON_VALUES_MAX } from './json-size.ts'
@@ -33,12 +34,19 @@ export interface Api {
 
 const ROUTES = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes, ...securityRoutes]
 const BODY_BYTES = 32 * 1024 * 1024
+/** The longest string of Kafka's protocol, percent-encoded. */
+const NAME_LENGTH_MAX = 3 * 32_767
 /** A route uses this header to look up the caller of a request. Only `respond` sets the header. */
 const REQUEST_ID = 'request-id'
 
 export async function buildApi(callers: Callers<ClusterAccess>, version: string): Promise<Api> {
   const open = new Map<unknown, RequestSecurity | null>()
-  const app = Fastify({ logger: false, bodyLimit: BODY_BYTES, ajv: { customOptions: { coerceTypes: 'array' } } })
+  const app = Fastify({
+    logger: false,
+    bodyLimit: BODY_BYTES,
+    routerOptions: { maxParamLength: NAME_LENGTH_MAX },
+    ajv: { customOptions: { coerceTypes: 'array' } }
+  })
   // Responses are not checked against their schemas while the broker runs. Only the tests check them.
   app.setSerializerCompiler(() => data => JSON.stringify(data))
   const parse = app.getDefaultJsonParser('error', 'error')
@@ -84,7 +92,11 @@ export async function buildApi(callers: Callers<ClusterAccess>, version: string)
       const id = String(number)
       open.set(id, security)
       try {
-        return await app.inject({ ...request, headers: { ...request.headers, [REQUEST_ID]: id } })
+        return await app.inject({
+          ...request,
+          url: withDotsInQuery(String(request.url)),
+          headers: { ...request.headers, [REQUEST_ID]: id }
+        })
       } finally {
         open.delete(id)
       }
@@ -129,6 +141,7 @@ function add(app: FastifyInstance, route: Route, handle: (request: FastifyReques
       ...(body && { body }),
       response: { ...(response && { 200: response }), '4xx': Failure, '5xx': Failure }
     },
+    preValidation: async request => takeNamesFromQuery(request),
     handler: async (request, response) => {
       const result = await handle(request)
       if (result instanceof Download) {
@@ -140,6 +153,13 @@ function add(app: FastifyInstance, route: Route, handle: (request: FastifyReques
       return response.send(result)
     }
   })
+}
+
+function takeNamesFromQuery(request: FastifyRequest): void {
+  const [params, query] = [request.params as Record<string, unknown>, request.query as Record<string, unknown>]
+  for (const [name, value] of Object.entries(params)) {
+    if (value === IN_QUERY && query[name] !== undefined) params[name] = query[name]
+  }
 }
 
 const CONFLICTS: readonly number[] = [

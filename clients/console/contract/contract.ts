@@ -80,6 +80,10 @@ export const TopicRow = Type.Object({
   outOfSync: count('Partitions with a replica out of sync'),
   withoutLeader: count(),
   bytes: nullable(count('Total size of all replicas; null without Describe on the cluster')),
+  records: nullable(
+    count('Offsets from start to end, which include transaction markers and compacted records; null if not known')
+  ),
+  isCompacted: nullable(Type.Boolean({ description: 'Null without DescribeConfigs on the topic' })),
   groups: count('Groups that have committed offsets of this topic'),
   ...Traffic
 })
@@ -94,7 +98,10 @@ export const Setting = Type.Object({
   value: nullable(Type.String({ description: 'Null if the value is secret or missing' })),
   source: Type.String(),
   isSetHere: Type.Boolean(),
-  isReadOnly: Type.Boolean()
+  isReadOnly: Type.Boolean(),
+  isSecret: Type.Boolean(),
+  description: nullable(Type.String()),
+  unit: nullable(Type.Enum(['milliseconds', 'seconds', 'minutes', 'hours', 'bytes', 'bytes per second']))
 })
 
 export const Partition = Type.Object({

@@ -24,11 +24,21 @@ export const Session = Type.Object({
   )
 })
 
+const Operations = Type.Array(oneOf(OPERATIONS))
+const OnResources = Type.Array(Type.Object({ name: Type.String(), operations: Operations }))
+/** The operations that the caller may perform. `someTopic` has those that are allowed on at least one topic name. */
+export const Rights = Type.Object({
+  cluster: Operations,
+  someTopic: Operations,
+  topics: OnResources,
+  groups: OnResources
+})
+
 export const User = Type.Object({ name: Type.String(), mechanisms: Type.Array(Type.String()) })
 export const UserList = Type.Object({ users: Type.Array(User) })
 export const PasswordDraft = Type.Object({ password: Type.Optional(name('If missing, one is generated')) })
 export const UserDraft = Type.Object({
-  name: Type.String({ minLength: 1, maxLength: 100 }),
+  name: name('The user name'),
   ...PasswordDraft.properties
 })
 export const NewPassword = Type.Object({
@@ -82,6 +92,7 @@ export const CertificateList = Type.Object({
 })
 
 export type Session = Static<typeof Session>
+export type Rights = Static<typeof Rights>
 export type User = Static<typeof User>
 export type UserList = Static<typeof UserList>
 export type NewPassword = Static<typeof NewPassword>

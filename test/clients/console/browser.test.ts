@@ -135,7 +135,7 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   member.position({ topic: 'orders', partition: 0, offset: 10 })
   await member.commit()
   const page = await openPage(t, `${address}/#/groups`)
-  await page.getByRole('row', { name: /billing classic 2 h 20/ }).waitFor()
+  await page.getByRole('row', { name: /billing classic 2h(\d+m)? 20/ }).waitFor()
   await page.getByRole('link', { name: 'billing' }).click()
   await page
     .getByText(/new member moldau/i)

@@ -10,6 +10,7 @@ import { bytesView } from '../../../clients/console/api/records/record-view.ts'
 import { filtersOf } from '../../../clients/console/page/text/conditions.ts'
 import { duration, localInput, shortIds, utcOf } from '../../../clients/console/page/text/format.ts'
 import { hexDump } from '../../../clients/console/page/text/hex.ts'
+import { amountText } from '../../../clients/console/page/text/setting-value.ts'
 import { commandLine } from '../../../clients/console/page/text/terminal.ts'
 import { parseFilter } from '../../../clients/records/filter.ts'
 import { keyOf } from '../../../clients/remote/topics.ts'
@@ -64,6 +65,35 @@ test('the trend of a group is the growth of its lag per second', t => {
   t.end()
 })
 
+test('a lag that varies around one level has no trend', t => {
+  const trendOf = (lagsSeen: readonly number[]): number | null => {
+    const lags = new Lags()
+    for (const [index, lag] of lagsSeen.entries()) {
+      const committed = [{ topic: 'jobs', partition: 0, offset: 0, metadata: null }]
+      const ends = new Map([[keyOf({ topic: 'jobs', partition: 0 }), lag]])
+      lags.add([{ group: 'queue', state: 'Stable', type: 'share', members: 1, committed }], ends, index * 5000)
+    }
+    return lags.trendOf('queue')
+  }
+  t.equal(trendOf([3, 19]), null, 'two measurements are not enough')
+  t.equal(trendOf([3, 5, 9]), 0)
+  t.equal(trendOf([1000, 1020, 1045]), 0)
+  t.equal(trendOf([10, 480, 30, 250, 20, 500]), 0, 'batches')
+  t.equal(trendOf([10, 200, 150, 400, 350, 510]), 20)
+  t.equal(trendOf([90_010, 90_005, 90_000]), -1, 'a slow reader catches up')
+  t.end()
+})
+
+test('the value of a setting is shown with its unit', t => {
+  t.equal(amountText({ value: '604800000', unit: 'milliseconds' }), '7d')
+  t.equal(amountText({ value: '36', unit: 'hours' }), '1d12h')
+  t.equal(amountText({ value: '1073741824', unit: 'bytes' }), '1.0 GB')
+  t.equal(amountText({ value: '9223372036854775807', unit: 'milliseconds' }), 'no limit')
+  t.equal(amountText({ value: '-1', unit: 'bytes' }), null)
+  t.equal(amountText({ value: '3', unit: null }), null)
+  t.end()
+})
+
 test('the overview reports groups that are behind and do not catch up', t => {
   const group = { group: 'a', state: 'Stable', type: 'classic', members: 1, lag: 5, topics: new Map() }
   const found = (behindMs: number, trend: number | null, members = 1) =>
@@ -80,7 +110,7 @@ test('the console predicts when a topic next deletes records, from its cleanup p
   const at = (policy: string, ms: number, bytes: number) => deletionOf({ policy, ms, bytes }, [segment], 12 * DAY_MS)
   shows(t, at('delete', 7 * DAY_MS, -1), {
     atMs: 17 * DAY_MS,
-    why: '7 days (retention.ms) after the newest record of their segment'
+    why: '7d (retention.ms) after the newest record of their segment'
   })
   shows(t, at('delete', DAY_MS, -1), { atMs: 12 * DAY_MS }, 'never in the past')
   shows(t, at('delete', -1, -1), { atMs: null, why: /no record is deleted/ })
@@ -167,11 +197,13 @@ test('the search field is parsed as field conditions if possible, and otherwise 
 
 test('the page shows durations, times and bytes in a readable form', t => {
   const cases: readonly [number, string][] = [
-    [0, '0 s'],
-    [45_000, '45 s'],
-    [125_000, '2 min 5 s'],
-    [3_600_000, '1 h'],
-    [5.2 * DAY_MS, '5 d 4 h']
+    [0, '0s'],
+    [4.26, '4.3ms'],
+    [822, '822ms'],
+    [45_000, '45s'],
+    [125_000, '2m5s'],
+    [3_600_000, '1h'],
+    [5.2 * DAY_MS, '5d4h']
   ]
   for (const [ms, text] of cases) t.equal(duration(ms), text)
   t.equal(utcOf(localInput('2026-12-18T14:00:00Z')), '2026-12-18T14:00:00Z')

@@ -21,7 +21,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     await page.getByLabel('Failed records').selectOption('keep')
     await page.getByText('moldau group configure orders --dead-letters --deliveries 5 --retry-pause 7s').waitFor()
     await page.getByRole('button', { name: 'Save' }).click()
-    await page.getByRole('row', { name: 'moldau.share.retry.backoff.ms 7000' }).waitFor()
+    await page.getByRole('row', { name: /moldau.share.retry.backoff.ms .* 7s 7000 milliseconds/ }).waitFor()
     await job.reject()
     await stage.finished()
     await page.getByRole('button', { name: 'Send dead letters back' }).click()

@@ -120,7 +120,7 @@ async function everyRoute(t: Test, secured: Secured): Promise<void> {
   }
   t.strictSame(await stateOf(secured), before, 'nothing has changed')
   shows(t, await ask(other, 'GET /api/session'), { status: 200 }, 'the password has not changed')
-  for (const path of ['/api/openapi.json', '/api/session', '/api/nothing', '/%61pi/topics'])
+  for (const path of ['/api/openapi.json', '/api/session', '/api/rights', '/api/nothing', '/%61pi/topics'])
     shows(t, await ask({}, `GET ${path}`), { status: 401 }, path)
   for (const path of ['/livez', '/readyz', '/']) shows(t, await ask({}, `GET ${path}`), { status: 200 }, path)
 }

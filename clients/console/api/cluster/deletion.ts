@@ -1,6 +1,6 @@
 // Computes when the oldest records of a topic will be deleted, and which setting causes the deletion.
 import type { TimestampMs } from '../../../../protocol/types.ts'
-import { bytesText } from '../../../admin/quantities.ts'
+import { ageText, bytesText } from '../../../admin/quantities.ts'
 import type { Topic } from '../../contract/contract.ts'
 
 export interface Retention {
@@ -40,12 +40,5 @@ export function deletionOf(
     return { atMs: null, why: `${why}${size.replace(', or earlier if', '; records are deleted when')}` }
   }
   const atMs = Math.max(nowMs, Math.min(...segments.map(each => each.newestTimestamp)) + ms)
-  return { atMs, why: `${daysText(ms)} (retention.ms) after the newest record of their segment${size}` }
-}
-
-function daysText(ms: number): string {
-  const [amount, unit] =
-    ms >= 86_400_000 ? [ms / 86_400_000, 'day'] : ms >= 3_600_000 ? [ms / 3_600_000, 'hour'] : [ms / 60_000, 'minute']
-  const rounded = Math.round(amount * 10) / 10
-  return `${rounded} ${unit}${rounded === 1 ? '' : 's'}`
+  return { atMs, why: `${ageText(ms)} (retention.ms) after the newest record of their segment${size}` }
 }

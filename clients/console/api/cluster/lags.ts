@@ -32,6 +32,9 @@ const POINTS_MAX = 360
 const TIMES_MAX = 200
 /** The length of the time window over which the lag trend is computed. */
 const TREND_MS = 120_000
+const OBSERVED_MS = 10_000
+/** Records that arrive at random make a lag of N vary by some multiples of the square root of N. */
+const DEVIATIONS = 4
 
 export class Lags {
   #groups: readonly GroupLag[] = []
@@ -92,13 +95,14 @@ export class Lags {
     for (const name of this.#points.keys()) if (!names.has(name)) this.#points.delete(name)
   }
 
-  /** Returns the growth of the lag in records per second, or null until the lag has been observed for a few seconds. */
+  /** Returns the growth of the lag in records per second: 0 if the lag only varies around one level, and null until it
+   *  has been observed for some seconds. */
   trendOf(group: string): number | null {
-    const points = this.#points.get(group) ?? []
-    const last = points.at(-1)
-    const first = points.find(each => last !== undefined && last.atMs - each.atMs <= TREND_MS)
-    if (last === undefined || first === undefined || last.atMs - first.atMs < 5000) return null
-    return ((last.lag - first.lag) * 1000) / (last.atMs - first.atMs)
+    const all = this.#points.get(group) ?? []
+    const points = all.filter(each => all.at(-1)!.atMs - each.atMs <= TREND_MS)
+    const [first, last] = [points[0], points.at(-1)]
+    if (first === undefined || last === undefined || last.atMs - first.atMs < OBSERVED_MS) return null
+    return isSteady(points) ? 0 : ((last.lag - first.lag) * 1000) / (last.atMs - first.atMs)
   }
 
   seriesOf(group: string): Group['lagSeries'] {
@@ -127,6 +131,25 @@ export class Lags {
       if (timestamp !== null) this.#times.set(timeKey(each.group, each), { offset: each.offset, timestamp })
     }
   }
+}
+
+/** The lag of a healthy group rises and falls with its batches and commits. So it counts as changing only if all of the
+ *  last third of the points lie clearly above or below all of the first third. A lag that grows while the oldest unread
+ *  record gets no older is also steady: the group gets more records, and handles them as soon as before. */
+function isSteady(points: readonly Point[]): boolean {
+  const third = Math.ceil(points.length / 3)
+  const [early, late] = [points.slice(0, third), points.slice(-third)]
+  const gap = (low: readonly Point[], high: readonly Point[], key: 'lag' | 'behindMs'): number =>
+    Math.min(...high.map(each => each[key] ?? Infinity)) - Math.max(...low.map(each => each[key] ?? -Infinity))
+  const noise = DEVIATIONS * Math.sqrt(Math.min(...points.map(each => each.lag)) + 1)
+  const grows = gap(early, late, 'lag') > noise && gap(early, late, 'behindMs') > 0
+  // A group that reads slowly through a large lag is catching up, however small the difference is.
+  const shrinks = gap(late, early, 'lag') > noise || isAlwaysFalling(points)
+  return !grows && !shrinks
+}
+
+function isAlwaysFalling(points: readonly Point[]): boolean {
+  return points.every((each, index) => each.lag < (points[index - 1]?.lag ?? Infinity))
 }
 
 function timeKey(group: string, partition: TopicPartition): string {

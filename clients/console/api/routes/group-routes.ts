@@ -22,6 +22,7 @@ import {
   SeekResult
 } from '../../contract/groups.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
+import { describedSettings } from '../cluster/described-settings.ts'
 import { Done, type Route, route } from './route.ts'
 
 const Named = Type.Object({ group: Type.String() })
@@ -156,7 +157,7 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
     protocol: info.protocol,
     type: info.type,
     queue: info.queue,
-    settings: settings?.filter(each => appliesTo(info.type, each.name)) ?? null,
+    settings: settings ? describedSettings('group', settings).filter(each => appliesTo(info.type, each.name)) : null,
     members: info.members.map(({ clientHost, partitions: assigned, ...member }) => {
       return { ...member, host: clientHost.replace(/^\//, ''), partitions: assigned.length }
     }),

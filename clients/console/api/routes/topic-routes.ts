@@ -10,8 +10,12 @@ import { keyOf, offsetsAt, type TopicInfo, topicsOf } from '../../../remote/topi
 import { Topic, TopicChange, TopicDraft, TopicList, type TopicRow } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { deletionOf, type OldestSegment, type Retention } from '../cluster/deletion.ts'
+import { describedSettings } from '../cluster/described-settings.ts'
+import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
 import { replicasOn, type Sizes } from '../cluster/topic-sizes.ts'
 import { Done, type Route, route } from './route.ts'
+
+type Row = Omit<TopicRow, keyof Contents>
 
 const Named = Type.Object({ topic: Type.String() })
 const LISTED_MAX = 1000
@@ -52,14 +56,20 @@ export const topicRoutes: readonly Route[] = [
       const rows = topics
         .filter(each => (internal || !each.isInternal) && each.name.toLowerCase().includes(word))
         .map(each => rowOf(each, sizes, groups, cluster))
-      const values: Record<string, (row: TopicRow) => number> = {
+      const values: Record<string, (row: Row) => number> = {
         records: each => each.recordsIn ?? 0,
         bytes: each => each.bytes ?? 0,
         partitions: each => each.partitions
       }
       const amountOf = values[sort]
       if (amountOf !== undefined) rows.sort((a, b) => amountOf(b) - amountOf(a))
-      return { total: rows.length, topics: rows.slice(offset, offset + limit) }
+      const shown = rows.slice(offset, offset + limit)
+      const byName = new Map(topics.map(each => [each.name, each]))
+      const contents = await contentsOf(
+        await cluster.remote(),
+        shown.map(each => byName.get(each.topic)!)
+      )
+      return { total: rows.length, topics: shown.map((each, index) => ({ ...each, ...contents[index]! })) }
     }
   }),
   route({
@@ -124,7 +134,7 @@ function rowOf(
   sizes: Sizes | null,
   groups: ReadonlyMap<string, number>,
   { traffic }: ClusterAccess
-): TopicRow {
+): Row {
   const rates = traffic.ratesOfTopic(name)
   return {
     topic: name,
@@ -173,7 +183,7 @@ async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
     bytesOut: rates?.bytesOut ?? null,
     oldest,
     deletion: settings && segments && deletionOf(retentionOf(settings), segments, Date.now()),
-    settings: settings && [...settings],
+    settings: settings && describedSettings('topic', settings),
     groups: lags.groups.flatMap(({ group, topics }) => {
       const here = topics.get(name)
       return here === undefined ? [] : [{ group, ...here }]

@@ -15,7 +15,7 @@ interface ChartProps {
   readonly atMs: readonly number[]
   readonly lines: readonly Line[]
   readonly format: (value: number) => string
-  /** The steps of the vertical axis: 1 KB, 2 KB, 4 KB for bytes; 30 s, 1 min, 5 min for times. */
+  /** The steps of the vertical axis: 1 KB, 2 KB, 4 KB for bytes; 30s, 1m, 5m for times. */
   readonly steps?: 'bytes' | 'time'
 }
 

@@ -1,10 +1,13 @@
 // One group: how far it is behind, its partitions and members, and its rebalances with their causes.
+
 import { useState } from 'preact/hooks'
 import type { Group } from '../../contract/groups.ts'
+import { pathOf } from '../../contract/paths.ts'
 import { Chart } from '../components/chart.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
+import { type May, useRights } from '../state/rights.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
@@ -14,10 +17,16 @@ import { RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
 import { SeekDialog } from './seek.tsx'
 
 const REFRESH_MS = 3000
+/** The rights on further topics of a group are not asked for, to keep the URL short. */
+const TOPICS_ASKED = 20
+
+type Action = 'seek' | 'delete' | 'retries' | 'redrive'
 
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
-  const { data, error, reload } = useData<Group>(`groups/${encodeURIComponent(group)}`, REFRESH_MS)
-  const [dialog, setDialog] = useState<'seek' | 'delete' | 'retries' | 'redrive' | null>(null)
+  const { data, error, reload } = useData<Group>(pathOf('group', group), REFRESH_MS)
+  const [dialog, setDialog] = useState<Action | null>(null)
+  const deadLetterTopic = data?.queue?.deadLetters?.topic
+  const may = useRights([...topicsOf(data), ...(deadLetterTopic ? [deadLetterTopic] : [])], [group, `${group}.redrive`])
   const close = (): void => {
     setDialog(null)
     reload()
@@ -27,18 +36,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       <p class="path">
         <a href={linkTo(['groups'])}>Groups</a>
       </p>
-      <Title text={group}>
-        {data?.queue?.deadLetters?.topic && (
-          <button onClick={() => setDialog('redrive')}>Send dead letters back</button>
-        )}
-        {data?.queue && <button onClick={() => setDialog('retries')}>Retries</button>}
-        <button onClick={() => setDialog('seek')}>Move its position</button>
-        {data?.members.length === 0 && (
-          <button class="danger" onClick={() => setDialog('delete')}>
-            Delete
-          </button>
-        )}
-      </Title>
+      <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} />}</Title>
       {error !== null && <Problem text={error} />}
       {data === null ? error === null && <Loading /> : <Details data={data} />}
       {data !== null && data.type !== 'classic' && (
@@ -47,6 +45,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
           <Settings
             owner={{ type: 'group', name: group }}
             settings={data.settings}
+            mayChange={may.group(group, 'ALTER_CONFIGS')}
             bootstrap={bootstrap}
             reload={reload}
           />
@@ -62,6 +61,36 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
   )
 }
 
+function topicsOf(data: Group | null): readonly string[] {
+  return [...new Set(data?.partitions.map(each => each.topic))].slice(0, TOPICS_ASKED)
+}
+
+function Actions({ data, may, open }: { data: Group; may: May; open: (action: Action) => void }) {
+  const { group, queue, members } = data
+  const topics = topicsOf(data)
+  const deadLetterTopic = queue?.deadLetters?.topic
+  const mayRedrive =
+    deadLetterTopic &&
+    may.topic(deadLetterTopic, 'READ') &&
+    may.group(`${group}.redrive`, 'READ') &&
+    (topics.length === 0
+      ? may.someTopic('WRITE')
+      : topics.some(each => may.topic(each, 'READ') && may.topic(each, 'WRITE')))
+  const mayRead = topics.length === 0 ? may.someTopic('READ') : topics.some(each => may.topic(each, 'READ'))
+  return (
+    <>
+      {mayRedrive && <button onClick={() => open('redrive')}>Send dead letters back</button>}
+      {queue && may.group(group, 'ALTER_CONFIGS') && <button onClick={() => open('retries')}>Retries</button>}
+      {mayRead && may.group(group, 'READ') && <button onClick={() => open('seek')}>Move its position</button>}
+      {members.length === 0 && may.group(group, 'DELETE') && (
+        <button class="danger" onClick={() => open('delete')}>
+          Delete
+        </button>
+      )}
+    </>
+  )
+}
+
 function Details({ data }: { data: Group }) {
   const { lagSeries, queue } = data
   return (
@@ -70,7 +99,7 @@ function Details({ data }: { data: Group }) {
       <dl class="facts">
         <div>
           <dt>Time behind</dt>
-          <dd>{data.lag === 0 ? '0 s' : duration(data.behindMs)}</dd>
+          <dd>{duration(data.lag === 0 ? 0 : data.behindMs)}</dd>
         </div>
         <div>
           <dt>Records behind</dt>
@@ -227,7 +256,7 @@ function Delete({ group, bootstrap, onClose }: { group: string; bootstrap: strin
   const submit = (event: Event): void => {
     event.preventDefault()
     void run(async () => {
-      await request('DELETE', `groups/${encodeURIComponent(group)}`)
+      await request('DELETE', pathOf('group', group))
       goTo(linkTo(['groups']))
     })
   }

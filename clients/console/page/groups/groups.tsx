@@ -7,15 +7,15 @@ import { count, duration, plural, short } from '../text/format.ts'
 
 const REFRESH_MS = 5000
 const SHOWN = 200
+/** A healthy group is up to one commit interval behind, which is 5 seconds by default. */
+const KEEPING_UP_MS = 10_000
 
 /** Describes in words whether a group is catching up. */
 export function trendText({ trend, lag, behindMs }: Pick<GroupRow, 'trend' | 'lag' | 'behindMs'>): string {
   if (lag === 0) return 'up to date'
-  // Small changes are ignored, because the lag of a healthy group rises and falls between its commits, which are 5
-  // seconds apart by default.
-  if (behindMs !== null && behindMs < 5000 && Math.abs(trend ?? 0) < 1) return 'keeping up'
+  if (behindMs !== null && behindMs < KEEPING_UP_MS) return 'keeping up'
   if (trend === null) return 'measuring…'
-  if (Math.abs(trend) < 0.05) return 'constant'
+  if (Math.abs(trend) < 0.05) return 'steady'
   return trend < 0 ? `catching up, ${short(-trend)}/s` : `falling behind, ${short(trend)}/s`
 }
 

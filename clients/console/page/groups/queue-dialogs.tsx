@@ -1,7 +1,9 @@
 // The two dialogs of a queue. One configures what happens to failed records. The other sends dead letters back after a
 // preview.
+
 import { useEffect, useState } from 'preact/hooks'
 import type { Group, GroupChange, RedriveResult } from '../../contract/groups.ts'
+import { pathOf } from '../../contract/paths.ts'
 import { ActionDialog, Choice, ListStatus, TextField } from '../components/forms.tsx'
 import { type Column, Table, useAction } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
@@ -48,7 +50,7 @@ export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }:
   ]
   const command = commandLine(bootstrap, words, { '--deliveries': deliveries, '--retry-pause': pause })
   const save = async (): Promise<void> => {
-    await request('PATCH', `groups/${encodeURIComponent(group)}`, change)
+    await request('PATCH', pathOf('group', group), change)
     onClose()
   }
   return (
@@ -83,7 +85,7 @@ export function RedriveDialog({ data: { group }, bootstrap, onClose }: Props) {
   const [result, setResult] = useState<RedriveResult | null>(null)
   const preview = useAction()
   const send = async (body: object): Promise<void> => {
-    setResult(await request('POST', `groups/${encodeURIComponent(group)}/redrive`, body))
+    setResult(await request('POST', pathOf('group', group, '/redrive'), body))
   }
   useEffect(() => void preview.run(() => send({ dryRun: true })), [group])
   // The limit keeps the redrive from sending more records than the preview has announced.

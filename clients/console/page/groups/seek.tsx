@@ -1,7 +1,9 @@
 // The dialog that moves the position of a group, with a preview of the records that the group will read again or skip
 // in each partition.
+
 import { useState } from 'preact/hooks'
 import type { SeekRequest, SeekResult } from '../../contract/groups.ts'
+import { pathOf } from '../../contract/paths.ts'
 import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { count, localInput, plural, utcOf } from '../text/format.ts'
@@ -65,7 +67,7 @@ export function SeekDialog({
   const submit = (event: Event): void => {
     event.preventDefault()
     const body = { ...asked, dryRun: result === null }
-    void run(async () => setResult(await request('POST', `groups/${encodeURIComponent(group)}/seek`, body)))
+    void run(async () => setResult(await request('POST', pathOf('group', group, '/seek'), body)))
   }
   const choose = (next: Place): void => {
     change(setPlace)(next)

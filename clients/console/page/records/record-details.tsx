@@ -1,8 +1,10 @@
 // One record: its value as folded JSON, text or a hex dump, its headers, and what can be done with it.
+
 import { useEffect, useState } from 'preact/hooks'
 import type { Bytes, RecordView } from '../../contract/contract.ts'
 import { CopyButton, Problem } from '../components/ui.tsx'
 import { get, messageOf } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, time } from '../text/format.ts'
 import { hexDump } from '../text/hex.ts'
@@ -23,6 +25,7 @@ export function RecordDetails({
   const [whole, setWhole] = useState(record)
   const [error, setError] = useState<string | null>(null)
   const [isCopying, setCopying] = useState(false)
+  const mayWrite = useRights([topic]).topic(topic, 'WRITE')
   useEffect(() => {
     const stop = new AbortController()
     // The record list truncates large keys and values, so a truncated record is fetched again with a higher limit.
@@ -80,9 +83,11 @@ export function RecordDetails({
             Save value
           </a>
         )}
-        <button class="small" onClick={() => setCopying(true)}>
-          Write a copy
-        </button>
+        {mayWrite && (
+          <button class="small" onClick={() => setCopying(true)}>
+            Write a copy
+          </button>
+        )}
       </div>
       {isCopying && (
         <Produce

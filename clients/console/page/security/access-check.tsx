@@ -3,8 +3,9 @@ import { useState } from 'preact/hooks'
 import { OPERATIONS_OF } from '../../../../protocol/acls.ts'
 import type { AccessAnswer } from '../../contract/security.ts'
 import { Choice } from '../components/forms.tsx'
-import { Problem, Terminal, useAction } from '../components/ui.tsx'
+import { Empty, Loading, Problem, Terminal, useAction } from '../components/ui.tsx'
 import { get, queryText } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
 import { capital } from '../text/format.ts'
 import { aclCommand, NO_SUBJECT, operationText, SubjectFields } from './acl-fields.tsx'
 
@@ -13,6 +14,9 @@ export function AccessCheck({ bootstrap }: { bootstrap: string }) {
   const [chosen, setChosen] = useState('WRITE')
   const [answer, setAnswer] = useState<(AccessAnswer & { path: string }) | null>(null)
   const { isBusy, error, run } = useAction()
+  const may = useRights()
+  if (!may.isKnown) return <Loading />
+  if (!may.cluster('DESCRIBE')) return <Empty title="You need Describe on the cluster to check rights." />
   const offered = OPERATIONS_OF[subject.resourceType]
   const operation = offered.find(each => each === chosen) ?? (offered[0] as string)
   const path = `acls/check${queryText({ ...subject, patternType: undefined, operation })}`

@@ -1,10 +1,12 @@
 // The list of ACLs, with dialogs that add and remove them.
+
 import { useState } from 'preact/hooks'
 import { OPERATIONS_OF, WILDCARD } from '../../../../protocol/acls.ts'
 import type { Acl, AclList } from '../../contract/security.ts'
 import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
 import { queryText, request, useList } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { capital, plural } from '../text/format.ts'
 import { flag } from '../text/terminal.ts'
@@ -45,6 +47,7 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
   const search = place.query.get('search') ?? ''
   const { data, error, reload } = useList<AclList>(`acls${queryText({ search })}`, REFRESH_MS)
   const [dialog, setDialog] = useState<Acl['permission'] | Acl | null>(null)
+  const mayAlter = useRights().cluster('ALTER')
   const status = <ListStatus data={data} error={error} />
   if (data === null) return status
   const onClose = (): void => {
@@ -70,12 +73,14 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
           value={search}
           onInput={inputOf(text => goTo(linkTo(place.path, { search: text })))}
         />
-        <div class="actions">
-          <button class="main" onClick={() => setDialog('ALLOW')}>
-            Allow…
-          </button>
-          <button onClick={() => setDialog('DENY')}>Deny…</button>
-        </div>
+        {mayAlter && (
+          <div class="actions">
+            <button class="main" onClick={() => setDialog('ALLOW')}>
+              Allow…
+            </button>
+            <button onClick={() => setDialog('DENY')}>Deny…</button>
+          </div>
+        )}
       </div>
       {total === 0 ? (
         <Empty title="No ACL was found.">
@@ -87,7 +92,12 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
             {plural(total, 'ACL')}
             {total > acls.length && `, the first ${acls.length} are shown; search to find others`}
           </p>
-          <Table label="ACLs" columns={[...COLUMNS, { name: '', cell: remove }]} rows={acls} keyOf={JSON.stringify} />
+          <Table
+            label="ACLs"
+            columns={mayAlter ? [...COLUMNS, { name: '', cell: remove }] : COLUMNS}
+            rows={acls}
+            keyOf={JSON.stringify}
+          />
         </>
       )}
       {typeof dialog === 'string' ? (

@@ -1,9 +1,11 @@
 // The quotas of users, client ids and addresses, with the dialog that sets and removes their limits.
+
 import { useState } from 'preact/hooks'
 import type { Quota, QuotaList } from '../../contract/security.ts'
 import { ActionDialog, Choice, ListStatus, TextField } from '../components/forms.tsx'
 import { type Column, Empty, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
 import { bytes } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 
@@ -31,6 +33,7 @@ const isInBytes = (limit: string): boolean => limit.endsWith('_byte_rate')
 export function Quotas({ bootstrap }: { bootstrap: string }) {
   const { data, error, reload } = useData<QuotaList>('quotas', REFRESH_MS)
   const [dialog, setDialog] = useState<{ quota?: Quota } | null>(null)
+  const mayChange = useRights().cluster('ALTER_CONFIGS')
   const status = <ListStatus data={data} error={error} />
   if (data === null) return status
   const close = (): void => {
@@ -50,22 +53,25 @@ export function Quotas({ bootstrap }: { bootstrap: string }) {
     },
     {
       name: '',
-      cell: quota => (
-        <div class="actions">
-          <button class="small" aria-label={`Change ${quota.text}`} onClick={() => setDialog({ quota })}>
-            Change
-          </button>
-        </div>
-      )
+      cell: quota =>
+        mayChange && (
+          <div class="actions">
+            <button class="small" aria-label={`Change ${quota.text}`} onClick={() => setDialog({ quota })}>
+              Change
+            </button>
+          </div>
+        )
     }
   ]
   return (
     <>
       {status}
       <div class="filter">
-        <button class="main" onClick={() => setDialog({})}>
-          Add a quota
-        </button>
+        {mayChange && (
+          <button class="main" onClick={() => setDialog({})}>
+            Add a quota
+          </button>
+        )}
         <span class="muted">Each broker applies the limits by itself, and slows down a client that exceeds them.</span>
       </div>
       {data.quotas.length === 0 ? (

@@ -1,9 +1,12 @@
 // The SCRAM users: add one, replace a password, delete one.
+
 import { useState } from 'preact/hooks'
+import { pathOf } from '../../contract/paths.ts'
 import type { NewPassword, User, UserList } from '../../contract/security.ts'
 import { ActionDialog, ListStatus, TextField } from '../components/forms.tsx'
 import { type Column, CopyButton, Dialog, Empty, inputOf, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
 import { linkTo } from '../state/router.ts'
 import { useLoginPostponed } from '../state/session.ts'
 import { commandLine, flag } from '../text/terminal.ts'
@@ -19,6 +22,7 @@ interface DialogProps {
 
 export function Users({ bootstrap }: { bootstrap: string }) {
   const { data, error, reload } = useData<UserList>('users', REFRESH_MS)
+  const mayAlter = useRights().cluster('ALTER')
   const [search, setSearch] = useState('')
   const [dialog, setDialog] = useState<{ view: typeof Delete; user: string } | null>(null)
   const close = (): void => {
@@ -33,20 +37,25 @@ export function Users({ bootstrap }: { bootstrap: string }) {
     { name: 'Mechanisms', isMinor: true, cell: each => each.mechanisms.join(', ') },
     {
       name: '',
-      cell: ({ name: user }) => (
-        <div class="actions">
-          <button
-            class="small"
-            aria-label={`New password for ${user}`}
-            onClick={() => setDialog({ view: Password, user })}
-          >
-            New password
-          </button>
-          <button class="small danger" aria-label={`Delete ${user}`} onClick={() => setDialog({ view: Delete, user })}>
-            Delete
-          </button>
-        </div>
-      )
+      cell: ({ name: user }) =>
+        mayAlter && (
+          <div class="actions">
+            <button
+              class="small"
+              aria-label={`New password for ${user}`}
+              onClick={() => setDialog({ view: Password, user })}
+            >
+              New password
+            </button>
+            <button
+              class="small danger"
+              aria-label={`Delete ${user}`}
+              onClick={() => setDialog({ view: Delete, user })}
+            >
+              Delete
+            </button>
+          </div>
+        )
     }
   ]
   const rows = data?.users.filter(each => each.name.toLowerCase().includes(search.toLowerCase()))
@@ -63,9 +72,11 @@ export function Users({ bootstrap }: { bootstrap: string }) {
               value={search}
               onInput={inputOf(setSearch)}
             />
-            <button class="main" onClick={() => setDialog({ view: Password, user: '' })}>
-              Add a user
-            </button>
+            {mayAlter && (
+              <button class="main" onClick={() => setDialog({ view: Password, user: '' })}>
+                Add a user
+              </button>
+            )}
           </div>
           {rows.length === 0 ? (
             <Empty title="No user was found." />
@@ -92,7 +103,7 @@ function Password({ user, bootstrap, onClose }: DialogProps) {
   const save = async (): Promise<void> => {
     const body = chosen === '' ? {} : { password: chosen }
     if (isNew) setResult(await request<NewPassword>('POST', 'users', { name: name.trim(), ...body }))
-    else setResult(await request<NewPassword>('PATCH', `users/${encodeURIComponent(user)}`, body))
+    else setResult(await request<NewPassword>('PATCH', pathOf('user', user), body))
   }
   return (
     <ActionDialog
@@ -171,7 +182,7 @@ function Delete({ user, bootstrap, onClose }: DialogProps) {
       isDangerous
       isIncomplete={typed !== user}
       command={commandLine(bootstrap, ['user', 'delete', user])}
-      action={() => request('DELETE', `users/${encodeURIComponent(user)}`).then(onClose)}
+      action={() => request('DELETE', pathOf('user', user)).then(onClose)}
       onClose={onClose}
     >
       <p>

@@ -1,4 +1,5 @@
 // Numbers, sizes and times as the page shows them. No function here uses the browser's document.
+import { ageText } from '../../../admin/quantities.ts'
 
 const UNITS = ['B', 'KB', 'MB', 'GB', 'TB', 'PB']
 export const NONE = '–'
@@ -30,26 +31,10 @@ export function perSecond(text: string): string {
   return text === NONE ? text : `${text}/s`
 }
 
-/** Formats a duration with its two largest units: 45 s, 2 min 5 s, 3 h 12 min, 5 d 4 h. */
+/** Formats a duration as the commands print it and as people type it: 4.3ms, 822ms, 45s, 2m5s, 3h12m, 5d4h. */
 export function duration(ms: number | null | undefined): string {
   if (ms === null || ms === undefined) return NONE
-  if (ms > 0 && ms < 1000) return `${Math.round(ms)} ms`
-  const seconds = Math.max(0, Math.round(ms / 1000))
-  const sizes: readonly [string, number][] = [
-    ['d', 86_400],
-    ['h', 3600],
-    ['min', 60],
-    ['s', 1]
-  ]
-  const first = sizes.findIndex(([, size]) => seconds >= size)
-  if (first < 0) return '0 s'
-  let left = seconds
-  const parts = sizes.slice(first, first + 2).flatMap(([unit, size]) => {
-    const amount = Math.floor(left / size)
-    left -= amount * size
-    return amount === 0 ? [] : [`${amount} ${unit}`]
-  })
-  return parts.join(' ')
+  return ms > 0 && ms < 999.5 ? `${Number(ms.toFixed(ms < 10 ? 1 : 0))}ms` : ageText(ms)
 }
 
 const pad = (value: number, width = 2): string => String(value).padStart(width, '0')

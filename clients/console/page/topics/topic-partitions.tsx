@@ -9,7 +9,14 @@ import { commandLine } from '../text/terminal.ts'
 
 const SHOWN = 200
 
-export function Partitions({ data, bootstrap, reload }: { data: Topic; bootstrap: string; reload: () => void }) {
+interface Props {
+  readonly data: Topic
+  readonly mayAdd: boolean
+  readonly bootstrap: string
+  readonly reload: () => void
+}
+
+export function Partitions({ data, mayAdd, bootstrap, reload }: Props) {
   const [shown, setShown] = useState(SHOWN)
   const [isAdding, setAdding] = useState(false)
   const { topic, partitions } = data
@@ -20,20 +27,23 @@ export function Partitions({ data, bootstrap, reload }: { data: Topic; bootstrap
     },
     {
       name: 'Leader',
-      cell: each => (each.leader < 0 ? <span class="state problem">none</span> : `broker ${each.leader}`)
+      cell: each =>
+        each.leader < 0 ? (
+          <span class="state problem">none</span>
+        ) : (
+          <a href={linkTo(['cluster', 'brokers', each.leader])}>broker {each.leader}</a>
+        )
     },
     { name: 'Replicas', cell: each => <Replicas partition={each} /> },
     { name: 'Offsets', isNumber: true, isMinor: true, cell: each => `${count(each.start)} to ${count(each.end)}` },
     { name: 'Records', isNumber: true, cell: each => count(each.end === null ? null : each.end - (each.start ?? 0)) },
-    { name: 'Size', isNumber: true, cell: each => bytes(each.bytes) }
+    { name: 'Size of one replica', isNumber: true, cell: each => bytes(each.bytes) }
   ]
   return (
     <>
       <div class="title">
         <p class="muted">{plural(partitions.length, 'partition')}</p>
-        <div class="actions">
-          <button onClick={() => setAdding(true)}>Add partitions</button>
-        </div>
+        <div class="actions">{mayAdd && <button onClick={() => setAdding(true)}>Add partitions</button>}</div>
       </div>
       <Table
         label="Partitions"

@@ -1,4 +1,5 @@
 // One topic: its records, partitions, groups and settings.
+
 import { useState } from 'preact/hooks'
 import type { Topic } from '../../contract/contract.ts'
 import { Settings } from '../components/settings.tsx'
@@ -7,10 +8,12 @@ import { Messages } from '../records/messages.tsx'
 import { Produce } from '../records/produce.tsx'
 import { ReplayDialog } from '../records/replay.tsx'
 import { request, useData } from '../state/api.ts'
+import { type May, useRights } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, capital, count, duration, perSecond, plural, short, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { Partitions } from './topic-partitions.tsx'
+import { recordsText } from './topics.tsx'
 
 const REFRESH_MS = 5000
 const TABS = ['records', 'partitions', 'groups', 'settings'] as const
@@ -24,6 +27,8 @@ interface TopicProps {
 export function TopicPage({ topic, place, bootstrap }: TopicProps) {
   const { data, error, reload } = useData<Topic>(`topics/${encodeURIComponent(topic)}`, REFRESH_MS)
   const [dialog, setDialog] = useState<'produce' | 'replay' | 'delete' | null>(null)
+  const may = useRights([topic])
+  const mayRead = may.topic(topic, 'READ')
   const tab = place.path[2] ?? 'records'
   const close = (): void => {
     setDialog(null)
@@ -36,11 +41,13 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
         <a href={linkTo(['topics'])}>Topics</a>
       </p>
       <Title text={topic}>
-        <button onClick={() => setDialog('produce')}>Write a record</button>
-        <button onClick={() => setDialog('replay')}>Replay</button>
-        <button class="danger" onClick={() => setDialog('delete')}>
-          Delete
-        </button>
+        {may.topic(topic, 'WRITE') && <button onClick={() => setDialog('produce')}>Write a record</button>}
+        {mayRead && may.someTopic('WRITE') && <button onClick={() => setDialog('replay')}>Replay</button>}
+        {may.topic(topic, 'DELETE') && (
+          <button class="danger" onClick={() => setDialog('delete')}>
+            Delete
+          </button>
+        )}
       </Title>
       {error !== null && <Problem text={error} />}
       {data !== null && <Facts data={data} />}
@@ -54,12 +61,12 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
           </a>
         ))}
       </nav>
-      {tab === 'records' ? (
+      {tab === 'records' && mayRead ? (
         <Messages topic={topic} partitions={data?.partitions.length ?? 1} place={place} bootstrap={bootstrap} />
-      ) : data === null ? (
+      ) : data === null || !may.isKnown ? (
         error === null && <Loading />
       ) : (
-        <Tab tab={tab} data={data} bootstrap={bootstrap} reload={reload} />
+        <Tab tab={tab} may={may} data={data} bootstrap={bootstrap} reload={reload} />
       )}
       {dialog === 'produce' && <Produce {...common} partitions={data?.partitions.length ?? 1} />}
       {dialog === 'replay' && <ReplayDialog {...common} />}
@@ -68,25 +75,39 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
   )
 }
 
-function Tab(props: { tab: string; data: Topic; bootstrap: string; reload: () => void }) {
-  const { tab, data } = props
-  if (tab === 'partitions') return <Partitions {...props} />
+function Tab(props: { tab: string; may: May; data: Topic; bootstrap: string; reload: () => void }) {
+  const { tab, may, data } = props
+  if (tab === 'records') return <Empty title="You need Read on this topic to see its records." />
+  if (tab === 'partitions') return <Partitions {...props} mayAdd={may.topic(data.topic, 'ALTER')} />
   if (tab === 'groups') return <Groups data={data} />
   if (tab === 'settings')
-    return <Settings {...props} owner={{ type: 'topic', name: data.topic }} settings={data.settings} />
+    return (
+      <Settings
+        {...props}
+        owner={{ type: 'topic', name: data.topic }}
+        settings={data.settings}
+        mayChange={may.topic(data.topic, 'ALTER_CONFIGS')}
+      />
+    )
   return <Empty title="There is no such page." />
 }
 
 function Facts({ data }: { data: Topic }) {
   const records = data.partitions.reduce((sum, { start, end }) => sum + (end ?? 0) - (start ?? 0), 0)
+  const policy = data.settings?.find(each => each.name === 'cleanup.policy')
   return (
     <dl class="facts">
       <div>
         <dt>Records</dt>
-        <dd>{count(records)}</dd>
+        <dd>
+          {recordsText(
+            data.partitions.some(each => each.end === null) ? null : records,
+            policy?.value?.includes('compact') ?? null
+          )}
+        </dd>
       </div>
       <div>
-        <dt>Size</dt>
+        <dt>Size of all replicas</dt>
         <dd>{bytes(data.bytes)}</dd>
       </div>
       <div>
@@ -120,7 +141,7 @@ type GroupOfTopic = Topic['groups'][number]
 const GROUP_COLUMNS: readonly Column<GroupOfTopic>[] = [
   { name: 'Group', cell: each => <a href={linkTo(['groups', each.group])}>{each.group}</a> },
   { name: 'Records behind', isNumber: true, cell: each => count(each.lag) },
-  { name: 'Time behind', isNumber: true, cell: each => (each.lag === 0 ? '0 s' : duration(each.behindMs)) }
+  { name: 'Time behind', isNumber: true, cell: each => duration(each.lag === 0 ? 0 : each.behindMs) }
 ]
 
 function Groups({ data: { groups } }: { data: Topic }) {

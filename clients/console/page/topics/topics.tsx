@@ -1,8 +1,10 @@
 // The list of topics. Searching, sorting and paging are done by the broker.
+
 import { useState } from 'preact/hooks'
 import type { TopicList, TopicRow } from '../../contract/contract.ts'
 import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, count, perSecond, plural, short } from '../text/format.ts'
 import { CreateTopic } from './create-topic.tsx'
@@ -11,14 +13,34 @@ const PAGE = 100
 const REFRESH_MS = 5000
 
 const COLUMNS: readonly Column<TopicRow>[] = [
-  { name: 'Topic', sort: 'name', cell: each => <a href={linkTo(['topics', each.topic])}>{each.topic}</a> },
-  { name: 'New records', sort: 'records', isNumber: true, cell: each => perSecond(short(each.recordsIn)) },
-  { name: 'Size', sort: 'bytes', isNumber: true, cell: each => bytes(each.bytes) },
+  { name: 'Topic', sort: 'name', cell: each => <Name row={each} /> },
+  { name: 'Records', isNumber: true, cell: each => recordsText(each.records, each.isCompacted) },
+  {
+    name: 'New records',
+    sort: 'records',
+    isNumber: true,
+    isMinor: true,
+    cell: each => perSecond(short(each.recordsIn))
+  },
+  { name: 'Size of all replicas', sort: 'bytes', isNumber: true, cell: each => bytes(each.bytes) },
   { name: 'Partitions', sort: 'partitions', isNumber: true, isMinor: true, cell: each => count(each.partitions) },
   { name: 'Replicas', isNumber: true, isMinor: true, cell: each => count(each.replicas) },
   { name: 'Groups', isNumber: true, isMinor: true, cell: each => count(each.groups) },
   { name: 'State', cell: each => <State topic={each} /> }
 ]
+
+function Name({ row: { topic, isCompacted } }: { row: TopicRow }) {
+  return (
+    <>
+      <a href={linkTo(['topics', topic])}>{topic}</a> {isCompacted && <span class="tag">compacted</span>}
+    </>
+  )
+}
+
+/** Records are counted from offsets, and compaction removes records without changing offsets. */
+export function recordsText(records: number | null, isCompacted: boolean | null): string {
+  return isCompacted && records ? `≤ ${count(records)}` : count(records)
+}
 
 export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outOfSync'> }) {
   const { withoutLeader, outOfSync } = topic
@@ -29,6 +51,7 @@ export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outO
 
 export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: string }) {
   const [isCreating, setCreating] = useState(false)
+  const may = useRights()
   const search = place.query.get('search') ?? ''
   const sort = place.query.get('sort') ?? 'name'
   const internal = place.query.has('internal')
@@ -43,9 +66,11 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
   return (
     <>
       <Title text="Topics">
-        <button class="main" onClick={() => setCreating(true)}>
-          Create a topic
-        </button>
+        {(may.cluster('CREATE') || may.someTopic('CREATE')) && (
+          <button class="main" onClick={() => setCreating(true)}>
+            Create a topic
+          </button>
+        )}
       </Title>
       <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
         <input
@@ -86,7 +111,7 @@ function List({ data: { topics, total }, search, sort, show }: ListProps) {
   if (total === 0) {
     return search === '' ? (
       <NoneYet things="topics">
-        <span>Create one here, or let a producer write to a new topic.</span>
+        <span>A producer that writes to a new topic creates it, unless that is switched off.</span>
       </NoneYet>
     ) : (
       <Empty title={`No topic has '${search}' in its name.`} />
