@@ -71,7 +71,17 @@ async function runFile(target: Target, file: string, wanted: string[], flags: st
     results.set(test.fullTitle.trim(), word === 'pass' ? '' : `${test.err}\n${test.stack}`)
   }
   const mocha = join(nodeRdkafkaFolder, '../.bin/mocha')
-  const args = ['--exit', '--timeout', '60000', '--reporter', 'json-stream', ...flags, `e2e/${file}.spec.js`]
+  const preload = ['--require', resolve('test/interop/programs/node-rdkafka-preload.cjs')]
+  const args = [
+    '--exit',
+    '--timeout',
+    '60000',
+    '--reporter',
+    'json-stream',
+    ...preload,
+    ...flags,
+    `e2e/${file}.spec.js`
+  ]
   const env = { KAFKA_HOST: target.bootstrap }
   // If a test leaves a consumer running, mocha hangs after its last line in spite of --exit.
   const outcome = await run(process.execPath, [mocha, ...args], {
