@@ -10,12 +10,18 @@ const REASONS: Readonly<Record<string, string>> = {
   EISDIR: 'it is a directory'
 }
 
+type Failure = 'ERR_CONFIG' | 'ERR_USAGE'
+
 /** If the file cannot be read, the error message begins with `title`, for example the flag that names the file. */
-export function readInputFile(path: string, title: string, failure: 'ERR_CONFIG' | 'ERR_USAGE' = 'ERR_CONFIG'): Buffer {
+export function readInputFile(path: string, title: string, failure: Failure = 'ERR_CONFIG'): Buffer {
   try {
     return readFileSync(path)
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? ''
-    throw new MoldauError(failure, `${title} ${path}: ${REASONS[code] ?? code}`, { cause: error })
+    throw unreadableFile(path, title, error, failure)
   }
+}
+
+export function unreadableFile(path: string, title: string, cause: unknown, failure: Failure): MoldauError {
+  const code = (cause as NodeJS.ErrnoException).code ?? ''
+  return new MoldauError(failure, `${title} ${path}: ${REASONS[code] ?? code}`, { cause })
 }

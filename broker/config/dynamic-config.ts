@@ -43,7 +43,7 @@ export function tellMinInsyncReplicas(config: BrokerConfig, logger: Logger): voi
   const holds = config.clusterDefaults.get(key)?.trim()
   if (asked === undefined || holds === undefined || Number(asked) === Number(holds)) return
   const warning =
-    `${key}=${asked} has no effect: the cluster-wide setting is ${holds}; to change it: kafka-configs ` +
-    `--bootstrap-server HOST:PORT --entity-type brokers --entity-default --alter --add-config ${key}=${asked}`
+    `${key}=${asked} has no effect: the cluster-wide setting is ${holds}; ` +
+    `to change it: moldau config set broker ${key}=${asked}`
   logger.warn({ warning }, 'settings')
 }

@@ -143,7 +143,7 @@ Written by \`moldau config --markdown\`; do not edit. Names, types, defaults and
 A setting comes from a file with Kafka's names (\`moldau start server.properties\`), from the environment (\`KAFKA_LOG_DIRS\` is
 \`log.dirs\`: \`_\` stands for a dot, \`__\` for an underscore, \`___\` for a dash; \`MOLDAU_LOG_FLUSH_POLICY\` is \`moldau.log.flush.policy\`), and
 from \`--set key=value\`; later sources take precedence. Settings that are *cluster-wide* or *per-broker* can be changed while the broker runs
-(\`kafka-configs --alter\`, \`admin.alterConfigs\`).
+(\`moldau config set\`, \`admin.alterConfigs\`).
 
 The file may be in UTF-8, UTF-16 or Latin-1. \`KAFKA_CFG_LOG_DIRS\`, the form of Bitnami's images, is \`log.dirs\` too; each \`_\` is a dot there.
 \`CLUSTER_ID\` sets the id of a new cluster, like \`moldau.cluster.id\`. It is ignored if the data has a cluster id.

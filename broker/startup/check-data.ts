@@ -77,7 +77,7 @@ function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: 
   const { metadataVersion } = image
   if (config.logDirectories.length > 1 && metadataVersion > 0 && metadataVersion < LEVEL_WITH_DIRECTORIES) {
     obstacles.push(
-      'several directories in log.dirs need metadata.version 3.7-IV2 or later; raise it with kafka-features'
+      "several directories in log.dirs need metadata.version 3.7-IV2 or later; raise it with 'moldau features upgrade'"
     )
   }
 }

@@ -1,14 +1,19 @@
-// Deletes a group, or changes its settings. Enabling dead letters changes settings of both the group and the
-// dead-letter topic.
+// Deletes a group or its offsets, or changes its settings. Enabling dead letters changes settings of both the group and
+// the dead-letter topic.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { deleteGroups } from '../../protocol/messages/delete-groups.ts'
+import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
+import { offsetDelete } from '../../protocol/messages/offset-delete.ts'
 import { alterSettings, ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
+import { groupedBy } from '../remote/grouped.ts'
+import { type Position, positionsOf } from '../remote/groups.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { topicsOf } from '../remote/topics.ts'
 import { DEAD_LETTER_TOPIC } from './dead-letters.ts'
+import type { TopicChoice } from './partitions/choice.ts'
 import { plural } from './quantities.ts'
 import { checkSettingNames, runningBroker, type SettingChanges, splitChanges } from './settings.ts'
 import { createEach, whenKnown } from './topics.ts'
@@ -42,6 +47,68 @@ export async function deleteGroup(remote: Remote, { group, members }: GroupInfo)
     error.message = `group ${group} has ${count}; stop ${members.length === 1 ? 'it' : 'them'} first, then delete the group`
   }
   throw error
+}
+
+/** Returns the offsets that a group has in the chosen partitions. Rejects if a choice has none. */
+export async function chosenPositions(
+  remote: Remote,
+  info: GroupInfo,
+  choices: readonly TopicChoice[]
+): Promise<readonly Position[]> {
+  const { group: groupId } = info
+  const positions = await positionsOf(remote, info)
+  const isIn = ({ topic, partitions }: TopicChoice, at: Position): boolean =>
+    topic === at.topic && (partitions?.includes(at.partition) ?? true)
+  const absent = choices.find(choice => !positions.some(at => isIn(choice, at)))
+  if (absent !== undefined) {
+    const name = absent.partitions === null ? absent.topic : `${absent.topic}:${absent.partitions}`
+    const hint = `'moldau group describe' shows its offsets`
+    throw new MoldauError('ERR_UNKNOWN_NAME', `group ${groupId} has no offset in ${name}; ${hint}`)
+  }
+  if (info.type === 'share' && choices.some(each => each.partitions !== null))
+    throw new MoldauError('ERR_USAGE', 'the offsets of a queue can only be deleted for whole topics')
+  return positions.filter(at => choices.some(choice => isIn(choice, at)))
+}
+
+export async function deleteOffsets(
+  remote: Remote,
+  { group: groupId, type }: GroupInfo,
+  chosen: readonly Position[]
+): Promise<void> {
+  const remove = type === 'share' ? removeShareOffsets : removeCommittedOffsets
+  for (const { topic, errorCode } of await remove(remote, groupId, chosen)) {
+    if (errorCode === ErrorCode.NONE) continue
+    const subject = topic === null ? `group ${groupId}` : `group ${groupId}, topic ${topic}`
+    const isInUse = errorCode === ErrorCode.NON_EMPTY_GROUP || errorCode === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+    const message = isInUse ? 'its members are running; stop them first' : null
+    throw new ResponseError(errorCode, subject, message, topic === null ? 'DELETE' : 'READ')
+  }
+}
+
+/** The error codes of a response; the topic is null for that of the whole group. */
+type Outcomes = readonly { readonly topic: string | null; readonly errorCode: number }[]
+
+async function removeCommittedOffsets(remote: Remote, groupId: string, chosen: readonly Position[]): Promise<Outcomes> {
+  const topics = [...groupedBy(chosen, each => each.topic)].map(([name, list]) => ({
+    name,
+    partitions: list.map(each => ({ partitionIndex: each.partition }))
+  }))
+  const response = await remote.toCoordinator(groupId, offsetDelete, { groupId, topics }, each => each.errorCode)
+  return [
+    { topic: null, errorCode: response.errorCode },
+    ...response.topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ errorCode }) => ({ topic: name, errorCode }))
+    )
+  ]
+}
+
+async function removeShareOffsets(remote: Remote, groupId: string, chosen: readonly Position[]): Promise<Outcomes> {
+  const request = { groupId, topics: [...new Set(chosen.map(each => each.topic))].map(topicName => ({ topicName })) }
+  const response = await remote.toCoordinator(groupId, deleteShareGroupOffsets, request, each => each.errorCode)
+  return [
+    { topic: null, errorCode: response.errorCode },
+    ...response.responses.map(({ topicName, errorCode }) => ({ topic: topicName, errorCode }))
+  ]
 }
 
 /** The group need not exist yet. Returns one line about each change. */

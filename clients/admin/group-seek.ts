@@ -7,22 +7,19 @@ import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { positionsOf } from '../remote/groups.ts'
-import { type Bounds, boundsOf, offsetsOf, type Place, parsePartitions } from '../remote/places.ts'
+import { type Bounds, boundsOf, offsetsOf, type Place } from '../remote/places.ts'
 import { hasErrorCode, type Remote, ResponseError } from '../remote/remote.ts'
 import { setShareOffsets } from '../remote/share-offsets.ts'
-import { keyOf, offsetsAt, partitionOf, topicsOf } from '../remote/topics.ts'
+import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
+import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
+
+export { parseTopicChoice } from './partitions/choice.ts'
 
 /** A distance from the committed offset. */
 export type Shift =
   | { readonly kind: 'records'; readonly count: number }
   | { readonly kind: 'time'; readonly ms: number }
-
-export interface TopicChoice {
-  readonly topic: string
-  /** Null for all partitions. */
-  readonly partitions: readonly number[] | null
-}
 
 /** Where to move the group: either `to` or `by` is set. Without `topic`, all partitions that the group reads are
  *  moved. */
@@ -56,13 +53,6 @@ export function parseShift(text: string): Shift {
   )
 }
 
-/** Parses a topic with optional partitions, such as `orders`, `orders:1` or `orders:0,2`. */
-export function parseTopicChoice(text: string): TopicChoice {
-  const [topic = '', partitions] = text.split(':')
-  if (topic === '') throw new MoldauError('ERR_USAGE', `'${text}' is not a topic; write orders, or orders:1`)
-  return { topic, partitions: partitions === undefined ? null : parsePartitions(partitions) }
-}
-
 /** Computes the new offsets. Changes nothing. */
 export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarget): Promise<readonly Move[]> {
   const { to, by, topic } = target
@@ -84,20 +74,6 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
     from: offsets.get(keyOf(each)) ?? null,
     to: targets[index] ?? each.end
   }))
-}
-
-async function partitionsIn(remote: Remote, choices: readonly TopicChoice[]): Promise<readonly TopicPartition[]> {
-  const topics = await topicsOf(remote, [...new Set(choices.map(each => each.topic))])
-  const all = new Map<string, TopicPartition>()
-  for (const info of topics) {
-    for (const { partitions } of choices.filter(each => each.topic === info.name)) {
-      for (const number of partitions ?? info.partitions.map(each => each.partition)) {
-        const at = { topic: info.name, partition: partitionOf(info, number).partition }
-        all.set(keyOf(at), at)
-      }
-    }
-  }
-  return [...all.values()]
 }
 
 /** Returns the new offset of each partition. A duration is added to the time of the next record that the group would

@@ -1,14 +1,16 @@
-// moldau topic: list, describe, create, alter, delete.
+// moldau topic: list, describe, create, alter and delete. The other subcommands have files of their own.
 
 import { type Command, InvalidArgumentError } from 'commander'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+import { completeReplicas } from '../admin/partitions/elections.ts'
 import { plural } from '../admin/quantities.ts'
 import { checkSettingNames } from '../admin/settings.ts'
 import { addPartitions, createEach, deleteEach } from '../admin/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
-import { topicsOf } from '../remote/topics.ts'
+import { keyOf, topicsOf } from '../remote/topics.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -18,6 +20,9 @@ import {
 } from './base/connection-flags.ts'
 import { printJson, printLine, printTable } from './base/print.ts'
 import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
+import { defineTopicMove } from './cluster/moves.ts'
+import { defineElect } from './partitions/elect.ts'
+import { defineTrim } from './partitions/trim.ts'
 
 type Flags = ConnectionFlags & OutputFlags
 
@@ -50,6 +55,9 @@ export function define(command: Command): void {
     .description('Delete topics with all their records.')
     .argument('<TOPIC...>')
     .action(remove)
+  defineTrim(command.command('trim'))
+  defineTopicMove(command.command('move'))
+  defineElect(command.command('elect'))
 }
 
 function count(text: string): number {
@@ -81,13 +89,19 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
       partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic: name, partition }))
     )
     const bounds = await boundsOf(remote, led)
+    const complete = new Map<string, readonly BrokerId[]>()
+    for (const { name: topic, partitions } of topics) {
+      for (const { partition } of partitions.filter(each => each.leader < 0))
+        complete.set(keyOf({ topic, partition }), await completeReplicas(remote, { topic, partition }))
+    }
     const resources = topics.map(each => ofTopic(each.name))
     const settings = await unlessDenied(settingsOf(remote, resources), null)
     return topics.map(({ name, partitions }, index) => ({
       topic: name,
       partitions: partitions.map(each => {
         const at = bounds.find(({ topic, partition }) => topic === name && partition === each.partition)
-        return { ...each, start: at?.start ?? null, end: at?.end ?? null }
+        const eligible = complete.get(keyOf({ topic: name, partition: each.partition }))
+        return { ...each, start: at?.start ?? null, end: at?.end ?? null, ...(eligible && { eligible }) }
       }),
       settings:
         settings?.[index]?.filter(each => each.isSetHere).map(({ name: key, value }) => ({ name: key, value })) ?? null
@@ -104,6 +118,12 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
       return [partition, leader < 0 ? 'none' : `${leader}`, replicas.join(','), isr.join(','), start, end]
     })
     printTable(['PARTITION', 'LEADER', 'REPLICAS', 'IN SYNC', 'START', 'END'], cells)
+    for (const { partition, eligible } of partitions) {
+      if (eligible === undefined) continue
+      const advice =
+        eligible.length === 0 ? 'no broker is known to have all its records' : `start broker ${eligible.join(' or ')}`
+      printLine(`partition ${partition} has no leader; ${advice}`)
+    }
   }
 }
 

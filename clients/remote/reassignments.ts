@@ -1,4 +1,4 @@
-// Begins, cancels and lists reassignments of partitions (KIP-455), and elects preferred leaders.
+// Begins, cancels and lists reassignments of partitions (KIP-455), and elects leaders.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../protocol/messages/elect-leaders.ts'
@@ -59,15 +59,27 @@ export async function reassign(
   })
 }
 
-/** Elects the preferred leaders. If a partition's preferred leader is not in sync, the current leader stays. */
-export async function electPreferred(remote: Requests, partitions: readonly TopicPartition[]): Promise<void> {
-  if (partitions.length === 0) return
+/** In the order of their numbers in the request. */
+const ELECTION_TYPES = ['preferred', 'unclean'] as const
+export type ElectionType = (typeof ELECTION_TYPES)[number]
+
+/** Returns the error code of each partition. If its preferred leader is not in sync, the current leader stays. */
+export async function requestElections(
+  remote: Requests,
+  type: ElectionType,
+  partitions: readonly TopicPartition[]
+): Promise<readonly (TopicPartition & { readonly errorCode: number })[]> {
+  if (partitions.length === 0) return []
   const topicPartitions = [...groupedBy(partitions, each => each.topic)].map(([topic, list]) => ({
     topic,
     partitions: list.map(each => each.partition)
   }))
-  await remote.persist(async () => {
-    const { errorCode } = await remote.any(electLeaders, { topicPartitions })
+  return await remote.persist(async () => {
+    const request = { electionType: ELECTION_TYPES.indexOf(type), topicPartitions }
+    const { errorCode, replicaElectionResults } = await remote.any(electLeaders, request)
     if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'elections', null, 'ALTER')
+    return replicaElectionResults.flatMap(({ topic, partitionResult }) =>
+      partitionResult.map(each => ({ topic, partition: each.partitionId, errorCode: each.errorCode }))
+    )
   })
 }

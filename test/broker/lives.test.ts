@@ -211,7 +211,7 @@ test('a new cluster stores min.insync.replicas from the settings file; later edi
   const [line, ...more] = await warnings('min.insync.replicas=1')
   t.match(
     line,
-    /^min\.insync\.replicas=1 has no effect: the cluster-wide setting is 2; .*--entity-default --alter --add-config min\.insync\.replicas=1$/
+    /^min\.insync\.replicas=1 has no effect: the cluster-wide setting is 2; .*moldau config set broker min\.insync\.replicas=1$/
   )
   t.strictSame(more, [])
   t.strictSame(asked, ['min.insync.replicas=2 2', 'min.insync.replicas= 2 2', ' 2', 'min.insync.replicas=1 2'])

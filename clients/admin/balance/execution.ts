@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { electPreferred, reassign, reassignmentsOf } from '../../remote/reassignments.ts'
+import { reassign, reassignmentsOf, requestElections } from '../../remote/reassignments.ts'
 import { addedBy, bytesToCopy, type Move, nameOf } from './layout.ts'
 import { addPartitions, removePartitions } from './run-state.ts'
 import { nextMoves } from './schedule.ts'
@@ -111,7 +111,7 @@ export class Execution {
         this.#running.delete(move)
       } else toElect.push(move)
     }
-    await electPreferred(remote, toElect)
+    await requestElections(remote, 'preferred', toElect)
     await removePartitions(remote, ended.filter(move => !this.#running.has(move)).map(nameOf))
   }
 

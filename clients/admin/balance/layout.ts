@@ -38,6 +38,8 @@ export type Goal =
    *  replicas than `replicationFactor`. */
   | { readonly kind: 'drain'; readonly nodes: readonly BrokerId[]; readonly replicationFactor?: number | undefined }
   | { readonly kind: 'replace'; readonly old: BrokerId; readonly replacement: BrokerId }
+  /** These partitions get exactly these replicas, the first as their leader. */
+  | { readonly kind: 'move'; readonly partitions: readonly TopicPartition[]; readonly replicas: readonly BrokerId[] }
 
 /** If `from` and `to` have the same brokers, only the leader changes. */
 export interface Move extends Omit<PartitionFacts, 'replicas' | 'load'> {
@@ -54,7 +56,7 @@ export function moveOf(
 
 /** Returns the brokers that must have no replicas when the goal is reached. */
 export function leavingOf(goal: Goal): readonly BrokerId[] {
-  if (goal.kind === 'balance') return []
+  if (goal.kind === 'balance' || goal.kind === 'move') return []
   return goal.kind === 'drain' ? goal.nodes : [goal.old]
 }
 

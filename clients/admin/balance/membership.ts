@@ -32,7 +32,7 @@ const SILENT_MS = 5000
 
 /** Throws if the goal names a node that the cluster does not know, or replaces a node by itself. */
 export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
-  if (goal.kind === 'balance') return
+  if (goal.kind === 'balance' || goal.kind === 'move') return
   if (goal.kind === 'replace' && goal.old === goal.replacement) {
     throw new MoldauError('ERR_USAGE', 'OLD and NEW must be different nodes')
   }

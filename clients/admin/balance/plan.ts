@@ -6,6 +6,7 @@ import type { BrokerId } from '../../../protocol/types.ts'
 import { bytesText, plural } from '../quantities.ts'
 import { Imbalance, type ReplicaCosts } from './imbalance.ts'
 import {
+  addedBy,
   type BrokerFacts,
   type Goal,
   type Layout,
@@ -13,8 +14,12 @@ import {
   type Move,
   moveOf,
   nameOf,
+  namesText,
   type PartitionFacts
 } from './layout.ts'
+
+/** A goal for which the planner chooses the replicas. */
+type PlannedGoal = Exclude<Goal, { kind: 'move' }>
 
 interface Candidate extends ReplicaCosts {
   readonly broker: BrokerFacts
@@ -40,6 +45,7 @@ const REPLACEMENT_COSTS: ReplicaCosts = { asLeader: -2e6, asFollower: -1e6 }
 /** Partitions without a leader are not moved, because their records cannot be copied. Throws a MoldauError if the goal
  *  cannot be reached. */
 export function planMoves(layout: Layout, goal: Goal): Move[] {
+  if (goal.kind === 'move') return namedMoves(layout, goal)
   checkGoal(layout, goal)
   const planner = new Planner(layout, goal)
   const leaving = leavingOf(goal)
@@ -59,7 +65,36 @@ export function planMoves(layout: Layout, goal: Goal): Move[] {
     .filter(({ from, to, leader }) => `${from}` !== `${to}` || leader !== to[0])
 }
 
-function checkGoal({ brokers, partitions }: Layout, goal: Goal): void {
+function namedMoves({ brokers, partitions }: Layout, goal: Extract<Goal, { kind: 'move' }>): Move[] {
+  const { replicas: to } = goal
+  const unknown = to.find(id => !brokers.some(each => each.id === id))
+  if (unknown !== undefined) {
+    const ids = brokers.map(each => each.id).join(', ')
+    throw new MoldauError('ERR_UNKNOWN_NAME', `the cluster has no broker ${unknown}; its brokers are ${ids}`)
+  }
+  const names = new Set(goal.partitions.map(nameOf))
+  const moves = partitions
+    .filter(each => names.has(nameOf(each)))
+    .map(each => moveOf(each, to))
+    .filter(({ from, leader }) => `${from}` !== `${to}` || leader !== to[0])
+  const refuse = (message: string): never => {
+    throw new MoldauError('ERR_REQUEST_FAILED', message)
+  }
+  const leaderless = moves.filter(each => each.leader < 0)
+  if (leaderless.length > 0) refuse(`partitions without a leader cannot be moved: ${namesText(leaderless)}`)
+  for (const { id, isLive, freeBytes } of brokers) {
+    const received = moves.filter(each => addedBy(each).includes(id))
+    if (received.length === 0 && (id !== to[0] || moves.length === 0)) continue
+    if (!isLive) refuse(`broker ${id} is not running; start it first`)
+    if (received.length === 0) continue
+    if (freeBytes === 0) refuse(`broker ${id} takes no new replicas: its directories are cordoned, full or offline`)
+    const bytes = received.reduce((sum, each) => sum + each.bytes, 0)
+    if (bytes > freeBytes) refuse(`broker ${id} would get ${bytesText(bytes)}, and has ${bytesText(freeBytes)} free`)
+  }
+  return moves
+}
+
+function checkGoal({ brokers, partitions }: Layout, goal: PlannedGoal): void {
   if (goal.kind === 'replace') {
     const { old, replacement } = goal
     // A controller-only node has no replicas, so its replacement need not be a broker.
@@ -76,7 +111,7 @@ function checkGoal({ brokers, partitions }: Layout, goal: Goal): void {
 }
 
 class Planner {
-  readonly #goal: Goal
+  readonly #goal: PlannedGoal
   readonly #leaving: readonly BrokerId[]
   readonly #staying: readonly BrokerFacts[]
   readonly #imbalance: Imbalance
@@ -85,7 +120,7 @@ class Planner {
    *  be deleted only after the new ones have arrived. */
   readonly #incoming = new Map<BrokerId, number>()
 
-  constructor({ brokers, partitions }: Layout, goal: Goal) {
+  constructor({ brokers, partitions }: Layout, goal: PlannedGoal) {
     this.#goal = goal
     this.#leaving = leavingOf(goal)
     // If only some brokers have a rack, all brokers without a rack count as one extra rack. New partitions are placed

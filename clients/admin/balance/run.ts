@@ -1,5 +1,5 @@
-// One run of balance, drain or replace: measures the cluster, plans the moves, and carries them out. No plan is stored.
-// A later run continues by planning again, and takes over the reassignments that are still in progress.
+// One run of balance, drain, replace or `topic move`: measures the cluster, plans the moves, and carries them out. No
+// plan is stored. A later run continues by planning again, and takes over the reassignments that are still in progress.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { type Reassignment, reassignmentsOf } from '../../remote/reassignments.ts'
@@ -84,7 +84,7 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
       const execution = new Execution(access, rest.moves, rest.resumed)
       executions.push(execution)
       outcome = await execute(access, execution, o)
-      if (outcome !== 'done' || (o.goal.kind === 'balance' && !execution.hasSkipped)) break
+      if (outcome !== 'done' || (leaving.length === 0 && !execution.hasSkipped)) break
       // A broker that was down could not be cordoned, so it may have received replicas of new topics.
       cordoned = await cordon(remote, leaving)
       rest = await planOf(remote, o.goal, loads)

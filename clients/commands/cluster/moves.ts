@@ -1,4 +1,5 @@
-// moldau cluster balance, drain, shrink and replace: move partitions between brokers while clients work.
+// moldau cluster balance, drain, shrink and replace, and moldau topic move: move partitions between brokers while
+// clients work.
 import { randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
 import { plainBytes } from '../../../broker/config/units.ts'
@@ -10,6 +11,7 @@ import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts
 import { brokersFrom, checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
 import { stopRun } from '../../admin/balance/run-state.ts'
+import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
 import type { Remote } from '../../remote/remote.ts'
 import {
@@ -33,6 +35,8 @@ interface Flags extends ConnectionFlags, OutputFlags {
   readonly measure: number
   readonly replicationFactor?: number
   readonly remove?: boolean
+  readonly to?: readonly BrokerId[]
+  readonly fewerReplicas?: boolean
 }
 
 const RATE_MIN = 1024
@@ -77,6 +81,15 @@ export function defineMoves(cluster: Command): void {
     )
 }
 
+export function defineTopicMove(command: Command): void {
+  withMoveFlags(command)
+    .description('Move partitions to the named brokers, or change their number of replicas.')
+    .argument('[TOPIC...]', 'a topic, or orders:1 for a partition', parsedList('TOPIC', parseTopicChoice))
+    .option('--to <BROKERS>', 'the new replicas, the leader first: 3,1,2', parsed('--to', parseReplicas))
+    .option('--fewer-replicas', 'allow that a partition has fewer replicas afterwards')
+    .action(moveTopics)
+}
+
 function withMoveFlags(command: Command): Command {
   const throttle = new Option('--throttle <RATE>', 'bytes per second that each broker copies, or off')
   const measure = new Option('--measure <TIME>', 'how long the load is measured; 0s ignores the load')
@@ -84,13 +97,19 @@ function withMoveFlags(command: Command): Command {
     .option('--dry-run', 'only show the plan')
     .addOption(throttle.argParser(parsed('--throttle', parseRate)).default(parseRate('50MB'), '50MB'))
     .addOption(measure.argParser(parsed('--measure', parseDuration)).default(parseDuration('3s'), '3s'))
-    .addOption(new Option('--stop', 'stop the running balance, drain or replace').conflicts('dryRun'))
+    .addOption(new Option('--stop', 'stop the running balance, drain, replace or move').conflicts('dryRun'))
     .addHelpText('after', HELP)
 }
 
 export function parseNodeId(text: string): BrokerId {
   if (/^\d{1,10}$/.test(text)) return Number(text)
   throw new MoldauError('ERR_USAGE', `'${text}' is not a node id; 'moldau cluster' lists the ids`)
+}
+
+function parseReplicas(text: string): readonly BrokerId[] {
+  const ids = text.split(',').map(each => parseNodeId(each.trim()))
+  if (new Set(ids).size < ids.length) throw new MoldauError('ERR_USAGE', `'${text}' names a broker twice`)
+  return ids
 }
 
 function parseRate(text: string): number {
@@ -113,6 +132,25 @@ async function shrink(count: number, _: Flags, command: Command): Promise<void> 
   if (nodes.length > 0 || flags.stop) await run({ kind: 'drain', nodes }, command)
   else if (flags.output === 'json') printJson({ outcome: 'done', moves: [], finishedMoves: 0, cordoned: [], steps: [] })
   else printLine(`no broker has the id ${count} or a higher one`)
+}
+
+async function moveTopics(choices: readonly TopicChoice[], flags: Flags, command: Command): Promise<void> {
+  if (flags.stop) return await withRemote(flags, remote => stop(remote, flags))
+  const { to: replicas } = flags
+  if (choices.length === 0 || replicas === undefined) {
+    return command.error('error: say what and where, as in moldau topic move orders:1 --to 3,1,2')
+  }
+  const moving = withRemote(flags, async remote => {
+    const partitions = await partitionsIn(remote, choices)
+    const reduced = partitions.filter(each => each.replicas.length > replicas.length)
+    // With `--to 3`, a user may well mean only the leader.
+    if (reduced.length > 0 && !flags.fewerReplicas) {
+      const message = `${namesText(reduced)} would keep only ${plural(replicas.length, 'replica')}`
+      throw new MoldauError('ERR_USAGE', `${message}; --to names all replicas. If you mean it, add --fewer-replicas`)
+    }
+    await reach(remote, { kind: 'move', partitions, replicas }, flags)
+  })
+  await keepingAlive(moving)
 }
 
 async function stop(remote: Remote, { output }: Flags): Promise<void> {

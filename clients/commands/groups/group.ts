@@ -14,6 +14,7 @@ import {
 } from '../base/connection-flags.ts'
 import { printJson, printLine, printTable } from '../base/print.ts'
 import { defineConfigure } from './configure.ts'
+import { defineDeleteOffsets } from './delete-offsets.ts'
 import { defineDescribe } from './describe.ts'
 import { defineRedrive } from './redrive.ts'
 import { defineSeek } from './seek.ts'
@@ -31,6 +32,7 @@ export function define(command: Command): void {
     .argument('<GROUP...>')
     .action(remove)
   defineSeek(command.command('seek'))
+  defineDeleteOffsets(command.command('delete-offsets'))
   defineConfigure(command.command('configure'))
   defineRedrive(command.command('redrive'))
 }

@@ -1,17 +1,13 @@
 // moldau group seek: resets a group's committed offsets to an offset or time, or shifts them by a number of records or
 // a duration.
 import type { Command } from 'commander'
-import {
-  applySeek,
-  type Move,
-  parseShift,
-  parseTopicChoice,
-  planSeek,
-  type Shift,
-  type TopicChoice
-} from '../../admin/group-seek.ts'
-import { knownGroup } from '../../remote/groups.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { applySeek, type Move, parseShift, planSeek, type Shift } from '../../admin/group-seek.ts'
+import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
+import type { GroupInfo } from '../../remote/group-types.ts'
+import { groupInfo, knownGroup } from '../../remote/groups.ts'
 import type { Place } from '../../remote/places.ts'
+import type { Remote } from '../../remote/remote.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -27,6 +23,8 @@ interface Flags extends ConnectionFlags, OutputFlags {
   readonly by?: Shift
   readonly topic?: readonly TopicChoice[]
   readonly dryRun?: boolean
+  readonly create?: boolean
+  readonly queue?: boolean
 }
 
 const HELP = `
@@ -41,7 +39,8 @@ The members of a share group must always be stopped first.
 
 Examples:
   moldau group seek billing --to 2026-12-18T09:00
-  moldau group seek billing --by -2h --topic orders:1 --dry-run`
+  moldau group seek billing --by -2h --topic orders:1 --dry-run
+  moldau group seek reports --create --topic orders --to 1d`
 
 export function defineSeek(command: Command): void {
   withOutput(withConnection(command))
@@ -54,6 +53,8 @@ export function defineSeek(command: Command): void {
       'only this topic, or orders:1 for a partition; may be repeated',
       parsedList('--topic', parseTopicChoice)
     )
+    .option('--create', 'create the group if it does not exist, so that its first members start there')
+    .option('--queue', 'with --create: the group is a queue (share group)')
     .option('--dry-run', 'only show what would change')
     .addHelpText('after', HELP)
     .action(seek)
@@ -64,16 +65,36 @@ async function seek(name: string, flags: Flags, command: Command): Promise<void>
   if ((to === undefined) === (by === undefined)) {
     command.error('error: say where: either --to PLACE or --by SHIFT, such as --to start or --by -2h')
   }
+  if (flags.create && (to === undefined || flags.topic === undefined)) {
+    command.error('error: --create needs --topic and --to, such as --topic orders --to start')
+  }
+  if (flags.queue && !flags.create) command.error('error: --queue is only for a new group; add --create')
   await withRemote(flags, async remote => {
-    const info = await knownGroup(remote, name)
+    const info = await groupToMove(remote, name, flags)
     const moves = await planSeek(remote, info, flags)
     if (output === 'table') printMoves(moves)
     if (!dryRun) await applySeek(remote, info, moves)
     if (output === 'json') return printJson({ group: name, isChanged: !dryRun, partitions: moves })
     if (dryRun) return note('nothing was changed')
     const partitions = moves.length === 1 ? '1 partition' : `${moves.length} partitions`
-    printLine(`moved ${name} in ${partitions}; ${readersText(info.members.length)}`)
+    const verb = info.state === 'Dead' ? `created ${name} with offsets` : `moved ${name}`
+    printLine(`${verb} in ${partitions}; ${readersText(info.members.length)}`)
   })
+}
+
+/** A group is created only on request, because a misspelt name would otherwise look like a success. */
+async function groupToMove(remote: Remote, name: string, { create, queue, to }: Flags): Promise<GroupInfo> {
+  if (!create) {
+    return await knownGroup(remote, name).catch(error => {
+      if (!isFailure(error, 'ERR_UNKNOWN_NAME') || to === undefined) throw error
+      const message = error.message.replace(/; start a consumer.*|(?<!\?)$/, '.')
+      throw new MoldauError(error.code, `${message} To give a new group its first position, add --create`)
+    })
+  }
+  const info = await groupInfo(remote, name)
+  if (info.state === 'Dead') return queue ? { ...info, type: 'share' } : info
+  if (!queue || info.type === 'share') return info
+  throw new MoldauError('ERR_REQUEST_FAILED', `group ${name} exists and is not a queue, but a ${info.type} group`)
 }
 
 function printMoves(moves: readonly Move[]): void {

@@ -1,7 +1,8 @@
 // `moldau group` in a process of its own: lists groups with their lag, moves their offsets, and prints a message for
 // wrong arguments.
 import { type Test, test } from 'tap'
-import { parseShift, parseTopicChoice } from '../../../clients/admin/group-seek.ts'
+import { parseShift } from '../../../clients/admin/group-seek.ts'
+import { parseTopicChoice } from '../../../clients/admin/partitions/choice.ts'
 import { ageText } from '../../../clients/admin/quantities.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'

@@ -1,0 +1,88 @@
+// Deletes the oldest records of partitions by moving their log start offsets (DeleteRecords, KIP-107).
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { ofTopic, settingsOf } from '../../remote/configs.ts'
+import { unlessDenied } from '../../remote/denied.ts'
+import { groupedBy } from '../../remote/grouped.ts'
+import { listedGroups } from '../../remote/groups.ts'
+import { boundsOf, offsetsOf, type Place } from '../../remote/places.ts'
+import { type Remote, ResponseError } from '../../remote/remote.ts'
+import { checkWritable, keyOf, leaderOf, topicsOf } from '../../remote/topics.ts'
+import { partitionsIn, type TopicChoice } from './choice.ts'
+
+export interface Trim extends TopicPartition {
+  /** The log start offset before and after. */
+  readonly from: Offset
+  readonly to: Offset
+  readonly end: Offset
+}
+
+export interface Unread {
+  readonly group: string
+  readonly records: number
+}
+
+/** Changes nothing. Rejects if one of the partitions cannot be trimmed, so that no other is. */
+export async function planTrim(remote: Remote, choices: readonly TopicChoice[], before: Place): Promise<Trim[]> {
+  const topics = [...new Set(choices.map(each => each.topic))]
+  for (const topic of topics) checkWritable(topic)
+  const partitions = await partitionsIn(remote, choices)
+  const policies = await unlessDenied(settingsOf(remote, topics.map(ofTopic), ['cleanup.policy']), [])
+  const compacted = topics.find((_, index) => policies[index]?.[0]?.value === 'compact')
+  if (compacted !== undefined) throw onlyCompacted(compacted)
+  const bounds = await boundsOf(remote, partitions)
+  // A reader starts at the end for such an offset. Here a mistyped digit would delete everything.
+  const shorter = bounds.find(each => before.kind === 'offset' && before.offset > each.end)
+  if (shorter !== undefined) {
+    const { topic, partition, end } = shorter
+    const advice = 'name partitions as in orders:0, or delete all records with --before end'
+    throw new MoldauError('ERR_REQUEST_FAILED', `partition ${topic}:${partition} ends at offset ${end}; ${advice}`)
+  }
+  const offsets = await offsetsOf(remote, before, bounds)
+  return bounds.map(({ topic, partition, start, end }, index) => {
+    return { topic, partition, from: start, to: offsets[index]!, end }
+  })
+}
+
+function onlyCompacted(topic: string): MoldauError {
+  const advice = `moldau topic alter ${topic} --set cleanup.policy=compact,delete --set retention.ms=-1`
+  return new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} is only compacted; to allow trimming: ${advice}`)
+}
+
+/** Returns the groups that have not read all the records that would go, as far as this user may see them. */
+export async function unreadBy(remote: Remote, trims: readonly Trim[]): Promise<readonly Unread[]> {
+  const byPartition = new Map(trims.map(each => [keyOf(each), each]))
+  const groups = await unlessDenied(listedGroups(remote), [])
+  return groups.flatMap(({ group, committed }) => {
+    const records = committed.reduce((sum, position) => {
+      const trim = byPartition.get(keyOf(position))
+      return trim === undefined ? sum : sum + Math.max(0, trim.to - Math.max(trim.from, position.offset))
+    }, 0)
+    return records === 0 ? [] : [{ group, records }]
+  })
+}
+
+/** Can be repeated, because a log start offset never moves back. */
+export async function applyTrim(remote: Remote, trims: readonly Trim[]): Promise<void> {
+  const due = trims.filter(each => each.to > each.from)
+  if (due.length === 0) return
+  await remote.persist(async () => {
+    const infos = await topicsOf(remote, [...new Set(due.map(each => each.topic))])
+    const byName = new Map(infos.map(each => [each.name, each]))
+    for (const [leader, led] of groupedBy(due, each => leaderOf(byName, each))) {
+      const topics = [...groupedBy(led, each => each.topic)].map(([name, list]) => ({
+        name,
+        partitions: list.map(({ partition, to }) => ({ partitionIndex: partition, offset: to }))
+      }))
+      const response = await remote.to(leader, deleteRecords, { topics, timeoutMs: 20_000 })
+      for (const { name, partitions } of response.topics) {
+        const failed = partitions.find(each => each.errorCode !== ErrorCode.NONE)
+        if (failed === undefined) continue
+        if (failed.errorCode === ErrorCode.POLICY_VIOLATION) throw onlyCompacted(name)
+        throw new ResponseError(failed.errorCode, `topic ${name}, partition ${failed.partitionIndex}`, null, 'DELETE')
+      }
+    }
+  })
+}

@@ -1,0 +1,45 @@
+// moldau group delete-offsets: makes a group forget a topic that it has stopped reading.
+import type { Command } from 'commander'
+import { chosenPositions, deleteOffsets } from '../../admin/group-changes.ts'
+import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
+import { plural } from '../../admin/quantities.ts'
+import { knownGroup } from '../../remote/groups.ts'
+import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
+import {
+  type ConnectionFlags,
+  clusterText,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from '../base/connection-flags.ts'
+import { printable, printJson, printLine, printTable } from '../base/print.ts'
+import { parsedList } from '../base/record-flags.ts'
+
+export function defineDeleteOffsets(command: Command): void {
+  withOutput(withConnection(command))
+    .description('Delete the offsets of a group in topics that its members do not read.')
+    .argument('<GROUP>')
+    .argument('<TOPIC...>', 'a topic, or orders:1 for a partition', parsedList('TOPIC', parseTopicChoice))
+    .addOption(yesOption())
+    .action(remove)
+}
+
+async function remove(
+  name: string,
+  choices: readonly TopicChoice[],
+  flags: ConnectionFlags & OutputFlags & ConfirmFlags
+): Promise<void> {
+  await withRemote(flags, async remote => {
+    const info = await knownGroup(remote, name)
+    const positions = await chosenPositions(remote, info, choices)
+    const offsets = `${plural(positions.length, 'offset')} of group ${printable(name)}`
+    await confirm(flags, () => ({ lines: [], question: `Delete ${offsets} from ${clusterText(remote, flags)}?` }))
+    await deleteOffsets(remote, info, positions)
+    // With these figures, `moldau group seek` can undo the deletion.
+    const deleted = positions.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+    if (flags.output === 'json') return printJson({ group: name, deleted })
+    printTable(['TOPIC', 'PARTITION', 'OFFSET'], deleted.map(Object.values))
+    printLine(`deleted ${offsets}`)
+  })
+}
