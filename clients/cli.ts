@@ -4,7 +4,8 @@
 import { CommanderError, InvalidArgumentError, Option } from 'commander'
 import { readSettingsFile, type SettingsFile } from '../broker/config/sources/file-text.ts'
 import { VERSION } from '../broker/version.ts'
-import { isFailure } from '../protocol/failure.ts'
+import { isFailure, MoldauError } from '../protocol/failure.ts'
+import { similarSubcommand, translated, withCommandFirst } from './commands/arguments/translate.ts'
 import { handleOutputFailures } from './commands/base/output-failure.ts'
 import { note } from './commands/base/print.ts'
 import { addCommands } from './commands/index.ts'
@@ -194,13 +195,20 @@ program
 
 const config = program
   .command('config')
-  .description('List all settings with their types, defaults and descriptions.')
+  .description('List all settings, or get, set or delete those of a running cluster.')
   .argument('[WORD]', 'only settings whose names contain this word')
   .option('--json', 'as JSON')
   .option('--markdown', 'as the page docs/settings.md')
   .action(async (word: string | undefined, options: { json?: boolean; markdown?: boolean }) => {
     const { settingsAsJson, settingsAsMarkdown, settingsAsText } = await import('../broker/config/listing.ts')
     const list = options.json ? settingsAsJson : options.markdown ? settingsAsMarkdown : settingsAsText
+    if (word !== undefined && settingsAsText(word) === '') {
+      const similar = similarSubcommand(config, word)
+      if (similar !== null) throw new MoldauError('ERR_USAGE', `unknown command '${word}'; ${similar}`)
+      // For a program, an empty list is an answer.
+      const advice = "'moldau config --help' lists the commands for a running cluster"
+      if (!options.json) throw new MoldauError('ERR_UNKNOWN_NAME', `no setting has '${word}' in its name; ${advice}`)
+    }
     process.stdout.write(list(word))
   })
 
@@ -248,10 +256,10 @@ async function run(): Promise<void> {
   if (process.argv[2] === 'kafka-script') {
     return await (await import('./kafka-scripts/scripts.ts')).runScript(process.argv.slice(3))
   }
-  // Both arguments are needed, because in `moldau help topic` the second argument names the command.
-  await addCommands(program, config, process.argv.slice(2, 4))
-  if (process.argv[2] === 'image') (await import('./image/command.ts')).define(program.command('image'))
-  await program.parseAsync()
+  const words = withCommandFirst(process.argv.slice(2))
+  await addCommands(program, config, words[0] ?? '')
+  if (words[0] === 'image') (await import('./image/command.ts')).define(program.command('image'))
+  await program.parseAsync([...translated(program, words)], { from: 'user' })
 }
 
 run().catch(endWith)

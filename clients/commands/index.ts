@@ -67,8 +67,13 @@ export const COMMANDS: readonly Definition[] = [
     load: () => import('./health.ts')
   },
   {
+    name: 'profile',
+    description: 'Save the address and login of a cluster under a name.',
+    load: () => import('./profile.ts')
+  },
+  {
     name: 'completion',
-    description: 'Print a script that completes commands in bash or zsh.',
+    description: 'Print a script that completes commands, topics and groups in bash or zsh.',
     load: () => import('./completion.ts')
   },
   {
@@ -91,8 +96,8 @@ export const COMMANDS: readonly Definition[] = [
 /** Registers the names of all commands, but loads the options only for the command that is being called. The `config`
  *  command is already registered, because it can list settings without a cluster. This function adds only the
  *  subcommands of `config`, which need a cluster. */
-export async function addCommands(program: Command, config: Command, called: readonly string[]): Promise<void> {
-  const isCalled = (name: string): boolean => called.includes(name) || called[0] === 'completion'
+export async function addCommands(program: Command, config: Command, called: string): Promise<void> {
+  const isCalled = (name: string): boolean => called === name || called === 'completion'
   if (isCalled('config')) (await import('./config.ts')).define(config)
   for (const { name, description, load } of COMMANDS) {
     const command = program.command(name).description(description)

@@ -3,6 +3,7 @@
 // the violation occurs again.
 import { MoldauError } from '../../protocol/failure.ts'
 import { explain } from './explanation.ts'
+import { RunProgress } from './progress.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { CLIENT_KINDS, type ClientKind } from './workloads/run-settings.ts'
 import {
@@ -30,6 +31,7 @@ export interface SimOptions extends LayoutOptions {
   readonly only?: readonly number[]
   /** The maximum number of runs that look for a shorter list of faults. */
   readonly shrinkTries: number
+  readonly progress?: RunProgress
 }
 
 export interface SimOutcome {
@@ -50,7 +52,8 @@ export async function simulateSeeds(
 ): Promise<SimOutcome> {
   const statistics = noStatistics()
   for (let run = 0; run < o.runs; run++) {
-    const options: RunOptions = { ...o, seed: o.seed + run, ms: Math.round(o.hours * HOUR_MS) }
+    const [seed, ms] = [o.seed + run, Math.round(o.hours * HOUR_MS)]
+    const options: RunOptions = { ...o, seed, ms, onTime: doneMs => o.progress?.report(seed, doneMs, ms) }
     const result = await simulate(options)
     onEnd?.(result)
     addUp(statistics, result.statistics)
@@ -163,7 +166,11 @@ function refused(why: string): MoldauError {
 
 /** Runs the whole command. Returns the exit code. */
 export async function sim(options: SimOptions, print: Print): Promise<number> {
-  const { statistics, failed } = await simulateSeeds(options, print)
+  const progress = new RunProgress(process.stderr)
+  const { statistics, failed } = await simulateSeeds({ ...options, progress }, line => {
+    progress.clear()
+    print(line)
+  })
   print('')
   print(inFull(statistics))
   return failed === null ? 0 : 1

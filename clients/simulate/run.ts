@@ -39,6 +39,8 @@ export interface RunOptions extends LayoutOptions {
   readonly only?: readonly number[]
   /** By default, all kinds of clients run. */
   readonly clients?: readonly ClientKind[]
+  /** Called twice in each simulated second, with the time since the faults began. It is no event of the run. */
+  readonly onTime?: (ms: number) => void
 }
 
 export interface RunResult {
@@ -205,6 +207,7 @@ class Run {
         hasAcks: world.nowMs - this.#history.lastAckMs < ACK_GAP_MS,
         ms: TICK_MS
       })
+      this.#o.onTime?.(world.nowMs - this.#startedMs)
       world.agenda.after(TICK_MS * 1000, tick)
     }
     tick()

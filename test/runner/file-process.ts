@@ -1,6 +1,8 @@
 // Runs one test file in a process of its own, and ends the processes that the file leaves behind.
+
 import { spawn, spawnSync } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
+import { devNull } from 'node:os'
 import { isWindows } from '../systems.ts'
 import type { Ended } from './outcome.ts'
 
@@ -32,6 +34,9 @@ export async function runFile(file: string, outputFile: string, options: FileOpt
       ...process.env,
       // Every Node.js process parses these certificates at its start, and the tests trust only their own authorities.
       NODE_EXTRA_CA_CERTS: undefined,
+      // A command in a test must never go to a cluster in the developer's own profiles.
+      MOLDAU_PROFILE: undefined,
+      MOLDAU_PROFILES_DIR: devNull,
       TAP_TIMEOUT: String(timeoutSeconds * TAP_SHARE_OF_TIMEOUT),
       TEST_LONG: isLong ? '1' : '0',
       TEST_SEED: String(seed)

@@ -23,8 +23,8 @@ const IMAGE_VARIABLES =
 const SERVICE_VARIABLES = /^(KAFKA|MOLDAU)_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/
 const SERVICE_ADDRESS = /^(tcp|udp|sctp):\/\//
 
-/** This variable contains the address to which the moldau commands connect (clients/commands/base/connection-flags.ts). */
-const BOOTSTRAP_VARIABLE = 'MOLDAU_BOOTSTRAP'
+/** These variables choose the cluster to which the moldau commands connect (clients/commands/base/connection-flags.ts). */
+const COMMAND_VARIABLES = /^MOLDAU_(BOOTSTRAP|PROFILE|PROFILES_DIR)$/
 
 /** Variables of other images whose settings have another name. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
@@ -54,7 +54,7 @@ export function settingVariables(env: Environment): Variable[] {
   const found: Variable[] = []
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || !/^(KAFKA|MOLDAU)_[A-Za-z]/.test(name)) continue
-    if (name === BOOTSTRAP_VARIABLE || IMAGE_VARIABLES.test(name) || CLUSTER_ID_VARIABLES.includes(name)) continue
+    if (COMMAND_VARIABLES.test(name) || IMAGE_VARIABLES.test(name) || CLUSTER_ID_VARIABLES.includes(name)) continue
     if (SERVICE_VARIABLES.test(name) || (name.endsWith('_PORT') && SERVICE_ADDRESS.test(text))) continue
     const key = keyOf(name)
     found.push({ name, key, text: name.startsWith('KAFKA_') ? unescapedVariable(key, text) : text })

@@ -12,11 +12,13 @@ import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } fr
 import { Remote, type RemoteOptions } from '../../remote/remote.ts'
 import { timeLimits } from '../../remote/time-limits.ts'
 import { listenerProblem } from '../../remote/what-answers.ts'
-import { note } from './print.ts'
+import { hint, note } from './print.ts'
+import { PROFILE_VARIABLE, Profiles } from './profiles.ts'
 
 export interface ConnectionFlags {
   readonly bootstrap?: string
   readonly config?: string
+  readonly profile?: string
 }
 
 export interface OutputFlags {
@@ -26,7 +28,7 @@ export interface OutputFlags {
 /** Settings of Kafka's clients, by name. */
 export type ClientProperties = ReadonlyMap<string, string>
 
-const SERVERS = 'bootstrap.servers'
+export const SERVERS = 'bootstrap.servers'
 
 export function withConnection(command: Command): Command {
   return command
@@ -35,6 +37,7 @@ export function withConnection(command: Command): Command {
       `a broker of the cluster (default: $${BOOTSTRAP_VARIABLE}, or ${DEFAULT_BOOTSTRAP})`
     )
     .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers and security.protocol")
+    .option('--profile <PROFILE>', `a cluster that 'moldau profile add' has saved (default: $${PROFILE_VARIABLE})`)
 }
 
 export function withOutput(command: Command): Command {
@@ -43,21 +46,49 @@ export function withOutput(command: Command): Command {
   )
 }
 
+interface ChosenProfile {
+  readonly name: string
+  /** Where the name comes from, if it was not typed. */
+  readonly origin?: string
+}
+
+/** -b and --config switch off a profile that was not typed, so that its password never goes to another cluster. */
+export function chosenProfile({ profile, bootstrap, config }: ConnectionFlags): ChosenProfile | null {
+  if (profile !== undefined) return { name: profile }
+  if (bootstrap !== undefined || config !== undefined) return null
+  const named = process.env[PROFILE_VARIABLE]
+  if (named) return { name: named, origin: `from ${PROFILE_VARIABLE}` }
+  const name = process.env[BOOTSTRAP_VARIABLE] ? null : new Profiles().defaultName()
+  return name === null ? null : { name, origin: 'the default' }
+}
+
+/** Some commands connect several times. */
+let isProfileShown = false
+
 /** Connects, runs the action, and closes the connections. `limits` are the default timeouts. */
 export async function withRemote<T>(
   flags: ConnectionFlags,
   action: (remote: Remote, properties: ClientProperties) => Promise<T>,
   limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs'> = {}
 ): Promise<T> {
-  const properties = flags.config === undefined ? new Map<string, string>() : readClientProperties(flags.config)
+  const profile = chosenProfile(flags)
+  const ofProfile = profile && readClientProperties(new Profiles().pathOf(profile.name, profile.origin), 'profile')
+  const ofFile = flags.config === undefined ? [] : readClientProperties(flags.config)
+  const properties = new Map([...(ofProfile ?? []), ...ofFile])
+  const origin = flags.config ?? (profile ? `profile ${profile.name}` : undefined)
+  const addresses = bootstrapOf(flags.bootstrap, properties, origin)
+  if (profile?.origin !== undefined && !isProfileShown) {
+    hint(`profile ${profile.name}: ${addresses.map(addressText).join(',')} (${profile.origin})`)
+    isProfileShown = true
+  }
   const remote = await Remote.connect({
-    addresses: bootstrapOf(flags, properties),
-    network: await networkOf(properties, flags.config),
+    addresses,
+    network: await networkOf(properties, origin),
     clientId: properties.get('client.id') ?? 'moldau',
     onWait: reason => note(`moldau: still trying: ${reason} ('moldau doctor' looks for the cause)`),
     ...limits,
-    ...timeLimits(properties, flags.config)
-  }).catch(withAdvice)
+    ...timeLimits(properties, origin)
+  }).catch(error => withAdvice(error, profile))
   try {
     return await action(remote, properties)
   } finally {
@@ -66,23 +97,27 @@ export async function withRemote<T>(
 }
 
 /** Names the cluster in a question, so that nobody confirms a deletion in the wrong one. */
-export function clusterText(remote: Remote, _flags: ConnectionFlags): string {
-  return addressText(remote.address)
+export function clusterText(remote: Remote, flags: ConnectionFlags): string {
+  const profile = chosenProfile(flags)
+  return `${addressText(remote.address)}${profile ? ` (profile ${profile.name})` : ''}`
 }
 
 /** Rethrows the error, with advice added if no broker listens at the address. Other errors already contain advice. */
-function withAdvice(error: unknown): never {
+function withAdvice(error: unknown, profile: ChosenProfile | null): never {
   if (!isFailure(error, 'ERR_DISCONNECTED')) throw error
   const isAbsent = (['refused', 'unresolved', 'unreachable', 'unknown'] as const).some(each =>
     error.message.endsWith(listenerProblem(each))
   )
   if (!isAbsent) throw error
-  throw new MoldauError('ERR_DISCONNECTED', `${error.message}; name a broker with -b HOST:PORT, or run 'moldau start'`)
+  const advice = profile
+    ? `the profile is ${profile.name}, and 'moldau profile list' shows the others`
+    : "name a broker with -b HOST:PORT, or run 'moldau start'"
+  throw new MoldauError('ERR_DISCONNECTED', `${error.message}; ${advice}`)
 }
 
 /** A flag has priority over the file, and the file has priority over the environment. With a file, the default address
  *  is never used: the file may contain a misspelled bootstrap.servers, and the default may be the wrong cluster. */
-function bootstrapOf({ bootstrap, config }: ConnectionFlags, properties: ClientProperties) {
+function bootstrapOf(bootstrap: string | undefined, properties: ClientProperties, config: string | undefined) {
   if (bootstrap !== undefined) return parseAddresses(bootstrap, '--bootstrap')
   const listed = properties.get(SERVERS)
   if (listed !== undefined) return parseAddresses(listed, `${SERVERS} in ${config}`)
@@ -95,8 +130,13 @@ function bootstrapOf({ bootstrap, config }: ConnectionFlags, properties: ClientP
 }
 
 export function readClientProperties(path: string, flag = '--config'): ClientProperties {
+  return withProvidedValues(readWrittenProperties(path, flag), process.env)
+}
+
+/** The properties with their placeholders. */
+export function readWrittenProperties(path: string, flag = '--config'): ClientProperties {
   const listed = readProperties(readSettingsFile(path, readInputFile(path, flag)).text, path)
-  return withProvidedValues(new Map(listed.map(({ key, value }) => [key, value.trim()])), process.env)
+  return new Map(listed.map(({ key, value }) => [key, value.trim()]))
 }
 
 export async function networkOf(properties: ClientProperties, path: string | undefined): Promise<Network> {

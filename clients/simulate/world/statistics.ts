@@ -146,7 +146,8 @@ export function inOneLine(s: Statistics): string {
   )
 }
 
-/** Returns the full statistics of several runs. `kinds` may include faults that never occurred. */
+/** Returns the full statistics of several runs. `kinds` may include faults that never occurred. Other lines
+ *  are left out if all their counts are 0. */
 export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.faults[kind] > 0)): string {
   const width = Math.max(0, ...kinds.map(kind => kind.length))
   const pairs = kinds.flatMap((one, index) => kinds.slice(index + 1).map(other => `${one} ${other}`))
@@ -155,7 +156,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     ['', Number.POSITIVE_INFINITY]
   )
   const lines = [
-    `${s.runs} runs, ${(s.simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${s.events} events, ` +
+    `${s.runs} run${s.runs === 1 ? '' : 's'}, ${(s.simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${s.events} events, ` +
       `${(s.cpuMs / 1000).toFixed(1)} s of CPU (${(s.cpuMs / Math.max(1, s.simulatedMs / 1000)).toFixed(2)} ms per second)`,
     `${s.ackedRecords} records acked; attempts: ${s.ackedAttempts} acked, ${s.refusedAttempts} refused, ${s.unknownAttempts} unknown`,
     `under load for ${percent(s.underLoadMs, s.simulatedMs)} of the time; ${s.elections} elections, ` +
@@ -167,18 +168,23 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
-    `${countOf(s)} faults:`,
-    ...kinds.map(kind => `  ${kind.padEnd(width)} ${String(s.faults[kind]).padStart(7)}  ${overlapsOf(s, kind, kinds)}`)
-  ]
+    `${countOf(s)} fault${countOf(s) === 1 ? '' : 's'}:`
+  ].filter(line => /[1-9]/.test(line))
+  for (const kind of kinds) {
+    lines.push(`  ${kind.padEnd(width)} ${String(s.faults[kind]).padStart(7)}  ${overlapsOf(s, kind, kinds)}`.trimEnd())
+  }
   if (s.disksReplaced > 0)
     lines.push(`${s.disksReplaced} brokers did not start after a bit had flipped, and got an empty disk`)
-  if (pairs.length > 0) lines.push(`rarest pair: ${rarest[0]}, ${rarest[1]} times`)
+  // One run is too short for most pairs.
+  if (pairs.length > 0 && s.runs > 1) lines.push(`rarest pair: ${rarest[0]}, ${rarest[1]} times`)
   return lines.join('\n')
 }
 
 function overlapsOf(s: Statistics, kind: FaultKind, kinds: readonly FaultKind[]): string {
   const counts = kinds.filter(other => other !== kind).map(other => s.overlaps[pairOf(kind, other)] ?? 0)
-  return counts.length === 0 ? '' : `overlapped with each of the other kinds at least ${Math.min(...counts)} times`
+  return counts.length === 0 || counts.includes(0)
+    ? ''
+    : `overlapped with each of the other kinds at least ${Math.min(...counts)} times`
 }
 
 function percent(part: number, whole: number): string {
