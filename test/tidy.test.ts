@@ -93,7 +93,7 @@ const ORDERS: Record<string, readonly string[]> = {
   'clients/console/api': ['records', 'cluster', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
   'clients/console/page': [
     ...['text', 'state', 'components', 'records', 'topics', 'groups', 'security'],
-    ...['overview.tsx', 'main.tsx']
+    ...['outage.tsx', 'overview.tsx', 'main.tsx']
   ],
   // dev comes last, so that production code does not import it.
   'clients/launch': ['processes', 'in-process', 'machine', 'dev']

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { Listener } from '../config/endpoints.ts'
+import { addressText, type Listener } from '../config/endpoints.ts'
 import type { Measured, Metrics } from '../metrics/metrics.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -34,6 +34,7 @@ export class Monitoring {
   #http: Promise<HttpServer | null> = Promise.resolve(null)
   #endWaitLogging = (): void => {}
   #openHttpNow = (): void => {}
+  #outside: Outside | null = null
   #isClosed = false
 
   constructor(o: MonitoringOptions) {
@@ -44,6 +45,7 @@ export class Monitoring {
   /** Called when the broker's ports are open. */
   begin(outside: Outside): void {
     const { clock, logger } = this.#o
+    this.#outside = outside
     this.#endWaitLogging = tellWhileWaiting({ clock, logger, waitingFor: () => outside.waitingFor })
     this.#o.parent?.on('readiness', () => outside.readiness)
     this.#giveMetricsToParent(this.#measured(outside, null))
@@ -56,10 +58,13 @@ export class Monitoring {
 
   /** Called when the broker has started. Resolves with the HTTP server once the server is open, or with null if there
    *  is no HTTP server. */
-  brokerStarted(): Promise<HttpServer | null> {
+  async brokerStarted(): Promise<HttpServer | null> {
     this.#endWaitLogging()
     this.#openHttpNow()
-    return this.#http
+    const server = await this.#http
+    const services = this.#outside?.assembled
+    if (server?.hasMore && services) services.console.url = `${server.scheme}://${addressText(server)}/`
+    return server
   }
 
   async close(): Promise<void> {

@@ -239,6 +239,7 @@ function servicesOf(
     wokenFetches: new WokenFetches(clock),
     measures,
     hostGateway,
+    console: { url: '' },
     get clusterId() {
       return catalog.clusterId ?? ''
     }

@@ -14,7 +14,7 @@ import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { addressText } from './addresses.ts'
 import { missingLogin } from './listener-security.ts'
-import { listenerProblem, whatAnswers } from './what-answers.ts'
+import { type Listener, listenerProblem, watchedForSilence, whatAnswers } from './what-answers.ts'
 
 export interface RemoteOptions {
   readonly addresses: readonly Address[]
@@ -31,6 +31,10 @@ export interface RemoteOptions {
   /** The flag or option that takes security settings. The error message about a missing login names this flag or
    *  option. */
   readonly securityOrigin?: string
+  /** While connecting, an address that has sent nothing for this long is given up. */
+  readonly silenceMs?: number
+  /** Brokers that are known not to respond. A request to one of them fails at once. */
+  readonly without?: readonly BrokerId[]
 }
 
 export type ClusterMetadata = ResponseOf<typeof metadata>
@@ -40,6 +44,11 @@ interface Node {
   readonly link: PeerLink
   /** The versions that the broker supports, by API key. The first request to the broker fetches them. */
   versions: Promise<ReadonlyMap<number, readonly [min: number, max: number]>> | null
+}
+
+interface Miss {
+  readonly address: Address
+  readonly listener: Listener
 }
 
 export interface SendOptions {
@@ -54,6 +63,8 @@ const REQUEST_TIMEOUT_MS = 30_000
 const API_TIMEOUT_MS = 60_000
 /** The timeout for ApiVersions, the first request on every connection. */
 const HANDSHAKE_MS = 5000
+/** The next bootstrap address is tried too if the previous one has not responded after this share of `silenceMs`. */
+const NEXT_ADDRESS_SHARE = 0.05
 const RETRY_MS = 100
 const WAIT_NOTED_MS = 3000
 /** The number of attempts for a request that any broker can handle. These requests are retried only after a lost
@@ -67,12 +78,13 @@ export class Remote {
   #bootstrap: Node | null = null
   /** True once the broker has answered a request other than ApiVersions, which proves that no SASL login is missing. */
   #hasBeenServed = false
+  #isClosed = false
   /** The coordinator of each group, by group id. */
   readonly #coordinators = new Map<string, BrokerId>()
   readonly #notedReasons = new Set<string>()
-  /** The search in progress for a responsive bootstrap broker. `#candidate` is the node that the search tried last. */
+  /** The search in progress for a responsive bootstrap broker. `#candidates` are the nodes that it is trying. */
   #search: Promise<void> | null = null
-  #candidate: Node | null = null
+  readonly #candidates = new Set<Node>()
 
   private constructor(options: RemoteOptions) {
     this.#o = options
@@ -88,12 +100,13 @@ export class Remote {
   }
 
   /** Creates a second client with connections of its own, for requests that must not wait behind long fetches. */
-  async another(): Promise<Remote> {
-    return await Remote.connect(this.#o)
+  async another(changes: Partial<RemoteOptions> = {}): Promise<Remote> {
+    return await Remote.connect({ ...this.#o, ...changes })
   }
 
   close(): void {
-    this.#candidate?.link.close()
+    this.#isClosed = true
+    for (const { link } of this.#candidates) link.close()
     for (const { link } of this.#nodes.values()) link.close()
     this.#bootstrap?.link.close()
   }
@@ -129,6 +142,8 @@ export class Remote {
     request: RequestDraft<A>,
     options: SendOptions = {}
   ): Promise<ResponseOf<A>> {
+    if (this.#o.without?.includes(nodeId))
+      throw new MoldauError('ERR_DISCONNECTED', `broker ${nodeId} does not respond`)
     if (!this.#nodes.has(nodeId)) await this.metadata([])
     const node = this.#nodes.get(nodeId)
     if (node === undefined) throw new MoldauError('ERR_DISCONNECTED', `broker ${nodeId} is not running`)
@@ -222,10 +237,10 @@ export class Remote {
     this.#nodes.set(nodeId, this.#nodeAt(address))
   }
 
-  #nodeAt(address: Address): Node {
-    if (this.#o.signal?.aborted) throw new MoldauError('ERR_CLOSED', 'the client was closed')
+  #nodeAt(address: Address, network = this.network): Node {
+    if (this.#isClosed || this.#o.signal?.aborted) throw new MoldauError('ERR_CLOSED', 'the client was closed')
     const link = new PeerLink({
-      network: this.network,
+      network,
       clock: systemClock,
       clientId: this.#o.clientId ?? 'moldau',
       address: () => address,
@@ -243,33 +258,76 @@ export class Remote {
   }
 
   async #findBootstrap(): Promise<void> {
-    const problems: string[] = []
-    let refusal: MoldauError | undefined
     const advertised = [...this.#nodes.values()].map(each => each.address)
     const addresses = new Map([...this.#o.addresses, ...advertised].map(each => [addressText(each), each]))
-    // The broker that has just failed is tried last, because a hung broker would cost a full timeout.
+    // The broker that has just failed is tried last, because it may hang.
     if (this.#bootstrap !== null && addresses.delete(addressText(this.address)))
       addresses.set(addressText(this.address), this.address)
-    for (const address of addresses.values()) {
-      const node = this.#nodeAt(address)
-      this.#candidate = node
-      try {
-        await versionsOf(node)
-        // The previous link is closed only after a successful search. If the search fails, the next request fails on
-        // that link and starts a new search.
-        this.#bootstrap?.link.close()
-        this.#bootstrap = node
-        return
-      } catch (error) {
-        node.link.close()
-        if (!isFailure(error) || error.code === 'ERR_CLOSED') throw error
-        // Continues with the next address after an authentication error, because the cause may be specific to this
-        // broker, such as an expired certificate.
-        if (error.code === 'ERR_AUTHENTICATION') refusal ??= error
-        else problems.push(`${addressText(address)}: ${listenerProblem(await whatAnswers(address))}`)
+    const attempts: Promise<Node>[] = []
+    try {
+      for (const address of addresses.values()) {
+        const attempt = this.#greet(address)
+        attempts.push(attempt)
+        if (await this.#hasSucceededSoon(attempts, attempt)) break
       }
+      const node = await Promise.any(attempts)
+      this.#candidates.delete(node)
+      // The previous link is closed only after a successful search. If the search fails, the next request fails on that
+      // link and starts a new search.
+      this.#bootstrap?.link.close()
+      this.#bootstrap = node
+    } catch (error) {
+      if (!(error instanceof AggregateError)) throw error
+      // An authentication error counts only now, because its cause may be specific to one broker, such as an expired
+      // certificate.
+      const other = error.errors.find(each => !(each instanceof NoBrokerError))
+      const listeners = error.errors.flatMap((each: NoBrokerError) => each.listeners)
+      throw (
+        other ??
+        new NoBrokerError(
+          [...addresses.values()].map((address, at) => ({ address, listener: listeners[at] as Listener }))
+        )
+      )
+    } finally {
+      for (const { link } of this.#candidates) link.close()
+      this.#candidates.clear()
     }
-    throw refusal ?? new MoldauError('ERR_DISCONNECTED', `no broker responds at ${problems.join('; ')}`)
+  }
+
+  /** Resolves with true when any attempt succeeds, and with false when the last one fails or is slow. */
+  #hasSucceededSoon(attempts: readonly Promise<Node>[], last: Promise<Node>): Promise<boolean> {
+    return new Promise(resolve => {
+      const finish = (hasSucceeded: boolean): void => {
+        clearTimeout(timer)
+        resolve(hasSucceeded)
+      }
+      const timer = setTimeout(finish, (this.#o.silenceMs ?? HANDSHAKE_MS) * NEXT_ADDRESS_SHARE, false)
+      last.catch(() => finish(false))
+      Promise.any(attempts).then(
+        () => finish(true),
+        () => finish(false)
+      )
+    })
+  }
+
+  /** Rejects with NoBrokerError, ERR_AUTHENTICATION or ERR_CLOSED. */
+  async #greet(address: Address): Promise<Node> {
+    const watch = watchedForSilence(this.network)
+    const node = this.#nodeAt(address, watch.network)
+    const stop = watch.afterSilence(this.#o.silenceMs ?? HANDSHAKE_MS, () => node.link.close())
+    this.#candidates.add(node)
+    try {
+      await versionsOf(node, Math.max(HANDSHAKE_MS, this.#o.silenceMs ?? 0))
+      return node
+    } catch (error) {
+      node.link.close()
+      const silence = watch.silence(isFailure(error, 'ERR_TIMEOUT'))
+      const isFinal = !isFailure(error) || error.code === 'ERR_CLOSED' || error.code === 'ERR_AUTHENTICATION'
+      if (silence === null && isFinal) throw error
+      throw new NoBrokerError([{ address, listener: silence ?? (await whatAnswers(address, this.#o.silenceMs)) }])
+    } finally {
+      stop()
+    }
   }
 
   async #send<A extends Api>(
@@ -288,6 +346,18 @@ export class Remote {
       )
     }
     return await node.link.send(api, version, request, timeoutMs)
+  }
+}
+
+/** No bootstrap address has responded. */
+export class NoBrokerError extends MoldauError {
+  /** What was found at each address. */
+  readonly listeners: readonly Listener[]
+
+  constructor(found: readonly Miss[]) {
+    const problems = found.map(({ address, listener }) => `${addressText(address)}: ${listenerProblem(listener)}`)
+    super('ERR_DISCONNECTED', `no broker responds at ${problems.join('; ')}`)
+    this.listeners = found.map(each => each.listener)
   }
 }
 
@@ -323,8 +393,8 @@ export function hasErrorCode(error: unknown, errorCode: number): boolean {
   return error instanceof ResponseError && error.errorCode === errorCode
 }
 
-function versionsOf(node: Node): NonNullable<Node['versions']> {
-  node.versions ??= node.link.send(apiVersions, 0, {}, HANDSHAKE_MS).then(response => {
+function versionsOf(node: Node, timeoutMs = HANDSHAKE_MS): NonNullable<Node['versions']> {
+  node.versions ??= node.link.send(apiVersions, 0, {}, timeoutMs).then(response => {
     return new Map(response.apiKeys.map(each => [each.apiKey, [each.minVersion, each.maxVersion] as const]))
   })
   node.versions.catch(() => {

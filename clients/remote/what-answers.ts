@@ -1,6 +1,7 @@
 // Identifies the kind of server at an address that gave no valid Kafka response. The result is used in error messages.
+import { Socket } from 'node:net'
 import tls from 'node:tls'
-import { type Address, nodeNetwork, systemCode } from '../../broker/net/network.ts'
+import { type Address, type ByteStream, type Network, nodeNetwork, systemCode } from '../../broker/net/network.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 
@@ -20,6 +21,50 @@ export async function whatAnswers(address: Address, limitMs = LIMIT_MS): Promise
   // Many TLS servers close the connection without an alert. So a TLS handshake is tried too.
   if (answer.length === 0 && (await acceptsTls(address, limitMs))) return 'tls'
   return 'unknown'
+}
+
+/** Calls `onLate` when this thread has waited for `limitMs`. Time in which the thread was busy counts only by a fifth,
+ *  because responses may lie unread meanwhile. Returns a function that cancels the call. */
+export function afterWaiting(limitMs: number, onLate: () => void): () => void {
+  const before = performance.eventLoopUtilization()
+  const beganMs = performance.now()
+  const look = (): void => {
+    const idleMs = performance.eventLoopUtilization().idle - before.idle
+    const leftMs = limitMs - idleMs - (performance.now() - beganMs - idleMs) / 5
+    if (leftMs < 1) onLate()
+    else timer = setTimeout(look, leftMs)
+  }
+  let timer = setTimeout(look, limitMs)
+  return () => clearTimeout(timer)
+}
+
+/** Watches the first connection through `network`, to tell a silent address from a slow login. */
+export function watchedForSilence(network: Network) {
+  let first: ByteStream | undefined
+  let isConnected = false
+  let isSilent = false
+  /** Calls `onSilence` if nothing was received after `limitMs`. Returns a function that cancels the call. */
+  const afterSilence = (limitMs: number, onSilence: () => void) =>
+    afterWaiting(limitMs, () => {
+      isSilent = first instanceof Socket && first.bytesRead === 0
+      if (isSilent) onSilence()
+    })
+  const watched: Network = {
+    listen: (...all) => network.listen(...all),
+    ...(network.loginAt && { loginAt: network.loginAt.bind(network) }),
+    connect(host, port) {
+      const stream = network.connect(host, port)
+      first ??= stream
+      stream.once('connect', () => {
+        isConnected = true
+      })
+      return stream
+    }
+  }
+  /** Null if the connection has not failed by silence. */
+  const silence = (hasTimedOut: boolean): Listener | null =>
+    isSilent || hasTimedOut ? (isConnected ? 'silent' : 'unreachable') : null
+  return { network: watched, silence, afterSilence }
 }
 
 /** Sends an ApiVersions request and returns the first bytes of the response. The result is empty if the listener closes

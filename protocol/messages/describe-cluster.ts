@@ -3,6 +3,10 @@
 
 import { api, array, bool, i8, i16, i32, i64, text } from '../schema.ts'
 
+/** How a new connection from one node to a controller has ended. `refused`: no process listens. `rejected`: the TLS
+ *  handshake or the login failed. `silent`: any other lack of a response. */
+export type ProbeOutcome = 'answered' | 'refused' | 'rejected' | 'silent'
+
 /** Describes the nodes of the cluster. */
 export const describeCluster = api({
   key: 60,
@@ -17,7 +21,9 @@ export const describeCluster = api({
     /** Asks the responding broker for its counters. */
     includeMeasures: bool.tag(1000, 0),
     /** Asks for the machine of each broker, and for the traffic of the responding broker's partitions. */
-    includePlacement: bool.tag(1001, 0)
+    includePlacement: bool.tag(1001, 0),
+    /** Asks for `status`. The response then waits while the broker tries to reach the controllers. */
+    includeStatus: bool.tag(1002, 0)
   },
   response: {
     throttleTimeMs: i32,
@@ -56,6 +62,24 @@ export const describeCluster = api({
     traffic: array({ topic: text, partition: i32, bytesIn: i64, bytesOut: i64, requests: i64 })
       .orNull()
       .tag(1001, 0)
-      .default(null)
+      .default(null),
+    /** What the responding broker knows without a controller. Empty unless the request asked for it. */
+    status: array({
+      nodeId: i32,
+      /** The active controller, or -1. */
+      leaderId: i32,
+      /** The end of the metadata that the broker has applied. */
+      metadataOffset: i64,
+      /** If false, `controllers` are the registered controllers, of which some may not vote. */
+      knowsVoters: bool,
+      /** `outcome` is a ProbeOutcome. */
+      controllers: array({ nodeId: i32, address: text, outcome: text, reason: text }),
+      /** The log directories that take no records, because their free space is below the reserve. */
+      fullDirectories: array({ directory: text, freeBytes: i64, reserveBytes: i64 }),
+      /** The certificates that the listeners present. */
+      certificates: array({ listener: text, subject: text, notAfterMs: i64 }),
+      /** Empty without a console. The host is that of moldau.http.listener, and may stand for all addresses. */
+      consoleUrl: text
+    }).tag(1002, 0)
   }
 })

@@ -55,7 +55,7 @@ test(
     t.match(broker, /node 4 is not registered as a controller/)
     t.equal(health, 'controller 2 is in contact with the quorum\n')
     await nodes.end(1, 'SIGKILL')
-    t.match(await admin('doctor'), /voter 1 does not fetch the metadata/)
+    t.match(await admin('doctor'), /controller 1 is down/)
     t.equal(await admin('quorum remove 1'), 'removed voter 1\nvoters: 2, 3; the cluster needs 2 of them\n')
     t.match(await admin('quorum describe'), /kraft.version 1\n.*\n +2 .*\n +3 .*\n +4 +observer +- /)
     t.match(await admin('cluster drain 1 --remove --measure 0s'), /node 1 is unregistered/)

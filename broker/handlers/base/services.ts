@@ -57,4 +57,6 @@ export interface Services extends TransactionServices {
   readonly producerIds: ProducerIds
   /** If this broker runs in a container: the address from which connections from the host machine arrive. */
   readonly hostGateway: string | null
+  /** `url` is empty until the HTTP server is open, and if that server has no console. */
+  readonly console: { url: string }
 }

@@ -12,20 +12,22 @@ import { on } from '../base/check.ts'
 import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
+import { type StatusNeeds, statusOf } from './node-status.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<
-  Services,
-  | 'nodeId'
-  | 'clusterId'
-  | 'config'
-  | 'hostGateway'
-  | 'metadata'
-  | 'controller'
-  | 'measures'
-  | 'authorizer'
-  | 'partitions'
->
+type Needs = StatusNeeds &
+  Pick<
+    Services,
+    | 'nodeId'
+    | 'clusterId'
+    | 'config'
+    | 'hostGateway'
+    | 'metadata'
+    | 'controller'
+    | 'measures'
+    | 'authorizer'
+    | 'partitions'
+  >
 
 /** EndpointType.java */
 const ENDPOINT_TYPE: Readonly<Record<Listener, number>> = { broker: 1, controller: 2 }
@@ -42,7 +44,8 @@ export const onDescribeCluster = handler({
     if (errorCode !== ErrorCode.NONE) return check.refuse(request, errorCode)
     const includeMeasures = request.includeMeasures && check.has('measures')
     const includePlacement = request.includePlacement && check.has('measures')
-    const response = await check.responseTo({ ...request, includeMeasures, includePlacement })
+    const includeStatus = request.includeStatus && check.has('measures')
+    const response = await check.responseTo({ ...request, includeMeasures, includePlacement, includeStatus })
     const measures = response.measures?.map(each => ({
       ...each,
       topics: each.topics?.filter(({ name = '' }) => check.has('topic', name))
@@ -50,9 +53,10 @@ export const onDescribeCluster = handler({
     const traffic = response.traffic?.filter(({ topic = '' }) => check.has('topic', topic))
     return { ...response, measures, traffic }
   },
-  handle: (request, context, services: Needs) => {
+  handle: async (request, context, services: Needs) => {
     const endpointType = ENDPOINT_TYPE[context.listener]
     if (request.endpointType !== endpointType) return wrongEndpoint(request.endpointType, context)
+    const status = request.includeStatus ? [await statusOf(services)] : []
     const { clusterId, controller } = services
     const { activeControllerId } = controller
     const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
@@ -68,6 +72,7 @@ export const onDescribeCluster = handler({
       clusterId,
       controllerId: candidates.find(id => brokers.some(({ brokerId }) => brokerId === id)) ?? -1,
       brokers,
+      status,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? services.authorizer.clusterOperations(context)
         : OPERATIONS_NOT_ASKED,

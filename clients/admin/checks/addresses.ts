@@ -1,103 +1,68 @@
-// Checks whether clients on this machine reach every broker, and whether the clocks agree.
-
-import type { Address } from '../../../broker/net/network.ts'
+// Findings about running brokers that clients on this machine cannot use. Clients use the bootstrap address only once,
+// and the advertised addresses afterwards. Pure.
 import { isLoopback } from '../../../broker/net/network.ts'
-import { isFailure } from '../../../protocol/failure.ts'
-import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
-import type { BrokerId } from '../../../protocol/types.ts'
 import { addressText } from '../../remote/addresses.ts'
-import { metadataQuorum } from '../../remote/quorum.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { type Listener, listenerProblem, whatAnswers } from '../../remote/what-answers.ts'
-import type { Finding } from './finding.ts'
+import { listenerProblem } from '../../remote/what-answers.ts'
+import { hasSignOfLife, type Nodes } from './conditions.ts'
+import { hasExpired, RENEWAL_ADVICE } from './expiry.ts'
+import { type Finding, type NamedFinding, named } from './finding.ts'
+import type { Survey, Visit } from './observations.ts'
 
-const TOLERATED_CLOCK_MS = 2000
-
-/** Checks the address that each broker advertises. Clients use the bootstrap address only once, and the advertised
- *  addresses afterwards. */
-export async function checkAddresses(remote: Remote): Promise<readonly Finding[]> {
-  const { brokers } = await remote.metadata([])
-  const { clusterId } = await remote.any(describeCluster, {})
-  const findings = await Promise.all(
-    brokers.map(async ({ nodeId, host, port }): Promise<Finding[]> => {
-      const address = addressText({ host, port })
-      const listener = await listenerAt(remote, nodeId, { host, port })
-      if (typeof listener !== 'string') {
-        const advice = `check the certificate and the security settings of broker ${nodeId}`
-        return [{ level: 'problem', text: `broker ${nodeId}: ${listener.message}`, advice }]
-      }
-      if (listener !== 'kafka') {
-        const text = `broker ${nodeId} advertises ${address}, which clients on this machine cannot use: ${listenerProblem(listener)}`
-        const advice =
-          listener === 'unresolved'
-            ? `add ${host} to DNS or /etc/hosts, or set advertised.listeners of broker ${nodeId} to a name that clients resolve`
-            : `set advertised.listeners of broker ${nodeId} to the address that clients use`
-        return [{ level: 'problem', text, advice }]
-      }
-      if (!(await isMember(remote, nodeId, clusterId))) {
-        const text = `broker ${nodeId} advertises ${address}, where a broker of another cluster responds`
-        return [{ level: 'problem', text, advice: `correct advertised.listeners of broker ${nodeId}` }]
-      }
-      if (isLoopback(host) && !isLoopback(remote.address.host)) {
-        const text = `broker ${nodeId} advertises ${address}: clients on other machines would connect to themselves`
-        return [
-          { level: 'problem', text, advice: `set advertised.listeners of broker ${nodeId} to its name in the network` }
-        ]
-      }
-      return []
+/** `kind` selects the brokers at which the TLS handshake or the login fails, or all others. */
+export function addressCauses(survey: Survey, { nodes }: Nodes, kind: 'rejected' | 'other'): readonly NamedFinding[] {
+  const findings = survey.visits
+    .filter(each => (each.reach === 'rejected') === (kind === 'rejected'))
+    .flatMap(visit => {
+      const isUnreachable = nodes.some(each => each.id === visit.id && each.condition === 'not reachable from here')
+      return isUnreachable || visit.reach === 'answered' ? (findingOf(visit, survey) ?? []) : []
     })
-  )
-  const found = findings.flat()
-  return found.length > 0
-    ? found
-    : [{ level: 'ok', text: 'this machine reaches every broker at the address that it advertises' }]
+  return named('addresses', findings)
 }
 
-/** Finds out what listens at a broker's address. With TLS or SASL, it tries the client's own connection before a
- *  plaintext probe, because a broker logs every plaintext request to a TLS port. If that connection fails although a
- *  broker seems to listen there, the result is the connection's error. */
-async function listenerAt(remote: Remote, nodeId: BrokerId, address: Address): Promise<Listener | Error> {
-  if (remote.network.loginAt === undefined) return await whatAnswers(address)
-  try {
-    await remote.to(nodeId, describeCluster, {})
-    return 'kafka'
-  } catch (error) {
-    if (!isFailure(error)) throw error
-    if (error.code === 'ERR_AUTHENTICATION') return error
-    const listener = await whatAnswers(address)
-    return listener === 'kafka' || listener === 'tls' ? error : listener
-  }
-}
-
-async function isMember(remote: Remote, nodeId: BrokerId, clusterId: string): Promise<boolean> {
-  try {
-    return (await remote.to(nodeId, describeCluster, {})).clusterId === clusterId
-  } catch (error) {
-    // The broker has just responded to another request, so it is assumed to belong to this cluster. If the broker has
-    // stopped since then, the next check reports that.
-    if (isFailure(error)) return true
-    throw error
-  }
-}
-
-/** Compares the clock of the active controller with the clock of this machine. In a DescribeQuorum response, the
- *  leader's own last caught-up timestamp is the controller's current time. */
-export async function checkClock(remote: Remote): Promise<readonly Finding[]> {
-  const beforeMs = Date.now()
-  const found = await metadataQuorum(remote, { from: 1 })
-  const afterMs = Date.now()
-  const timeMs = found?.currentVoters.find(each => each.replicaId === found.leaderId)?.lastCaughtUpTimestamp ?? -1
-  if (found === undefined || timeMs < 0) return []
-  const aheadMs = timeMs > afterMs ? timeMs - afterMs : Math.min(0, timeMs - beforeMs)
-  if (Math.abs(aheadMs) <= TOLERATED_CLOCK_MS)
-    return [{ level: 'ok', text: 'the clocks of the controller and of this machine agree' }]
-  const seconds = Math.round(Math.abs(aheadMs) / 1000)
-  const direction = aheadMs > 0 ? 'ahead of' : 'behind'
-  return [
-    {
-      level: 'warning',
-      text: `the clock of the controller, node ${found.leaderId}, is ${seconds} s ${direction} this machine's clock`,
-      advice: 'synchronize both clocks with NTP: retention and lookups by time depend on the clocks'
+function findingOf({ id, address, reach, rejection = '' }: Visit, survey: Survey): Finding | null {
+  const problem = (text: string, advice: string): Finding => ({ level: 'problem', text, advice })
+  const advertises = `broker ${id} advertises ${addressText(address)}`
+  switch (reach) {
+    case 'answered':
+      if (!isLoopback(address.host) || isLoopback(survey.bootstrap.host)) return null
+      return problem(
+        `${advertises}: clients on other machines would connect to themselves`,
+        `set advertised.listeners of broker ${id} to its name in the network`
+      )
+    case 'rejected':
+      return hasExpired(rejection)
+        ? problem(
+            `the certificate of broker ${id} has expired, so new connections to ${addressText(address)} fail`,
+            RENEWAL_ADVICE
+          )
+        : problem(`broker ${id}: ${rejection}`, `check the certificate and the security settings of broker ${id}`)
+    case 'another cluster':
+      return problem(
+        `${advertises}, where a broker of another cluster responds`,
+        `correct advertised.listeners of broker ${id}`
+      )
+    default: {
+      const condition = hasSignOfLife(survey, id) ? '' : `start broker ${id} if it has stopped; if it runs, `
+      return problem(
+        `${advertises}, which clients on this machine cannot use: ${listenerProblem(reach)}`,
+        condition + remedyFor({ id, address, reach }, condition === '')
+      )
     }
-  ]
+  }
+}
+
+function remedyFor({ id, address, reach }: Pick<Visit, 'id' | 'address' | 'reach'>, isRunning: boolean): string {
+  if (reach === 'silent') return `check the load of broker ${id}, and any proxy at that address`
+  if (reach === 'unreachable') return `check the firewalls on the way, and advertised.listeners of broker ${id}`
+  if (!isRunning) return 'check that its advertised.listeners names the address that clients use'
+  return reach === 'unresolved'
+    ? `add ${address.host} to DNS or /etc/hosts, or set advertised.listeners of broker ${id} to a name that clients resolve`
+    : `set advertised.listeners of broker ${id} to the address that clients use`
+}
+
+/** What is in order. The faults are among the causes. */
+export function addressFindings(survey: Survey, state: Nodes): readonly Finding[] {
+  const isFine =
+    survey.visits.every(each => each.reach === 'answered') && addressCauses(survey, state, 'other').length === 0
+  return isFine ? [{ level: 'ok', text: 'this machine reaches every broker at the address that it advertises' }] : []
 }

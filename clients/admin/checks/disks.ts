@@ -6,12 +6,14 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
-import { unlessDenied } from '../../remote/denied.ts'
-import type { Remote } from '../../remote/remote.ts'
+import { isDenied } from '../../remote/denied.ts'
+import { mayPass, type Remote } from '../../remote/remote.ts'
 import { keyOf, offsetsAt } from '../../remote/topics.ts'
 import { ledPartitions } from '../group-positions.ts'
 import { bytesText, plural } from '../quantities.ts'
-import type { Finding } from './finding.ts'
+import type { Nodes } from './conditions.ts'
+import { type Finding, listed } from './finding.ts'
+import { type Survey, statusesOf } from './observations.ts'
 
 export interface LogGrowth {
   readonly bytes: number
@@ -33,6 +35,9 @@ const NEARLY_FULL = 0.05
 const GROWING_MAX = 500
 const SETTINGS = ['cleanup.policy', 'retention.bytes', 'retention.ms']
 
+export const ROOM_ADVICE =
+  'enlarge the disk, delete a topic, or reduce retention.ms or retention.bytes of large topics; never delete files in a log directory'
+
 export interface DiskForecast {
   readonly broker: BrokerId
   /** Only present if the broker has several log directories. */
@@ -44,15 +49,33 @@ export interface DiskForecast {
   readonly daysUntilFull: number | null
   /** True if there is no forecast, because the user may not read the retention of the topics. */
   readonly lacksRights?: boolean
+  /** True if there is no forecast, because the leader of a partition does not respond. */
+  readonly lacksLeader?: boolean
 }
 
-export async function checkDisks(remote: Remote): Promise<readonly Finding[]> {
-  const found = (await diskForecasts(remote)).map(diskFinding)
+type Surveyed = Nodes & { readonly survey: Survey }
+
+export async function checkDisks(remote: Remote, found: Surveyed): Promise<readonly Finding[]> {
+  return diskFindings(await diskForecasts(remote), found)
+}
+
+/** A disk that its broker reports as full is left out, because it is among the causes. */
+export function diskFindings(disks: readonly DiskForecast[], { nodes, survey }: Surveyed): readonly Finding[] {
+  const full = statusesOf(survey).flatMap(({ nodeId, fullDirectories }) =>
+    fullDirectories.map(({ directory }) => ({ nodeId, directory }))
+  )
+  const isFull = ({ broker, directory }: DiskForecast): boolean =>
+    full.some(each => each.nodeId === broker && (directory ?? each.directory) === each.directory)
+  const found = disks.filter(each => !isFull(each)).map(diskFinding)
   const bad = found.filter(each => each.level !== 'ok')
-  return bad.length > 0 ? bad : found.slice(0, 1)
+  const [fine] = found
+  if (bad.length > 0 || full.length > 0 || fine === undefined) return bad
+  const seen = [...new Set(disks.map(each => each.broker))].sort((a, b) => a - b)
+  if (nodes.every(each => !each.isBroker || seen.includes(each.id))) return [fine]
+  return [{ ...fine, text: `on ${seen.length === 1 ? 'broker' : 'brokers'} ${listed(seen.map(String))}, ${fine.text}` }]
 }
 
-/** Brokers that do not respond are left out, because checkAddresses reports them. */
+/** Brokers that do not respond are left out, because the causes name them. */
 export async function diskForecasts(remote: Remote): Promise<readonly DiskForecast[]> {
   const { brokers } = await remote.metadata([])
   const disks = (await Promise.all(brokers.map(each => disksOf(remote, each.nodeId)))).flat()
@@ -61,16 +84,21 @@ export async function diskForecasts(remote: Remote): Promise<readonly DiskForeca
     if (each.bytes > (largest.get(keyOf(each))?.bytes ?? 0)) largest.set(keyOf(each), each)
   }
   const growing = [...largest.values()].sort((a, b) => b.bytes - a.bytes).slice(0, GROWING_MAX)
-  const growth = await unlessDenied(growthOf(remote, growing), null)
+  const growth = await growthOf(remote, growing).catch(error => {
+    if (isDenied(error)) return 'denied' as const
+    if (mayPass(error)) return 'failed' as const
+    throw error
+  })
   return disks.map(({ replicas, ...disk }) => {
     const logs = replicas.flatMap(each => {
-      const known = growth?.get(keyOf(each))
+      const known = typeof growth === 'string' ? undefined : growth.get(keyOf(each))
       return known === undefined ? [] : [{ ...known, bytes: each.bytes }]
     })
     return {
       ...disk,
       daysUntilFull: disk.isOffline ? null : daysUntilFull(disk.freeBytes, logs),
-      lacksRights: growth === null
+      lacksRights: growth === 'denied',
+      lacksLeader: growth === 'failed'
     }
   })
 }
@@ -101,14 +129,15 @@ async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
   })
 }
 
-export function diskFinding({
+function diskFinding({
   broker: nodeId,
   directory,
   isOffline,
   freeBytes,
   totalBytes,
   daysUntilFull: days,
-  lacksRights
+  lacksRights,
+  lacksLeader
 }: DiskForecast): Finding {
   const disk = `${directory === undefined ? 'the disk' : `log directory ${directory}`} of broker ${nodeId}`
   if (isOffline) {
@@ -116,7 +145,7 @@ export function diskFinding({
     return { level: 'problem', text: `${disk} has failed, and its replicas are offline`, advice }
   }
   const free = `${bytesText(freeBytes)} of ${bytesText(totalBytes)} free`
-  const advice = 'delete data, or reduce retention.ms or retention.bytes of large topics'
+  const advice = ROOM_ADVICE
   if (freeBytes < totalBytes * NEARLY_FULL) {
     return { level: 'problem', text: `${disk} is nearly full: ${free}`, advice }
   }
@@ -124,6 +153,7 @@ export function diskFinding({
     const text = `${disk} will be full in about ${plural(Math.max(1, Math.round(days)), 'day')}: ${free}`
     return { level: 'warning', text, advice }
   }
+  if (lacksLeader) return { level: 'ok', text: 'no disk is nearly full' }
   if (lacksRights)
     return { level: 'ok', text: 'no disk is nearly full; a forecast needs DescribeConfigs on the topics' }
   return { level: 'ok', text: `no disk will be full within ${WARNED_DAYS} days at the present rate` }

@@ -2,8 +2,24 @@
 import { type CertificateInUse, EXPIRY_WARNING_MS } from '../../../broker/security/security.ts'
 import { ageText } from '../quantities.ts'
 import { type Finding, listed } from './finding.ts'
+import { type Survey, statusesOf } from './observations.ts'
 
 type Certificate = Omit<CertificateInUse, 'store'>
+
+export const RENEWAL_ADVICE =
+  'replace the certificate in the key store or trust store; the broker reloads it without a restart'
+
+/** Whether a failed TLS handshake blames the server's certificate for its age. */
+export function hasExpired(message: string): boolean {
+  return message.includes('certificate has expired')
+}
+
+/** The certificates that the brokers have reported for all their listeners. */
+export function certificatesOf(survey: Survey): readonly Certificate[] {
+  return statusesOf(survey).flatMap(({ nodeId, certificates }) =>
+    certificates.map(each => ({ ...each, listener: `broker ${nodeId}` }))
+  )
+}
 
 export function expiryLevel(notAfterMs: number, nowMs: number): Finding['level'] {
   return notAfterMs < nowMs ? 'problem' : notAfterMs - nowMs <= EXPIRY_WARNING_MS ? 'warning' : 'ok'
@@ -20,7 +36,7 @@ export function expiryFindings(certificates: readonly Certificate[], nowMs: numb
     return {
       level: expiryLevel(notAfterMs, nowMs),
       text: `the certificate ${subject} of ${listed([...listeners])} ${when}`,
-      advice: 'replace the certificate in the key store or trust store; the broker reloads it without a restart'
+      advice: RENEWAL_ADVICE
     }
   })
 }

@@ -1,4 +1,4 @@
-// One result of a check of `moldau doctor`.
+// The results of the checks of a cluster, and their order.
 
 export interface Finding {
   /** A problem makes requests of clients fail now. A warning means that something may make them fail later. */
@@ -6,6 +6,38 @@ export interface Finding {
   readonly text: string
   /** The advice to the user. */
   readonly advice?: string
+  /** Set if the finding only says that a check could not be made. */
+  readonly isUnchecked?: true
+  /** Set if a lack of rights is the reason for that. */
+  readonly isDenied?: true
+}
+
+export interface NamedFinding extends Finding {
+  readonly check: string
+}
+
+export function named(check: string, findings: readonly Finding[]): readonly NamedFinding[] {
+  return findings.map(each => ({ check, ...each }))
+}
+
+export function unchecked(check: string, reason: string): Finding {
+  return { level: 'warning', text: `${check} were not checked: ${reason}`, isUnchecked: true }
+}
+
+/** A fault in one of these can cause the faults in the following ones. */
+const PROBLEMS = ['certificates', 'disks', 'voters', 'partitions', 'transactions', 'queues']
+/** What holds clients back already comes before what may do so later. */
+const WARNINGS = ['voters', 'transactions', 'queues', 'partitions', 'groups', 'disks', 'certificates']
+
+/** Returns the causes, then problems, warnings, what was not checked, and what is in order. */
+export function ordered(causes: readonly NamedFinding[], others: readonly NamedFinding[]): readonly NamedFinding[] {
+  const placeIn = (checks: readonly string[], check: string): number =>
+    checks.includes(check) ? checks.indexOf(check) : checks.length
+  const rankOf = ({ level, check, isUnchecked }: NamedFinding): number => {
+    if (level === 'problem') return placeIn(PROBLEMS, check)
+    return level === 'ok' ? 300 : isUnchecked ? 200 : 100 + placeIn(WARNINGS, check)
+  }
+  return [...causes, ...others.toSorted((a, b) => rankOf(a) - rankOf(b))]
 }
 
 /** Formats a list as "orders-0, orders-1 and 5 more". */

@@ -1,26 +1,104 @@
-// All checks of `moldau doctor`, in the order in which they run.
-
+// The examination of a cluster behind `moldau doctor`, `moldau cluster` and the console's overview: first the causes
+// that a survey shows, then the checks that need more requests.
+import { isFailure } from '../../../protocol/failure.ts'
+import { isDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { checkAddresses, checkClock } from './addresses.ts'
+import { addressFindings } from './addresses.ts'
+import { causesOf } from './causes.ts'
 import { checkCertificates } from './certificates.ts'
+import { type Nodes, nodesOf } from './conditions.ts'
 import { checkDisks } from './disks.ts'
-import type { Finding } from './finding.ts'
+import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
 import { checkGroups } from './groups.ts'
+import type { Survey } from './observations.ts'
 import { checkPartitions } from './partitions.ts'
 import { checkQueues } from './queues.ts'
 import { checkRights } from './rights.ts'
+import { surveyOf } from './survey.ts'
 import { checkTransactions } from './transactions.ts'
-import { checkVoters } from './voters.ts'
+import { clockFindings, voterFindings } from './voters.ts'
 
-export const CHECKS: Readonly<Record<string, (remote: Remote) => Promise<readonly Finding[]>>> = {
-  addresses: checkAddresses,
-  certificates: checkCertificates,
+export interface Diagnosis extends Nodes {
+  readonly survey: Survey
+  readonly causes: readonly NamedFinding[]
+}
+
+type Check = (remote: Remote, diagnosis: Diagnosis) => Promise<readonly Finding[]> | readonly Finding[]
+
+const CHECKS = {
+  addresses: (_, found) => addressFindings(found.survey, found),
+  certificates: (remote, { survey }) => checkCertificates(remote, survey),
   rights: checkRights,
-  clocks: checkClock,
-  voters: checkVoters,
+  clocks: (_, { survey }) => clockFindings(survey),
+  voters: (_, found) => voterFindings(found.survey, found),
   partitions: checkPartitions,
   disks: checkDisks,
   groups: checkGroups,
-  queues: checkQueues,
+  queues: (remote: Remote) => checkQueues(remote),
   transactions: checkTransactions
+} satisfies Record<string, Check>
+
+export type CheckName = keyof typeof CHECKS
+const ALL_CHECKS = Object.keys(CHECKS) as readonly CheckName[]
+/** These checks follow the leaders in the metadata. */
+const NEED_CONTROLLER: readonly CheckName[] = ['groups', 'queues', 'transactions']
+
+export async function diagnose(remote: Remote, silenceMs?: number): Promise<Diagnosis> {
+  const survey = await surveyOf(remote, silenceMs)
+  const nodes = nodesOf(survey)
+  return { ...nodes, survey, causes: causesOf(survey, nodes) }
+}
+
+/** The brokers to which requests would fail or hang. */
+export function unusable({ nodes }: Nodes): readonly number[] {
+  return nodes.filter(each => each.isBroker && (!each.isReachable || each.condition === 'cut off')).map(each => each.id)
+}
+
+export function isOutage(nodes: Nodes): boolean {
+  return unusable(nodes).length > 0 || !nodes.hasController
+}
+
+/** Opens a client for reading figures. It asks a broker with current metadata, and in an outage it waits for nothing
+ *  that is known to be missing. */
+export async function readerFor(remote: Remote, nodes: Nodes, signal?: AbortSignal): Promise<Remote> {
+  return await remote.another({
+    addresses: [nodes.informed],
+    without: unusable(nodes),
+    ...(isOutage(nodes) && { apiTimeoutMs: 0 }),
+    ...(signal && { signal })
+  })
+}
+
+/** Runs checks side by side with a client from `readerFor`. Returns their findings without the causes. */
+export async function runChecks(
+  reader: Remote,
+  diagnosis: Diagnosis,
+  checks: readonly CheckName[]
+): Promise<readonly NamedFinding[]> {
+  const found = await Promise.all(checks.map(async check => named(check, await runCheck(reader, diagnosis, check))))
+  return found.flat()
+}
+
+async function runCheck(reader: Remote, diagnosis: Diagnosis, check: CheckName): Promise<readonly Finding[]> {
+  if (!diagnosis.hasController && NEED_CONTROLLER.includes(check)) return [unchecked(check, 'there is no controller')]
+  try {
+    return await (CHECKS[check] as Check)(reader, diagnosis)
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    if (error.code === 'ERR_CLOSED') return [unchecked(check, 'that was interrupted')]
+    if (isDenied(error)) return [{ ...unchecked(check, error.message), isDenied: true }]
+    if (diagnosis.causes.length > 0) return [unchecked(check, error.message)]
+    return [{ level: 'problem', text: `the check of ${check} failed: ${error.message}` }]
+  }
+}
+
+/** Returns the causes and the findings of all checks, the most urgent first. */
+export async function examine(remote: Remote, silenceMs?: number): Promise<readonly NamedFinding[]> {
+  const diagnosis = await diagnose(remote, silenceMs)
+  const reader = await readerFor(remote, diagnosis)
+  try {
+    return ordered(diagnosis.causes, await runChecks(reader, diagnosis, ALL_CHECKS))
+  } finally {
+    reader.close()
+  }
 }

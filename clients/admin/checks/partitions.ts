@@ -6,19 +6,26 @@ import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type PartitionInfo, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { plural } from '../quantities.ts'
-import { type Finding, listed } from './finding.ts'
+import { isOut, type NodeState, type Nodes } from './conditions.ts'
+import { type Finding, listed, unchecked } from './finding.ts'
+import { type Survey, statusesOf } from './observations.ts'
 
 interface Named extends PartitionInfo {
   readonly name: string
 }
 
-export async function checkPartitions(remote: Remote): Promise<readonly Finding[]> {
+export async function checkPartitions(
+  remote: Remote,
+  found: Nodes & { readonly survey: Survey }
+): Promise<readonly Finding[]> {
   // Internal topics are sorted last, because a finding names only the first few partitions.
   const topics = [...(await topicsOf(remote, null))].sort((a, b) => Number(a.isInternal) - Number(b.isInternal))
   const { brokers } = await remote.any(describeCluster, { includePlacement: true })
   const all = topics.flatMap(({ name, partitions }) =>
     partitions.map(each => ({ ...each, name: `${name}-${each.partition}` }))
   )
+  if (!found.hasController)
+    return [...stranded(all, found.nodes), unchecked('in-sync replicas', 'there is no controller')]
   const behind = all.filter(each => each.isr.length < each.replicas.length)
   const reading = settingsOf(
     remote,
@@ -33,9 +40,9 @@ export async function checkPartitions(remote: Remote): Promise<readonly Finding[
       .filter(each => each.partitions.some(({ isr, replicas }) => isr.length < replicas.length))
       .map((each, index) => [each.name, Number(settings?.[index]?.[0]?.value ?? 1)])
   )
-  const running = new Set(brokers.map(each => each.brokerId))
+  const full = statusesOf(found.survey).flatMap(each => (each.fullDirectories.length > 0 ? [each.nodeId] : []))
   const machines = new Set(brokers.map(each => each.machine ?? each.brokerId)).size
-  return partitionFindings({ all, behind, topics, minimum, running, machines })
+  return partitionFindings({ all, behind, topics, minimum, nodes: found.nodes, full, machines })
 }
 
 interface Observed {
@@ -44,23 +51,53 @@ interface Observed {
   readonly topics: readonly TopicInfo[]
   /** min.insync.replicas by topic. */
   readonly minimum: ReadonlyMap<string, number>
-  readonly running: ReadonlySet<number>
+  readonly nodes: readonly NodeState[]
+  /** The brokers with a full disk. */
+  readonly full: readonly number[]
   /** The number of machines with a running broker. */
   readonly machines: number
 }
 
-export function partitionFindings({ all, behind, topics, minimum, running, machines }: Observed): readonly Finding[] {
-  const findings: Finding[] = []
-  const down = [...new Set(behind.flatMap(each => each.replicas.filter(id => !running.has(id))))].sort((a, b) => a - b)
-  const start =
-    down.length === 0 ? 'check the log output of the brokers' : `start ${down.map(id => `broker ${id}`).join(', ')}`
+/** Partitions whose leader has gone, and for which the metadata name no other. */
+function stranded(all: readonly Named[], nodes: readonly NodeState[]): readonly Finding[] {
+  const out = new Set(nodes.filter(isOut).map(each => each.id))
+  const names = all.filter(each => out.has(each.leader)).map(each => each.name)
+  if (names.length === 0) return []
+  const count = `${names.length} of ${plural(all.length, 'partition')} ${names.length === 1 ? 'has' : 'have'}`
+  return [
+    {
+      level: 'problem',
+      text: `${count} a leader that does not respond, so neither writes nor reads succeed: ${listed(names)}`
+    }
+  ]
+}
+
+/** Only a broker that is known to be down is to be started. */
+function adviceFor(partitions: readonly Named[], nodes: readonly NodeState[], full: readonly number[]): string {
+  const missing = new Set(
+    partitions.flatMap(({ replicas, isr, leader }) => replicas.filter(id => leader < 0 || !isr.includes(id)))
+  )
+  const steps = [...missing]
+    .sort((a, b) => a - b)
+    .flatMap(id => {
+      const condition = nodes.find(each => each.id === id)?.condition ?? 'down'
+      if (condition === 'down') return [`start broker ${id}`]
+      if (full.includes(id)) return [`make room on the disk of broker ${id}`]
+      return condition === 'not responding' || condition === 'cut off' ? [`bring broker ${id} back into contact`] : []
+    })
+  if (steps.length > 0) return steps.join(', ')
+  return 'a replica that was just started may need some minutes to catch up; otherwise check the logs of the brokers'
+}
+
+function partitionFindings({ all, behind, topics, minimum, nodes, full, machines }: Observed): readonly Finding[] {
+  const findings = [...stranded(all, nodes)]
   const leaderless = behind.filter(each => each.leader < 0)
   if (leaderless.length > 0) {
     const names = listed(leaderless.map(each => each.name))
     findings.push({
       level: 'problem',
       text: `${plural(leaderless.length, 'partition')} without a leader, so neither writes nor reads succeed: ${names}`,
-      advice: start
+      advice: adviceFor(leaderless, nodes, full)
     })
   }
   const refusing = behind.filter(each => {
@@ -72,7 +109,7 @@ export function partitionFindings({ all, behind, topics, minimum, running, machi
     findings.push({
       level: 'problem',
       text: `${plural(refusing.length, 'partition')} below min.insync.replicas, so writes with acks=all fail: ${names}`,
-      advice: start
+      advice: adviceFor(refusing, nodes, full)
     })
   }
   const others = behind.filter(each => !leaderless.includes(each) && !refusing.includes(each))
@@ -81,13 +118,18 @@ export function partitionFindings({ all, behind, topics, minimum, running, machi
     findings.push({
       level: 'warning',
       text: `${plural(others.length, 'partition')} with a replica out of sync: ${names}`,
-      advice: `${start}; a replica that was just started may need a few minutes to catch up`
+      advice: adviceFor(others, nodes, full)
     })
   }
-  if (findings.length === 0)
+  // The controller takes some seconds to notice a broker that hangs.
+  const isUnnoticed = nodes.some(
+    each => each.isBroker && !each.isFenced && (isOut(each) || each.condition === 'cut off')
+  )
+  if (findings.length === 0 && !isUnnoticed)
     findings.push({ level: 'ok', text: `all replicas of ${plural(all.length, 'partition')} are in sync` })
   const single = topics.filter(each => each.partitions.some(({ replicas }) => replicas.length === 1))
-  if (machines > 1 && single.length > 0) {
+  // Moves need all brokers.
+  if (machines > 1 && nodes.every(each => !isOut(each)) && single.length > 0) {
     const factor = Math.min(3, machines)
     findings.push({
       level: 'warning',

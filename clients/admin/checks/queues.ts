@@ -1,27 +1,63 @@
-// Finds queues whose dead letters cannot be written. Failed records stay in the queue until the cause is removed.
+// Finds queues whose dead letters pile up or cannot be written. In the second case, failed records stay in the queue
+// until the cause is removed.
 import { SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import { groupNames } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { shareOffsets } from '../../remote/share-offsets.ts'
-import { topicsOf } from '../../remote/topics.ts'
+import { offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
+import { commandText } from '../../shell-command.ts'
+import { deadLetterTopicOf, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
+import { plural } from '../quantities.ts'
 import { queueStatus } from '../queue-status.ts'
 import type { Finding } from './finding.ts'
+
+/** Dead letters are reported only if one of them is younger than this, because some are never meant to be redriven. */
+const RECENT_MS = 86_400_000
 
 export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   // Skips the check if the cluster has never had a share group, because listing groups needs a response from every
   // broker.
-  if (!(await topicsOf(remote, null)).some(each => each.name === SHARE_GROUP_STATE)) return []
+  const topics = await topicsOf(remote, null)
+  if (!topics.some(each => each.name === SHARE_GROUP_STATE)) return []
+  const groups = (await groupNames(remote, 'share')).filter(group => !isProgressGroup({ group, type: 'share' }))
   const findings: Finding[] = []
-  for (const group of await groupNames(remote, 'share')) {
-    const { partitions } = await queueStatus(remote, group, await unlessDenied(shareOffsets(remote, group), []))
-    const fault = partitions.find(each => each.deadLetterFault !== null)?.deadLetterFault
-    if (fault === undefined) continue
-    findings.push({
-      level: 'problem',
-      text: `the dead letters of group ${group} cannot be written: ${fault}`,
-      advice: `'moldau group configure ${group} --dead-letters' prepares a topic; the records are kept meanwhile`
-    })
+  for (const group of groups.toSorted()) {
+    findings.push(...(await unwritten(remote, group)), ...(await unlessDenied(piledUp(remote, group, topics), [])))
   }
   return findings
+}
+
+async function unwritten(remote: Remote, group: string): Promise<readonly Finding[]> {
+  const { partitions } = await queueStatus(remote, group, await unlessDenied(shareOffsets(remote, group), []))
+  const fault = partitions.find(each => each.deadLetterFault !== null)?.deadLetterFault
+  if (fault === undefined) return []
+  return [
+    {
+      level: 'problem',
+      text: `the dead letters of group ${group} cannot be written: ${fault}`,
+      advice: `'${commandText(['group', 'configure'], [group], ['--dead-letters'])}' prepares a topic; the records are kept meanwhile`
+    }
+  ]
+}
+
+async function piledUp(remote: Remote, group: string, topics: readonly TopicInfo[]): Promise<readonly Finding[]> {
+  const topic = await deadLetterTopicOf(remote, group)
+  const info = topics.find(each => each.name === topic)
+  if (info === undefined) return []
+  const spans = (await pendingSpans(remote, group, info)).filter(each => each.from < each.to)
+  const timestamp = Date.now() - RECENT_MS
+  const recent = await offsetsAt(
+    remote,
+    spans.map(({ topic, partition }) => ({ topic, partition, timestamp }))
+  )
+  if (recent.every(each => each.offset < 0)) return []
+  const count = offsetCount(spans)
+  return [
+    {
+      level: 'warning',
+      text: `${plural(count, 'dead letter')} ${count === 1 ? 'waits' : 'wait'} in ${topic}, where group ${group} puts the records that have failed`,
+      advice: `'${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them; mend the cause before you redrive them`
+    }
+  ]
 }

@@ -1,20 +1,30 @@
-// Checks that all voters of the metadata quorum fetch from the leader. No other check detects a dead controller-only
-// node.
-import { metadataQuorum } from '../../remote/quorum.ts'
-import type { Remote } from '../../remote/remote.ts'
+// Findings from the controller's own account of the quorum: voters that run but do not follow, and its clock. Pure.
+import { LOST_CONTACT_MS, type Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
+import type { Survey } from './observations.ts'
 
 /** A voter that has not fetched for this long is reported. A running voter fetches at least twice a second. */
 const SILENT_MS = 5000
+const TOLERATED_CLOCK_MS = 2000
 
-export async function checkVoters(remote: Remote): Promise<readonly Finding[]> {
-  const { currentVoters = [], observers = [] } = (await metadataQuorum(remote, { from: 1 })) ?? {}
+export function voterFindings({ quorum }: Survey, { nodes, hasController }: Nodes): readonly Finding[] {
+  if (quorum === 'denied' || !hasController) return []
+  if (quorum === null) {
+    const text = 'voters and clocks were not checked: the controller has not responded in time'
+    return [{ level: 'warning', text, isUnchecked: true }]
+  }
+  const { currentVoters, observers } = quorum
   if (currentVoters.length <= 1) return []
-  const sinceMs = Math.max(...currentVoters.map(each => each.lastFetchTimestamp)) - SILENT_MS
-  const silent = currentVoters.filter(each => each.lastFetchTimestamp < sinceMs)
-  if (silent.length === 0) return [{ level: 'ok', text: `all ${currentVoters.length} voters follow the controller` }]
+  const nowMs = Math.max(...currentVoters.map(each => each.lastFetchTimestamp))
+  // A voter in another condition is among the causes.
+  const running = currentVoters.filter(({ replicaId }) =>
+    nodes.some(each => each.id === replicaId && ['running', 'not reachable from here'].includes(each.condition))
+  )
+  const silent = running.filter(each => each.lastFetchTimestamp < nowMs - SILENT_MS)
+  if (silent.length === 0 && running.length === currentVoters.length)
+    return [{ level: 'ok', text: `all ${currentVoters.length} voters follow the controller` }]
   return silent.map(({ replicaId: id }) =>
-    observers.some(each => each.replicaId === id && each.lastFetchTimestamp >= sinceMs)
+    observers.some(each => each.replicaId === id && each.lastFetchTimestamp >= nowMs - LOST_CONTACT_MS)
       ? {
           level: 'warning',
           text: `voter ${id} runs with a new directory or without the controller role, and does not vote`,
@@ -22,8 +32,29 @@ export async function checkVoters(remote: Remote): Promise<readonly Finding[]> {
         }
       : {
           level: 'warning',
-          text: `voter ${id} does not fetch the metadata`,
-          advice: `start it, or if it will not return: moldau quorum remove ${id}`
+          text: `voter ${id} runs, but does not fetch the metadata`,
+          advice: `check the log of node ${id}, and the network from it to the controller, node ${quorum.leaderId}`
         }
   )
+}
+
+/** Compares the clock of the active controller with the clock of this machine. In a DescribeQuorum response, the
+ *  leader's own last caught-up timestamp is the controller's current time. */
+export function clockFindings({ quorum }: Survey): readonly Finding[] {
+  if (quorum === null || quorum === 'denied') return []
+  const { beforeMs, afterMs, leaderId, currentVoters } = quorum
+  const timeMs = currentVoters.find(each => each.replicaId === leaderId)?.lastCaughtUpTimestamp ?? -1
+  if (timeMs < 0) return []
+  const aheadMs = timeMs > afterMs ? timeMs - afterMs : Math.min(0, timeMs - beforeMs)
+  if (Math.abs(aheadMs) <= TOLERATED_CLOCK_MS)
+    return [{ level: 'ok', text: 'the clocks of the controller and of this machine agree' }]
+  const seconds = Math.round(Math.abs(aheadMs) / 1000)
+  const direction = aheadMs > 0 ? 'ahead of' : 'behind'
+  return [
+    {
+      level: 'warning',
+      text: `the clock of the controller, node ${leaderId}, is ${seconds} s ${direction} this machine's clock`,
+      advice: 'synchronize both clocks with NTP: retention and lookups by time depend on the clocks'
+    }
+  ]
 }

@@ -1,12 +1,14 @@
 // The overview: what needs attention, traffic, brokers with their disks, the largest topics, the groups furthest behind.
-import type { Broker, Finding, Overview } from '../contract/contract.ts'
+import type { Broker, Overview } from '../contract/nodes.ts'
 import { Chart } from './components/chart.tsx'
 import { type Column, Empty, Loading, Problem, Table, Title } from './components/ui.tsx'
-import type { Data } from './state/api.ts'
+import { FindingNotice } from './outage.tsx'
+import { type Data, useLost } from './state/api.ts'
 import { linkTo } from './state/router.ts'
-import { bytes, capital, count, duration, NONE, perSecond, plural, short } from './text/format.ts'
+import { bytes, capital, count, duration, NONE, perSecond, plural, short, time } from './text/format.ts'
 
 export function OverviewPage({ data, error }: Data<Overview>) {
+  const lost = useLost()
   if (data === null) {
     return (
       <>
@@ -15,12 +17,36 @@ export function OverviewPage({ data, error }: Data<Overview>) {
       </>
     )
   }
+  if (lost === null && error === null) return <Figures data={data} />
+  // Nothing that the page knows is current, so no broker is shown as running.
+  const brokers = data.brokers.map(each => ({ ...each, condition: 'unknown', isController: false }))
+  return (
+    <div class="outdated">
+      <Figures data={{ ...data, brokers }} problem={lost === null ? error : null} isOutdated />
+    </div>
+  )
+}
+
+function Figures({ data, problem, isOutdated }: { data: Overview; problem?: string | null; isOutdated?: boolean }) {
+  const isUnread = data.old.some(each => each.part === 'brokers' && each.readAtMs === null)
+  const missing = data.brokers.filter(each => each.state !== 'running' && each.condition !== 'unknown')
   return (
     <>
       <Title text="Overview" />
-      <Findings findings={data.findings} />
+      {problem && <Problem text={problem} />}
+      {isOutdated ? (
+        <p class="old">Old figures: the cluster may have changed since.</p>
+      ) : (
+        <Findings findings={data.findings} />
+      )}
+      {missing.length > 0 && data.mayDescribeCluster && (
+        <p class="old">
+          Traffic and sizes lack {missing.length === 1 ? 'broker' : 'brokers'} {missing.map(each => each.id).join(', ')}
+          .
+        </p>
+      )}
       {data.mayDescribeCluster ? (
-        <Charts traffic={data.traffic} />
+        !isUnread && <Charts traffic={data.traffic} />
       ) : (
         <p class="notice">
           You see only the topics and groups that you may describe. Traffic, sizes and disks need Describe on the
@@ -29,22 +55,45 @@ export function OverviewPage({ data, error }: Data<Overview>) {
       )}
       <section>
         <h2>Brokers</h2>
-        <Table label="Brokers" columns={BROKER_COLUMNS} rows={data.brokers} keyOf={(each: Broker) => each.id} />
+        <Age overview={data} part="brokers" />
+        {data.brokers.length > 0 && (
+          <Table label="Brokers" columns={brokerColumns(data)} rows={data.brokers} keyOf={(each: Broker) => each.id} />
+        )}
       </section>
       <div class="columns">
         {data.mayDescribeCluster && <Largest overview={data} />}
         <Behind overview={data} />
       </div>
       <p class="muted foot">
-        moldau {data.version}, cluster {data.clusterId}, {plural(data.topics, 'topic')},{' '}
-        {plural(data.partitions, 'partition')} including internal ones. <a href="api/openapi.json">API description</a>
+        moldau {data.version}
+        {!isUnread &&
+          `, cluster ${data.clusterId}, ${plural(data.topics, 'topic')}, ${plural(data.partitions, 'partition')} including internal ones`}
+        . <a href="api/openapi.json">API description</a>
       </p>
     </>
   )
 }
 
-function Findings({ findings }: { findings: readonly Finding[] }) {
+type Part = Overview['old'][number]['part']
+
+const isOld = ({ old }: Overview, part: Part): boolean => old.some(each => each.part === part)
+
+/** Marks a part that cannot be read at the moment. */
+function Age({ overview, part }: { overview: Overview; part: Part }) {
+  const readAtMs = overview.old.find(each => each.part === part)?.readAtMs
+  if (readAtMs === undefined) return null
+  return (
+    <p class="old">
+      {readAtMs === null
+        ? 'Not known: this cannot be read now.'
+        : `Old figures from ${time(readAtMs).slice(11, 19)}: this cannot be read now.`}
+    </p>
+  )
+}
+
+function Findings({ findings }: Pick<Overview, 'findings'>) {
   const bad = findings.filter(each => each.level !== 'ok')
+  const skipped = bad.filter(each => each.isUnchecked)
   if (bad.length === 0)
     return (
       <p class="notice ok" role="status">
@@ -53,12 +102,8 @@ function Findings({ findings }: { findings: readonly Finding[] }) {
     )
   return (
     <section aria-label="What needs attention" class="findings">
-      {bad.map(each => (
-        <div class={`notice ${each.level}`}>
-          <strong>{capital(each.text)}</strong>
-          {each.advice && <span>{capital(each.advice)}.</span>}
-        </div>
-      ))}
+      {bad.map(each => !each.isUnchecked && <FindingNotice finding={each} />)}
+      {skipped.length > 0 && <p class="old">{skipped.map(each => `${capital(each.text)}.`).join(' ')}</p>}
     </section>
   )
 }
@@ -103,7 +148,14 @@ function Charts({ traffic }: { traffic: Overview['traffic'] }) {
   )
 }
 
-const BROKER_COLUMNS: readonly Column<Broker>[] = [
+const STATE_CLASSES: Readonly<Record<string, string>> = {
+  running: 'ok',
+  starting: 'warning',
+  fenced: 'warning',
+  unknown: ''
+}
+
+const brokerColumns = ({ hasController }: Overview): readonly Column<Broker>[] => [
   {
     name: 'Broker',
     cell: each => (
@@ -115,14 +167,20 @@ const BROKER_COLUMNS: readonly Column<Broker>[] = [
   {
     name: 'State',
     cell: each => {
-      const state = each.state === 'fenced' ? 'not running' : each.state
-      const text = each.isController ? `${state}, controller` : state
-      return <span class={each.state === 'running' ? 'state ok' : 'state problem'}>{text}</span>
+      const { condition, isController } = each
+      if (condition === 'running' && !hasController) return <span class="state warning">running, no controller</span>
+      const text = isController ? `${condition}, controller` : condition
+      return <span class={`state ${STATE_CLASSES[condition] ?? 'problem'}`}>{text}</span>
     }
   },
   { name: 'In', isNumber: true, isMinor: true, cell: each => perSecond(bytes(each.bytesIn)) },
   { name: 'Out', isNumber: true, isMinor: true, cell: each => perSecond(bytes(each.bytesOut)) },
-  { name: 'Partitions led', isNumber: true, isMinor: true, cell: each => count(each.leaders) },
+  {
+    name: hasController ? 'Partitions led' : 'Led before',
+    isNumber: true,
+    isMinor: true,
+    cell: each => count(each.leaders)
+  },
   {
     name: 'CPU',
     isNumber: true,
@@ -152,14 +210,19 @@ function Disk({ broker }: { broker: Broker }) {
   )
 }
 
-function Largest({ overview: { largest } }: { overview: Overview }) {
+function Largest({ overview }: { overview: Overview }) {
+  const { largest } = overview
   return (
     <section>
       <h2>Largest topics</h2>
+      <Age overview={overview} part="largest" />
       {largest.length === 0 ? (
-        <Empty title="No topic has records yet.">
-          <a href={linkTo(['topics'])}>Create a topic</a>
-        </Empty>
+        !isOld(overview, 'largest') &&
+        overview.brokers.every(each => each.state === 'running') && (
+          <Empty title="No topic has records yet.">
+            <a href={linkTo(['topics'])}>Create a topic</a>
+          </Empty>
+        )
       ) : (
         <ul class="ranked">
           {largest.map(each => (
@@ -177,12 +240,14 @@ function Largest({ overview: { largest } }: { overview: Overview }) {
   )
 }
 
-function Behind({ overview: { behind } }: { overview: Overview }) {
+function Behind({ overview }: { overview: Overview }) {
+  const { behind } = overview
   return (
     <section>
       <h2>Groups furthest behind</h2>
+      <Age overview={overview} part="behind" />
       {behind.length === 0 ? (
-        <Empty title="Every group has read everything." />
+        !isOld(overview, 'behind') && <Empty title="Every group has read everything." />
       ) : (
         <ul class="ranked">
           {behind.map(each => (

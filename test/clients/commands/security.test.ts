@@ -40,10 +40,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
       await admin.disconnect()`
     await promisify(execFile)(UNHOOKED[0], [...UNHOOKED.slice(1), '--input-type=module', '-e', code])
     t.equal((await run(NO_BROKER, ['health', file])).out, 'broker 1 serves clients\n')
-    t.match(
-      (await withLogin(admin, 'doctor')).out,
-      /^ok .*\nwarning the certificate CN=moldau-node of broker 1 expires in/
-    )
+    t.match((await withLogin(admin, 'doctor')).out, /^warning the certificate CN=moldau-node of broker 1 expires in/)
   })
 
   await t.test('a user has exactly the rights that its ACLs grant', async t => {

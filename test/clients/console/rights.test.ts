@@ -37,6 +37,7 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
 /** The status that a user without rights gets from these routes. All other routes must respond with 403. */
 const STATUSES: Readonly<Record<string, number>> = {
   'GET /api/overview': 200,
+  'GET /api/nodes': 200,
   'GET /api/topics': 200,
   'GET /api/groups': 200,
   'GET /api/replays': 200,

@@ -4,14 +4,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Address, type Network, nodeNetwork } from '../../../../broker/net/network.ts'
 import type { Caller } from '../../../../broker/net/request-context.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
-import { clusterState } from '../../../admin/brokers.ts'
-import { checkAddresses } from '../../../admin/checks/addresses.ts'
-import { diskFinding, diskForecasts } from '../../../admin/checks/disks.ts'
+import { clusterState } from '../../../admin/checks/cluster-state.ts'
+import { diskFindings, diskForecasts } from '../../../admin/checks/disks.ts'
 import { expiryFindings } from '../../../admin/checks/expiry.ts'
-import type { Finding } from '../../../admin/checks/finding.ts'
-import { checkPartitions } from '../../../admin/checks/partitions.ts'
-import { checkTransactions } from '../../../admin/checks/transactions.ts'
-import { unlessDenied } from '../../../remote/denied.ts'
+import { type NamedFinding, named, unchecked } from '../../../admin/checks/finding.ts'
+import { type CheckName, runChecks } from '../../../admin/checks/index.ts'
 import { Remote } from '../../../remote/remote.ts'
 import { topicsOf } from '../../../remote/topics.ts'
 import type { Certificate } from '../../contract/security.ts'
@@ -20,6 +17,7 @@ import { Replays } from '../records/replays.ts'
 import { Cached } from './cached.ts'
 import { groupFindings } from './group-findings.ts'
 import { Lags } from './lags.ts'
+import { Surveys } from './surveys.ts'
 import { topicSizes } from './topic-sizes.ts'
 import { Traffic } from './traffic.ts'
 
@@ -51,7 +49,7 @@ const FIRST_PAUSE_MS = 1000
 const UNWATCHED_MS = 30_000
 const REQUEST_TIMEOUT_MS = 10_000
 const API_TIMEOUT_MS = 15_000
-const CHECKS = [checkPartitions, checkAddresses, checkTransactions]
+const CHECKS: readonly CheckName[] = ['addresses', 'voters', 'partitions', 'queues', 'transactions']
 
 export class ClusterAccess {
   readonly options: ConsoleOptions
@@ -59,16 +57,23 @@ export class ClusterAccess {
   readonly feeds = new LiveFeeds()
   readonly replays = new Replays()
   readonly lags = new Lags()
-  readonly state = new Cached(5000, async () => await clusterState(await this.remote()))
+  readonly nodes = new Surveys(
+    () => this.remote(),
+    () => {
+      this.changed()
+      this.disks.forget()
+    }
+  )
+  readonly state = new Cached(5000, async () => await clusterState(await this.reader(), await this.nodes.get()))
   readonly topics = new Cached(5000, async () => await topicsOf(await this.remote(), null))
   /** Null if the caller may not describe the cluster. */
   readonly sizes = new Cached(10_000, async () =>
-    this.mayDescribeCluster ? await topicSizes(await this.remote()) : null
+    this.mayDescribeCluster ? await topicSizes(await this.reader()) : null
   )
   readonly disks = new Cached(30_000, async () =>
-    this.mayDescribeCluster ? await diskForecasts(await this.remote()) : []
+    this.mayDescribeCluster ? await diskForecasts(await this.reader()) : []
   )
-  readonly #checked = new Cached(15_000, async () => await this.#check())
+  readonly #checked = new Cached(5000, async () => await this.#check())
   readonly #lagging = new Cached(MEASURE_MS, async () => await this.#measureLags())
   #security: RequestSecurity | null = null
   #isClosed = false
@@ -77,6 +82,7 @@ export class ClusterAccess {
   #timer: NodeJS.Timeout | null = null
   #isMeasured = false
   #lagProblem: string | null = null
+  #lagsReadAtMs: number | null = null
 
   constructor(options: ConsoleOptions) {
     this.options = options
@@ -119,6 +125,11 @@ export class ClusterAccess {
     return connecting
   }
 
+  /** Returns the caller's client for reading figures. In an outage it does not wait for the brokers that are missing. */
+  reader(): Promise<Remote> {
+    return this.nodes.reader()
+  }
+
   async #connect(): Promise<Remote> {
     if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'the console has closed the connections of this caller')
     return await Remote.connect({
@@ -131,6 +142,7 @@ export class ClusterAccess {
   }
 
   #disconnect(): void {
+    this.nodes.reset()
     this.#remote?.then(
       remote => remote.close(),
       () => {}
@@ -169,6 +181,11 @@ export class ClusterAccess {
     return this.lags
   }
 
+  /** `readAtMs` is null if the lags were never read. */
+  get lagReading(): { readonly hasFailed: boolean; readonly readAtMs: number | null } {
+    return { hasFailed: this.#lagProblem !== null, readAtMs: this.#lagsReadAtMs }
+  }
+
   /** Invalidates cached data after a change, so that the next request shows the change. */
   changed(): void {
     for (const each of [this.state, this.topics, this.sizes, this.#checked, this.#lagging]) each.forget()
@@ -183,9 +200,9 @@ export class ClusterAccess {
 
   async #measure(): Promise<void> {
     try {
-      const { brokers } = await this.state.get()
-      const running = brokers.filter(each => each.state === 'running').map(each => each.id)
-      await this.traffic.measure(await this.remote(), running)
+      const { nodes } = await this.nodes.get()
+      const running = nodes.filter(each => each.isReachable && !each.isFenced).map(each => each.id)
+      await this.traffic.measure(await this.reader(), running)
     } catch (error) {
       if (!isFailure(error)) throw error
     }
@@ -198,7 +215,8 @@ export class ClusterAccess {
 
   async #measureLags(): Promise<void> {
     try {
-      await this.lags.measure(await this.remote())
+      await this.lags.measure(await this.reader())
+      this.#lagsReadAtMs = Date.now()
       this.#lagProblem = null
     } catch (error) {
       if (!isFailure(error)) throw error
@@ -206,34 +224,31 @@ export class ClusterAccess {
     }
   }
 
-  /** Returns the findings, the most urgent first. Findings about groups are not cached, so that they agree with the
-   *  list of groups. */
-  async findings(): Promise<readonly Finding[]> {
-    const [checked, lags] = await Promise.all([this.#checked.get(), this.measuredLags()])
-    const ofGroups: readonly Finding[] =
-      this.#lagProblem === null
+  /** Returns the findings apart from the causes. Findings about groups are not cached, so that they agree with the list
+   *  of groups. */
+  async findings(): Promise<readonly NamedFinding[]> {
+    const [checked, lags, { causes }] = await Promise.all([this.#checked.get(), this.measuredLags(), this.nodes.get()])
+    const problem = this.#lagProblem
+    const ofGroups =
+      problem === null
         ? groupFindings(lags)
-        : [{ level: 'problem', text: `the positions of the groups cannot be read: ${this.#lagProblem}` }]
-    const rank = { problem: 0, warning: 1, ok: 2 }
-    return [...checked, ...ofGroups, ...expiryFindings(this.certificates, Date.now())].sort(
-      (a, b) => rank[a.level] - rank[b.level]
-    )
+        : causes.length > 0
+          ? [unchecked('groups', problem)]
+          : [{ level: 'problem', text: `the positions of the groups cannot be read: ${problem}` } as const]
+    // An expired certificate of a key store is among the causes.
+    const certificates = this.certificates.filter(each => each.store !== 'key' || each.notAfterMs >= Date.now())
+    return [
+      ...checked,
+      ...named('groups', ofGroups),
+      ...named('certificates', expiryFindings(certificates, Date.now()))
+    ]
   }
 
-  async #check(): Promise<readonly Finding[]> {
-    const remote = await this.remote()
-    const found = await Promise.all([
-      ...CHECKS.map(async check => {
-        try {
-          return await unlessDenied(check(remote), [])
-        } catch (error) {
-          if (!isFailure(error)) throw error
-          return [{ level: 'problem' as const, text: error.message }]
-        }
-      }),
-      this.disks.get().then(disks => disks.map(diskFinding))
-    ])
-    return found.flat()
+  async #check(): Promise<readonly NamedFinding[]> {
+    const [reader, found] = [await this.reader(), await this.nodes.get()]
+    const [checked, disks] = await Promise.all([runChecks(reader, found, CHECKS), this.disks.get()])
+    // The page says once what the caller's rights hide.
+    return [...checked.filter(each => !each.isDenied), ...named('disks', diskFindings(disks, found))]
   }
 }
 

@@ -1,0 +1,87 @@
+// What a broker knows first-hand, for the tools that look for the cause of an outage. Nothing here needs a controller.
+import { isFailure } from '../../../protocol/failure.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import type { ProbeOutcome } from '../../../protocol/messages/describe-cluster.ts'
+import type { VoterAddress } from '../../config/config.ts'
+import { addressText } from '../../config/endpoints.ts'
+import { PeerLink } from '../../net/peers.ts'
+import { troubleOf } from '../../quorum/peers.ts'
+import type { Services } from '../base/services.ts'
+
+export type StatusNeeds = Pick<
+  Services,
+  'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console'
+>
+
+/** Short enough for the tools to answer within two seconds although a controller is paused. */
+const PROBE_MS = 700
+
+type Status = Awaited<ReturnType<typeof readStatus>>
+/** Requests that arrive together share one reading, so that callers cannot multiply the connections to controllers. */
+const readings = new WeakMap<StatusNeeds, Promise<Status>>()
+
+export function statusOf(services: StatusNeeds): Promise<Status> {
+  const reading = readings.get(services) ?? readStatus(services).finally(() => readings.delete(services))
+  readings.set(services, reading)
+  return reading
+}
+
+async function readStatus(services: StatusNeeds) {
+  const { nodeId, controller, metadata, security, catalog, console } = services
+  const [controllers] = await Promise.all([
+    Promise.all(controllersOf(services).map(each => probed(each, services))),
+    // A broker checks its free space only while records arrive.
+    ...catalog.online.map(each => each.diskSpace.check())
+  ])
+  return {
+    nodeId,
+    leaderId: controller.activeControllerId,
+    metadataOffset: metadata.endOffset,
+    knowsVoters: controller.metadataLog.voters.length > 0,
+    controllers,
+    fullDirectories: catalog.online.flatMap(({ directory, diskSpace: { wasLow, usage } }) =>
+      wasLow && usage ? [{ directory, freeBytes: usage.freeBytes, reserveBytes: usage.reserveBytes }] : []
+    ),
+    // Trust stores often hold expired authorities that nothing depends on.
+    certificates: security.certificates().filter(each => each.store === 'key'),
+    consoleUrl: console.url
+  }
+}
+
+/** The voters. At kraft.version 0, a broker with bootstrap servers knows only the registered controllers. */
+function controllersOf({ controller, metadata }: StatusNeeds): readonly VoterAddress[] {
+  const { voters, addresses } = controller.metadataLog
+  if (voters.length > 0) return voters.map(nodeId => ({ nodeId, host: '', port: 0, ...addresses.of(nodeId) }))
+  return [...metadata.image.controllers.values()].flatMap(({ controllerId, endPoints }) => {
+    const address = addresses.among(endPoints)
+    return address === null ? [] : [{ nodeId: controllerId, ...address }]
+  })
+}
+
+async function probed(node: VoterAddress, { nodeId, config, clock, security }: StatusNeeds) {
+  const result = (outcome: ProbeOutcome, reason = '') => ({
+    nodeId: node.nodeId,
+    address: addressText(node),
+    outcome,
+    reason
+  })
+  if (node.nodeId === nodeId) return result('answered')
+  const link = new PeerLink({
+    network: security.networkFor(config.controllerListener),
+    clock,
+    clientId: `broker-${nodeId}-status`,
+    address: () => (node.port === 0 ? null : node),
+    timeoutMs: () => PROBE_MS
+  })
+  try {
+    await link.send(apiVersions, 0, {})
+    return result('answered')
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    if (error.code === 'ERR_AUTHENTICATION') return result('rejected', error.message)
+    if (error.code === 'ERR_TIMEOUT') return result('silent', `no response within ${PROBE_MS} ms`)
+    return result(error.code === 'ERR_REFUSED' ? 'refused' : 'silent', troubleOf(error))
+  } finally {
+    link.close()
+  }
+}

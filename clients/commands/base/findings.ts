@@ -1,0 +1,49 @@
+// What `moldau doctor` and `moldau cluster` share: how long they wait for a node, and how they print findings.
+import type { Command } from 'commander'
+import colors from 'picocolors'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { hasExpired, RENEWAL_ADVICE } from '../../admin/checks/expiry.ts'
+import type { Finding } from '../../admin/checks/finding.ts'
+import { SILENCE_MS } from '../../admin/checks/survey.ts'
+import { NoBrokerError, type Remote } from '../../remote/remote.ts'
+import { type ConnectionFlags, withRemote } from './connection-flags.ts'
+import { printable } from './print.ts'
+import { parseDuration } from './waiting.ts'
+
+export interface PatienceFlags {
+  readonly patience?: string
+}
+
+// If the environment variable CI is set, picocolors adds colours even to piped output. The colours would break scripts
+// that match the lines.
+const pc = colors.createColors(colors.isColorSupported && process.stdout.isTTY === true)
+const MARKS = { ok: pc.green('ok      '), warning: pc.yellow('warning '), problem: pc.red('problem ') }
+
+export function withPatience(command: Command): Command {
+  return command.option('--patience <TIME>', 'how long a node may be silent, for slow networks (default: 1s)')
+}
+
+/** Like `withRemote`, with short timeouts, so that a broker that hangs does not hold up the report. */
+export async function withImpatientRemote<T>(
+  flags: ConnectionFlags & PatienceFlags,
+  action: (remote: Remote, silenceMs: number) => Promise<T>
+): Promise<T> {
+  const silenceMs = flags.patience === undefined ? SILENCE_MS : parseDuration(flags.patience)
+  if (silenceMs <= 0) throw new MoldauError('ERR_USAGE', '--patience must be more than 0')
+  // Without a bootstrap broker there is no report at all, so it gets more time.
+  const limits = { requestTimeoutMs: 5 * silenceMs, apiTimeoutMs: 2000, silenceMs: 1.4 * silenceMs }
+  return await withRemote(flags, remote => action(remote, silenceMs), limits).catch(withAdvice)
+}
+
+function withAdvice(error: unknown): never {
+  if (!isFailure(error)) throw error
+  const advise = (advice: string) => new MoldauError(error.code, `${error.message}; ${advice}`)
+  if (hasExpired(error.message)) throw advise(RENEWAL_ADVICE)
+  const isSilent = error instanceof NoBrokerError && error.listeners.at(-1) === 'silent'
+  throw isSilent ? advise('name other brokers with -b, or wait longer with --patience 10s') : error
+}
+
+export function printFinding({ level, text, advice }: Finding): void {
+  process.stdout.write(`${MARKS[level]}${printable(text)}\n`)
+  if (advice !== undefined) process.stdout.write(`        ${pc.dim('->')} ${printable(advice)}\n`)
+}
