@@ -9,7 +9,11 @@ interface Definition {
 }
 
 export const COMMANDS: readonly Definition[] = [
-  { name: 'topic', description: 'List, describe, create, alter or delete topics.', load: () => import('./topic.ts') },
+  {
+    name: 'topic',
+    description: 'List, describe, create, alter, trim or delete topics; move their replicas and elect leaders.',
+    load: () => import('./topic.ts')
+  },
   {
     name: 'group',
     description: 'List, describe, configure, move or delete groups and queues.',
@@ -45,6 +49,16 @@ export const COMMANDS: readonly Definition[] = [
     name: 'cluster',
     description: 'Show the brokers, or balance, drain or replace them.',
     load: () => import('./cluster/cluster.ts')
+  },
+  {
+    name: 'disk',
+    description: 'List log directories, or move replicas between them.',
+    load: () => import('./partitions/disk.ts')
+  },
+  {
+    name: 'dump',
+    description: 'Print the records of segment files, without a broker.',
+    load: () => import('./records/dump.ts')
   },
   {
     name: 'quorum',

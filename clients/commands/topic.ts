@@ -10,14 +10,18 @@ import { addPartitions, createEach, deleteEach } from '../admin/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
+import type { Remote } from '../remote/remote.ts'
 import { keyOf, topicsOf } from '../remote/topics.ts'
+import { type ConfirmFlags, confirm, yesOption } from './base/confirm.ts'
 import {
   type ConnectionFlags,
+  hasClientProperties,
   type OutputFlags,
   withConnection,
   withOutput,
   withRemote
 } from './base/connection-flags.ts'
+import { topicLosses } from './base/losses.ts'
 import { printJson, printLine, printTable } from './base/print.ts'
 import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
 import { defineTopicMove } from './cluster/moves.ts'
@@ -54,6 +58,8 @@ export function define(command: Command): void {
   withConnection(command.command('delete'))
     .description('Delete topics with all their records.')
     .argument('<TOPIC...>')
+    .option('--if-exists', 'succeed if a topic does not exist')
+    .addOption(yesOption())
     .action(remove)
   defineTrim(command.command('trim'))
   defineTopicMove(command.command('move'))
@@ -76,7 +82,7 @@ async function list(flags: Flags & { internal?: boolean }): Promise<void> {
       outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length
     }))
   if (flags.output === 'json') return printJson(rows)
-  if (rows.length === 0 && flags.config !== undefined) return printLine('There are no topics that this user may see.')
+  if (rows.length === 0 && hasClientProperties(flags)) return printLine('There are no topics that this user may see.')
   if (rows.length === 0) return printLine('There are no topics yet. Create one: moldau topic create NAME')
   const cells = rows.map(each => [each.topic, each.partitions, each.replicas, each.outOfSync])
   printTable(['TOPIC', 'PARTITIONS', 'REPLICAS', 'OUT OF SYNC'], cells)
@@ -177,10 +183,22 @@ async function alter(name: string, flags: AlterFlags, command: Command): Promise
   })
 }
 
-async function remove(names: readonly string[], flags: ConnectionFlags): Promise<void> {
+type DeleteFlags = ConnectionFlags & ConfirmFlags & { readonly ifExists?: boolean }
+
+async function existing(remote: Remote, names: readonly string[]): Promise<readonly string[]> {
+  const { topics } = await remote.metadata(names)
+  const missing = topics.filter(each => each.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION).map(each => each.name)
+  for (const name of missing) printLine(`${name} does not exist`)
+  return names.filter(name => !missing.includes(name))
+}
+
+async function remove(typed: readonly string[], flags: DeleteFlags): Promise<void> {
   await withRemote(flags, async remote => {
+    const names = flags.ifExists ? await existing(remote, typed) : typed
+    if (names.length === 0) return
     // Reports an unknown name before anything is deleted.
-    await topicsOf(remote, names)
+    const topics = await topicsOf(remote, names)
+    await confirm(flags, () => topicLosses(remote, topics, flags))
     const failures: Error[] = []
     for (const { name, error } of await deleteEach(remote, names)) {
       if (error === null) printLine(`deleted ${name}`)

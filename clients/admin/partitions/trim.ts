@@ -1,4 +1,5 @@
 // Deletes the oldest records of partitions by moving their log start offsets (DeleteRecords, KIP-107).
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
@@ -10,6 +11,7 @@ import { listedGroups } from '../../remote/groups.ts'
 import { boundsOf, offsetsOf, type Place } from '../../remote/places.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { checkWritable, keyOf, leaderOf, topicsOf } from '../../remote/topics.ts'
+import { commandText } from '../../shell-command.ts'
 import { partitionsIn, type TopicChoice } from './choice.ts'
 
 export interface Trim extends TopicPartition {
@@ -47,7 +49,11 @@ export async function planTrim(remote: Remote, choices: readonly TopicChoice[], 
 }
 
 function onlyCompacted(topic: string): MoldauError {
-  const advice = `moldau topic alter ${topic} --set cleanup.policy=compact,delete --set retention.ms=-1`
+  const advice = commandText(
+    ['topic', 'alter'],
+    [topic],
+    ['--set', 'cleanup.policy=compact,delete', '--set', 'retention.ms=-1']
+  )
   return new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} is only compacted; to allow trimming: ${advice}`)
 }
 

@@ -89,7 +89,7 @@ export const ACTION_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>>
     '--delete': ['delete'],
     // Without --execute, Kafka's script only shows the offsets, and `seek` would move them.
     '--reset-offsets': `${write('group seek GROUP --to PLACE')}, which moves at once unless you add --dry-run`,
-    '--delete-offsets': write('group delete-offsets')
+    '--delete-offsets': ['delete-offsets']
   }),
   acl: table({
     '--list': ['list'],
@@ -165,6 +165,7 @@ export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> =
     '--force, --no-confirm': ['--yes'],
     '-r, --regex': 'name each topic; there are no patterns'
   }),
+  'quorum describe': table({ '--status, --replication': [] }),
   'group list': table({ '--state': 'the list shows the state of every group' }),
   'group describe': table({
     '--members, --offsets, --state, --verbose': [],

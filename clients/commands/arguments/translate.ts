@@ -98,15 +98,16 @@ export function optionOf(command: Command, flag: string): Option | undefined {
 }
 
 function withUsualFlags(command: Command, path: Words, typed: Words): Words {
-  const [result, names, rest]: [string[], string[], string[]] = [[], [], [...typed]]
-  const nameFlags = ARGUMENT_FLAGS[command.registeredArguments[0]?.name() ?? ''] ?? []
+  const [result, rest]: [string[], string[]] = [[], [...typed]]
+  const named = command.registeredArguments.map(each => ({ flags: ARGUMENT_FLAGS[each.name()], names: [] as string[] }))
   for (let word = rest.shift(); word !== undefined && word !== '--'; word = rest.shift()) {
     const [flag, attached] = splitFlag(word)
     const takeValue = (): string => attached ?? rest.shift() ?? refuse(`option '${flag}' needs a value`)
     const option = optionOf(command, flag)
+    const argument = option === undefined ? named.find(each => each.flags?.includes(flag)) : undefined
     const habit = option === undefined ? flagHabit(command, path, flag) : undefined
     if (option?.required && (attached ?? rest[0]) !== undefined) result.push(...ownFlag(command, option, takeValue()))
-    else if (option === undefined && nameFlags.includes(flag)) names.push(takeValue())
+    else if (argument !== undefined) argument.names.push(takeValue())
     else if (habit === undefined) result.push(word)
     else {
       const words = wordsOf(flag, habit)
@@ -114,7 +115,9 @@ function withUsualFlags(command: Command, path: Words, typed: Words): Words {
       rest.unshift(...words.map(each => (each === VALUE ? takeValue() : each)))
     }
   }
-  if (names.length > 0 && command.registeredArguments.length > 1) result.unshift(...names.splice(0, 1))
+  const names = named.flatMap(each => each.names)
+  // If only the first of two arguments was given with a flag, it must come before the other.
+  if (named[1]?.names.length === 0) result.unshift(...names.splice(0))
   return names.length + rest.length === 0 ? result : [...result, '--', ...names, ...rest]
 }
 

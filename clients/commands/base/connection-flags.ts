@@ -62,6 +62,11 @@ export function chosenProfile({ profile, bootstrap, config }: ConnectionFlags): 
   return name === null ? null : { name, origin: 'the default' }
 }
 
+/** If so, the command may have logged in as a user who cannot see everything. */
+export function hasClientProperties(flags: ConnectionFlags): boolean {
+  return flags.config !== undefined || chosenProfile(flags) !== null
+}
+
 /** Some commands connect several times. */
 let isProfileShown = false
 

@@ -5,14 +5,17 @@ import { endsOf } from '../../admin/group-positions.ts'
 import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../remote/group-types.ts'
 import { knownGroup, lagOf, listedGroups } from '../../remote/groups.ts'
 import { keyOf } from '../../remote/topics.ts'
+import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,
+  hasClientProperties,
   type OutputFlags,
   withConnection,
   withOutput,
   withRemote
 } from '../base/connection-flags.ts'
-import { printJson, printLine, printTable } from '../base/print.ts'
+import { groupLosses } from '../base/losses.ts'
+import { printable, printJson, printLine, printTable } from '../base/print.ts'
 import { defineConfigure } from './configure.ts'
 import { defineDeleteOffsets } from './delete-offsets.ts'
 import { defineDescribe } from './describe.ts'
@@ -30,6 +33,7 @@ export function define(command: Command): void {
   withConnection(command.command('delete'))
     .description('Delete empty groups and their committed offsets.')
     .argument('<GROUP...>')
+    .addOption(yesOption())
     .action(remove)
   defineSeek(command.command('seek'))
   defineDeleteOffsets(command.command('delete-offsets'))
@@ -53,7 +57,7 @@ async function list(flags: Flags): Promise<void> {
     })
   })
   if (flags.output === 'json') return printJson(rows)
-  if (rows.length === 0 && flags.config !== undefined) return printLine('There are no groups that this user may see.')
+  if (rows.length === 0 && hasClientProperties(flags)) return printLine('There are no groups that this user may see.')
   if (rows.length === 0 && flags.type !== undefined) return printLine(`There are no ${flags.type} groups.`)
   if (rows.length === 0)
     return printLine('There are no groups yet. Consumers create them: moldau consume TOPIC -g NAME')
@@ -61,14 +65,15 @@ async function list(flags: Flags): Promise<void> {
   printTable(['GROUP', 'STATE', 'TYPE', 'MEMBERS', 'LAG'], cells)
 }
 
-async function remove(names: readonly string[], flags: ConnectionFlags): Promise<void> {
+async function remove(names: readonly string[], flags: ConnectionFlags & ConfirmFlags): Promise<void> {
   await withRemote(flags, async remote => {
     const groups: GroupInfo[] = []
     // All names are checked first, so that an unknown name is reported before anything is deleted.
     for (const name of names) groups.push(await knownGroup(remote, name))
+    await confirm(flags, () => groupLosses(remote, groups, flags))
     for (const info of groups) {
       await deleteGroup(remote, info)
-      printLine(`deleted ${info.group}`)
+      printLine(`deleted ${printable(info.group)}`)
     }
   })
 }
