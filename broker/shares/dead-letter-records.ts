@@ -1,4 +1,5 @@
 // Builds the records for a dead-letter topic, with the headers of KIP-1191.
+import { WORKER_ERROR_HEADER } from '../../protocol/messages/share-acknowledge.ts'
 import { lastOffset } from '../../protocol/records/batch.ts'
 import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
 import { decodeRecords, isBadBatch, type LogRecord } from '../../protocol/records/records.ts'
@@ -98,5 +99,7 @@ function recordOf({ offset, status, original }: Letter, source: Source, timestam
     key: `__dlq.errors.${name}`,
     value: Buffer.from(String(value))
   }))
+  const { workerError } = status
+  if (workerError !== undefined) headers.push({ key: WORKER_ERROR_HEADER, value: Buffer.from(workerError) })
   return { timestamp, key: original?.key ?? null, value: original?.value ?? null, headers }
 }

@@ -1,5 +1,6 @@
 // Reads the dead-letter topic of a share group (KIP-1191), and finds the dead letters that have not been redriven yet.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { WORKER_ERROR_HEADER } from '../../protocol/messages/share-acknowledge.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import { ofGroup, settingsOf } from '../remote/configs.ts'
@@ -14,6 +15,7 @@ export interface DeadLetter extends TopicPartition {
   readonly offset: Offset
   readonly group: string
   readonly deliveries: number
+  /** The worker's error if it gave one, and otherwise the broker's text. */
   readonly reason: string
   /** The record in the dead-letter topic. It has the original key and value only if the group is configured to copy
    *  them. */
@@ -55,7 +57,7 @@ export function deadLetterOf(record: LogRecord): DeadLetter | null {
     offset: Number(header('offset')),
     group: header('group'),
     deliveries: Number.parseInt(header('delivery.count'), 10) || 0,
-    reason: header('message'),
+    reason: record.headers.find(each => each.key === WORKER_ERROR_HEADER)?.value?.toString() ?? header('message'),
     record
   }
 }

@@ -11,11 +11,12 @@ export interface Job extends TopicRecord {
   /** Marks the record as done. Like `release` and `reject`, it resolves when the broker has stored the change, and
    *  fails with ERR_LOCK_LOST if the lock was lost before the broker confirmed the change. */
   accept(): Promise<void>
-  /** Returns the record to the queue for another delivery, unless the record has reached the group's delivery limit. */
-  release(): Promise<void>
+  /** Returns the record to the queue for another delivery, unless the record has reached the group's delivery limit.
+   *  In that case its dead letter has `error`, as for `reject`. */
+  release(error?: unknown): Promise<void>
   /** Prevents further deliveries of the record. The record becomes a dead letter if the group has a dead-letter
-   *  topic. */
-  reject(): Promise<void>
+   *  topic. On moldau, the dead letter has the beginning of `error`, a text or an Error. */
+  reject(error?: unknown): Promise<void>
 }
 
 export interface Queue extends AsyncIterable<Job> {

@@ -1,6 +1,8 @@
 // The worker's state for one record lock at a partition leader. The state exists from the fetch until the
 // acknowledgement is confirmed or the lock is lost.
+import { inspect, types } from 'node:util'
 import { MoldauError } from '../../protocol/failure.ts'
+import { WORKER_ERROR_CHARACTERS } from '../../protocol/messages/share-acknowledge.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import { topicRecord } from '../records/topic-record.ts'
@@ -27,6 +29,12 @@ export interface Delivery {
 /** A lock is renewed after this fraction of its duration, which leaves time to retry a failed renewal. */
 const RENEW_AFTER = 1 / 3
 
+export function errorText(error: unknown): string {
+  if (typeof error === 'string') return error
+  // A test runner such as jest has an Error class of its own.
+  return error instanceof Error || types.isNativeError(error) ? `${error.message}` : inspect(error)
+}
+
 export class Lock {
   readonly source: SharePartition
   readonly range: OffsetRange
@@ -38,6 +46,8 @@ export class Lock {
   expiresMs = 0
   /** True if this lock must be the only lock of its partition in a request. */
   isSentAlone = false
+  /** Why the job was released or rejected; empty if the application has not said it. */
+  workerError = ''
   readonly #lost = new AbortController()
   readonly #onSettled: () => void
   #outcome: Outcome | null = null
@@ -72,8 +82,9 @@ export class Lock {
   }
 
   /** Sets the outcome. Does nothing if the lock already has an outcome or is lost. */
-  settle(outcome: Outcome): void {
+  settle(outcome: Outcome, error?: unknown): void {
     if (!this.isOpen) return
+    if (error !== undefined) this.workerError = errorText(error).slice(0, WORKER_ERROR_CHARACTERS)
     this.#outcome = outcome
     this.dueMs = 0
     this.#onSettled()
@@ -97,14 +108,14 @@ export class Lock {
       deliveryCount,
       signal: this.#lost.signal,
       accept: () => this.#acknowledge('accept'),
-      release: () => this.#acknowledge('release'),
-      reject: () => this.#acknowledge('reject')
+      release: error => this.#acknowledge('release', error),
+      reject: error => this.#acknowledge('reject', error)
     }
   }
 
-  async #acknowledge(outcome: Outcome): Promise<void> {
+  async #acknowledge(outcome: Outcome, cause?: unknown): Promise<void> {
     this.#lost.signal.throwIfAborted()
-    this.settle(outcome)
+    this.settle(outcome, cause)
     if (this.#outcome !== outcome) throw usageError(`${this.title}: ${outcome}() was called after ${this.#outcome}()`)
     const error = await this.ended
     if (error !== null) throw error

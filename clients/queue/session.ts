@@ -218,8 +218,8 @@ export class Session implements LeaderState {
       partitions.map(({ source, locks }) => ({ ...source, locks })),
       ({ partition, locks }) => ({
         partitionIndex: partition,
-        acknowledgementBatches: locks.map(({ range, outcome }) => {
-          return { ...range, acknowledgeTypes: [ACKNOWLEDGE_TYPES[outcome ?? 'renew']] }
+        acknowledgementBatches: locks.map(({ range, outcome, workerError }) => {
+          return { ...range, acknowledgeTypes: [ACKNOWLEDGE_TYPES[outcome ?? 'renew']], workerError }
         })
       })
     )

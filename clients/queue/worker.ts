@@ -1,6 +1,5 @@
 // One member of a share group, from its start to its stop. It passes jobs to a loop or a handler, and lets the sessions
 // fetch only while that loop or handler is ready for another job.
-import { inspect } from 'node:util'
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { prepareCompression } from '../../protocol/records/compression.ts'
@@ -8,7 +7,7 @@ import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
 import type { Job } from './job.ts'
 import { LastingFailures } from './lasting-failures.ts'
-import type { Delivery } from './lock.ts'
+import { type Delivery, errorText } from './lock.ts'
 import { Membership } from './membership.ts'
 import { type QueueOptions, usageError } from './options.ts'
 import { connectionOf, prepareGroup } from './preparation.ts'
@@ -83,9 +82,8 @@ export class Worker {
       await handler(job)
       lock.settle('accept')
     } catch (cause) {
-      lock.settle('release')
-      const reason = cause instanceof Error ? cause.message : inspect(cause)
-      const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${reason}`
+      lock.settle('release', cause)
+      const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${errorText(cause)}`
       // If the lock was lost, only the lost lock is reported (below), because that is usually why the handler has
       // failed.
       if (!job.signal.aborted) this.#warn(new Error(message, { cause }))

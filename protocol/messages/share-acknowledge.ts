@@ -2,6 +2,11 @@
 
 import { api, array, bool, i8, i16, i32, i64, struct, text, uuid } from '../schema.ts'
 
+/** A longer `workerError` is cut off. */
+export const WORKER_ERROR_CHARACTERS = 500
+/** The header of a dead letter that has the `workerError` of the record's last delivery. */
+export const WORKER_ERROR_HEADER = 'moldau.worker.error'
+
 /** A member of a share group acknowledges records. */
 export const shareAcknowledge = api({
   key: 79,
@@ -21,7 +26,9 @@ export const shareAcknowledge = api({
         acknowledgementBatches: array({
           firstOffset: i64,
           lastOffset: i64,
-          acknowledgeTypes: array(i8)
+          acknowledgeTypes: array(i8),
+          /** moldau's own, skipped by Kafka: why the worker releases or rejects these records. */
+          workerError: text.tag(1000, 1)
         })
       })
     })

@@ -205,7 +205,7 @@ function guardOfMember<A extends Api>(groupOf: (request: RequestOf<A>) => string
 // What ShareFetch and ShareAcknowledge have in common: the member, its acknowledgements, and the list of partitions in
 // the response, with the new leader of each partition that has moved.
 
-type AcknowledgingRequest = RequestOf<typeof shareAcknowledge>
+type AcknowledgingRequest = RequestOf<typeof shareAcknowledge> | RequestOf<typeof shareFetch>
 type Locate = (id: PartitionId) => SharePartition | Outcome
 type Acknowledged = PartitionId & Outcome
 

@@ -1,6 +1,7 @@
 // Checks and applies the acknowledgements of one member for one share partition. Either all acknowledgements are
 // applied, or none are.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { WORKER_ERROR_CHARACTERS } from '../../../protocol/messages/share-acknowledge.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Outcome } from '../../../replication/controller/decision.ts'
 import { type Acquired, afterLastDelivery, change, type Rules, retry, type Status, type Time } from './status.ts'
@@ -13,6 +14,7 @@ export interface AcknowledgementBatch {
   readonly lastOffset: Offset
   /** Either one type for all offsets of the batch, or one type for each offset. */
   readonly acknowledgeTypes: readonly number[]
+  readonly workerError?: string
 }
 
 export interface Acknowledgements {
@@ -73,12 +75,19 @@ export function acknowledge(
       }
       let last = types.length === 1 ? Math.min(range.last, lastOffset) : first
       while (types.length > 1 && last < range.last && types[last + 1 - firstOffset] === type) last++
-      changes.push({ first, last, status: statusAfter(type, status, rules, time) })
+      changes.push({ first, last, status: withWorkerError(statusAfter(type, status, rules, time), batch) })
       first = last + 1
     }
   }
   for (const { first, last, status } of changes) window.set(first, last, status)
   return changes.some(({ status }) => status.kind === 'changing')
+}
+
+function withWorkerError(status: Status, { workerError }: AcknowledgementBatch): Status {
+  if (!workerError || status.kind !== 'changing' || status.to?.kind !== 'archiving') return status
+  // The copy through a buffer is needed because a slice would keep the whole text in memory.
+  const kept = Buffer.from(workerError.slice(0, WORKER_ERROR_CHARACTERS)).toString()
+  return { ...status, to: { ...status.to, workerError: kept } }
 }
 
 function statusAfter(type: number, from: Acquired, rules: Rules, time: Time): Status {

@@ -58,6 +58,8 @@ export interface Archiving {
   readonly kind: 'archiving'
   readonly deliveryCount: number
   readonly cause: 'rejected' | 'exhausted'
+  /** What the worker has said about the last delivery. It is not stored, so the next leader does not know it. */
+  readonly workerError?: string
 }
 
 export type RecordEvent = 'accepted' | 'released' | 'rejected' | 'expired' | 'exhausted' | 'deadLettered'

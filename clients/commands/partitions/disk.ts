@@ -191,7 +191,7 @@ async function carryOut(
   }
   const problems = [...refusals.values()]
   if (state.failed.length > 0) {
-    const causes = 'it was restarted, the move was cancelled, or its log has replica-move-failed'
+    const causes = 'the move was cancelled, or the log of the broker has replica-move-failed'
     problems.push(`broker ${broker} has not moved ${namesText(state.failed)}: ${causes}`)
   }
   if (state.running.length > 0) {

@@ -66,6 +66,24 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     t.strictSame(contents.slice(2), contents.slice(0, 2))
   }))
 
+test('a dead letter has the error of the last delivery, and the redrive shows it as the reason', t =>
+  withQueue(t, ['rejected', 'thrown', 'silent', 'long'], async (stage, broker) => {
+    await stage.set('share.delivery.count.limit', '2')
+    void stage.queue().run(async job => {
+      if (job.text === 'thrown') throw new Error(`attempt ${job.deliveryCount}`)
+      await job.reject({ rejected: 'card declined', long: 'x'.repeat(9000) }[job.text as string])
+    })
+    await stage.finished()
+    const { examples } = await redrive(stage.remote, 'orders', { dryRun: true })
+    t.strictSame(
+      examples.toSorted((a, b) => a.offset - b.offset).map(each => each.reason),
+      ['card declined', 'attempt 2', 'Offset rejected by client.', 'x'.repeat(500)]
+    )
+    const [first] = await broker.records('dlq.orders')
+    const message = first?.headers.find(each => each.key === '__dlq.errors.message')
+    t.equal(`${message?.value}`, 'Offset rejected by client.', "Kafka's header keeps its text")
+  }))
+
 test('after a failed write, the next redrive continues with the failed step', t =>
   withQueue(t, numbers(STEP_RECORDS + 3), async (stage, broker) => {
     const values = numbers(STEP_RECORDS + 3)
