@@ -20,7 +20,7 @@ export function recordLags(sources: Sources): Timer {
   const next = (): Timer =>
     clock.after(PAUSE_MS, async () => {
       await recordOnce(sources).catch(error => {
-        if (!isFailure(error) && !isCancelled) logger.warn({ err: error }, 'console-failed')
+        if (!isFailure(error) && !isCancelled) logger.warn({ err: error }, 'lag-recording-failed')
       })
       if (!isCancelled) timer = next()
     })

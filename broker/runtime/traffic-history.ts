@@ -10,7 +10,7 @@ export interface TrafficCounts {
   readonly bytesIn: number
   readonly bytesOut: number
   /** The histogram of the durations of Produce requests. */
-  readonly produceCounts: readonly number[]
+  readonly produceCounts: number[]
 }
 
 const NONE: TrafficCounts = { recordsIn: 0, bytesIn: 0, bytesOut: 0, produceCounts: [] }

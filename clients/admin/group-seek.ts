@@ -14,8 +14,6 @@ import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
 
-export { parseTopicChoice } from './partitions/choice.ts'
-
 /** A distance from the committed offset. */
 export type Shift =
   | { readonly kind: 'records'; readonly count: number }

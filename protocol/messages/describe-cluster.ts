@@ -23,7 +23,11 @@ export const describeCluster = api({
     /** Asks for the machine of each broker, and for the traffic of the responding broker's partitions. */
     includePlacement: bool.tag(1001, 0),
     /** Asks for `status`. The response then waits while the broker tries to reach the controllers. */
-    includeStatus: bool.tag(1002, 0)
+    includeStatus: bool.tag(1002, 0),
+    includeDetails: bool.tag(1003, 0),
+    includeTrafficHistory: bool.tag(1004, 0),
+    /** Asks the coordinator of this group for `lagHistory`. */
+    lagHistoryOf: text.orNull().tag(1005, 0).default(null)
   },
   response: {
     throttleTimeMs: i32,
@@ -80,6 +84,21 @@ export const describeCluster = api({
       certificates: array({ listener: text, subject: text, notAfterMs: i64 }),
       /** Empty without a console. The host is that of moldau.http.listener, and may stand for all addresses. */
       consoleUrl: text
-    }).tag(1002, 0)
+    }).tag(1002, 0),
+    /** The connections and certificates of the responding broker. Empty unless the request asked for them. */
+    details: array({
+      connections: i32,
+      /** Those with the most connections. */
+      clients: array({ clientId: text, principal: text, host: text, listener: text, connections: i32 }),
+      certificates: array({ listener: text, store: text, subject: text, notAfterMs: i64 })
+    }).tag(1003, 0),
+    /** The last hour of the responding broker (broker/runtime/traffic-history.ts). Empty unless the request asked for
+     *  it. */
+    trafficHistory: array({
+      uptimeMs: i64,
+      intervals: array({ ageMs: i64, recordsIn: i64, bytesIn: i64, bytesOut: i64, produceCounts: array(i32) })
+    }).tag(1004, 0),
+    /** The last hour of a group (broker/runtime/lag-history.ts). */
+    lagHistory: array({ ageMs: i64, topics: array({ name: text, lag: i64, behindMs: i64 }) }).tag(1005, 0)
   }
 })

@@ -12,10 +12,12 @@ import { on } from '../base/check.ts'
 import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
+import { type DetailNeeds, detailsFor } from './node-details.ts'
 import { type StatusNeeds, statusOf } from './node-status.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = StatusNeeds &
+type Needs = DetailNeeds &
+  StatusNeeds &
   Pick<
     Services,
     | 'nodeId'
@@ -37,6 +39,7 @@ export const onDescribeCluster = handler({
   rights: {
     controllers: on('CLUSTER', 'ALTER', 'only on a controller listener'),
     measures: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters"),
+    group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
     topic: on('TOPIC', 'DESCRIBE', 'to see its counters')
   },
   guard: async (request, check) => {
@@ -45,13 +48,29 @@ export const onDescribeCluster = handler({
     const includeMeasures = request.includeMeasures && check.has('measures')
     const includePlacement = request.includePlacement && check.has('measures')
     const includeStatus = request.includeStatus && check.has('measures')
-    const response = await check.responseTo({ ...request, includeMeasures, includePlacement, includeStatus })
+    const includeDetails = request.includeDetails && check.has('measures')
+    const includeTrafficHistory = request.includeTrafficHistory && check.has('measures')
+    const group = request.lagHistoryOf
+    const lagHistoryOf = group !== null && check.has('measures') && check.has('group', group) ? group : null
+    const allowed = {
+      includeMeasures,
+      includePlacement,
+      includeStatus,
+      includeDetails,
+      includeTrafficHistory,
+      lagHistoryOf
+    }
+    const response = await check.responseTo({ ...request, ...allowed })
     const measures = response.measures?.map(each => ({
       ...each,
       topics: each.topics?.filter(({ name = '' }) => check.has('topic', name))
     }))
     const traffic = response.traffic?.filter(({ topic = '' }) => check.has('topic', topic))
-    return { ...response, measures, traffic }
+    const lagHistory = response.lagHistory?.map(each => ({
+      ...each,
+      topics: each.topics?.filter(({ name = '' }) => check.has('topic', name))
+    }))
+    return { ...response, measures, traffic, lagHistory }
   },
   handle: async (request, context, services: Needs) => {
     const endpointType = ENDPOINT_TYPE[context.listener]
@@ -76,6 +95,7 @@ export const onDescribeCluster = handler({
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? services.authorizer.clusterOperations(context)
         : OPERATIONS_NOT_ASKED,
+      ...detailsFor(request, services),
       ...(request.includeMeasures && { measures: [measuresOf(services)] }),
       ...(request.includePlacement && placementOf(brokers, services))
     }

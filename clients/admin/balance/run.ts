@@ -26,6 +26,8 @@ export interface RebalanceOptions {
    *  receives. Infinity means no limit. */
   readonly rate: number
   readonly measureMs: number
+  /** For carrying out an earlier preview: used instead of measuring the load and of choosing moves. */
+  readonly previewed?: { readonly loads: Loads; readonly planner: (layout: Layout) => readonly Move[] }
   readonly dryRun?: boolean | undefined
   /** Stops the run, and cancels its unfinished moves. */
   readonly signal?: AbortSignal
@@ -56,9 +58,9 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
   const { remote } = access
   // Fails early, before measuring the load, if the user lacks a right or another tool is moving partitions.
   await ownReassignments(remote)
-  const loads = await measureLoads(access, o.measureMs, o.signal)
+  const loads = o.previewed?.loads ?? (await measureLoads(access, o.measureMs, o.signal))
   // An unreachable goal fails here, before this run takes over from an earlier run.
-  let plan = await planOf(remote, o.goal, loads)
+  let plan = await planOf(remote, o, loads)
   if (o.dryRun || o.signal?.aborted) {
     o.onPlan?.(plan)
     checkNothingIsLeft(plan, o.goal)
@@ -76,7 +78,7 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
     cordoned = await cordon(remote, leaving)
     // Plans again if the plan may be stale: an earlier run may have started more moves before noticing the takeover,
     // and topics may have been created before the brokers were cordoned.
-    if (earlier.runId !== null || cordoned.length > 0) plan = await planOf(remote, o.goal, loads)
+    if (earlier.runId !== null || cordoned.length > 0) plan = await planOf(remote, o, loads)
     o.onPlan?.(plan)
     await o.beforeMoves?.()
     let rest = plan
@@ -87,7 +89,7 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
       if (outcome !== 'done' || (leaving.length === 0 && !execution.hasSkipped)) break
       // A broker that was down could not be cordoned, so it may have received replicas of new topics.
       cordoned = await cordon(remote, leaving)
-      rest = await planOf(remote, o.goal, loads)
+      rest = await planOf(remote, o, loads)
     }
     if (outcome === 'done') checkNothingIsLeft(rest, o.goal)
   } catch (error) {
@@ -147,7 +149,7 @@ async function ownReassignments(remote: Requests): Promise<ReadonlyMap<string, R
 }
 
 /** Plans as if the reassignments in progress were complete. */
-async function planOf(remote: Requests, goal: Goal, loads: Loads): Promise<Plan> {
+async function planOf(remote: Requests, { goal, previewed }: RebalanceOptions, loads: Loads): Promise<Plan> {
   // While a partition moves, the metadata lists its old and its new replicas together. A move may end or begin during
   // the survey, so the reassignments are read before and after the survey.
   const before = await ownReassignments(remote)
@@ -157,7 +159,8 @@ async function planOf(remote: Requests, goal: Goal, loads: Loads): Promise<Plan>
     brokers,
     partitions: partitions.map(each => ({ ...each, replicas: begun.get(nameOf(each))?.[end] ?? each.replicas }))
   })
-  const targets = new Map([...begun.values(), ...planMoves(layoutAt('to'), goal)].map(each => [nameOf(each), each.to]))
+  const planned = (previewed?.planner ?? planMoves)(layoutAt('to'), goal)
+  const targets = new Map([...begun.values(), ...planned].map(each => [nameOf(each), each.to]))
   const layout = layoutAt('from')
   const moves = layout.partitions.flatMap(each => {
     const to = targets.get(nameOf(each))

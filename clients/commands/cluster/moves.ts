@@ -2,7 +2,6 @@
 // clients work.
 import { randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
-import { plainBytes } from '../../../broker/config/units.ts'
 import { keepingAlive, systemClock } from '../../../broker/runtime/clock.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
@@ -11,6 +10,7 @@ import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts
 import { brokersFrom, checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
 import { stopRun } from '../../admin/balance/run-state.ts'
+import { parseThrottle, THROTTLE } from '../../admin/balance/throttle.ts'
 import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -39,7 +39,6 @@ interface Flags extends ConnectionFlags, OutputFlags {
   readonly fewerReplicas?: boolean
 }
 
-const RATE_MIN = 1024
 const HELP = `
 Ctrl-C, or --stop from any machine, cancels the unfinished moves and keeps the
 finished ones. Repeat the command to continue, or to change the throttle.`
@@ -95,7 +94,7 @@ function withMoveFlags(command: Command): Command {
   const measure = new Option('--measure <TIME>', 'how long the load is measured; 0s ignores the load')
   return withOutput(withConnection(command))
     .option('--dry-run', 'only show the plan')
-    .addOption(throttle.argParser(parsed('--throttle', parseRate)).default(parseRate('50MB'), '50MB'))
+    .addOption(throttle.argParser(parsed('--throttle', parseThrottle)).default(parseThrottle(THROTTLE), THROTTLE))
     .addOption(measure.argParser(parsed('--measure', parseDuration)).default(parseDuration('3s'), '3s'))
     .addOption(new Option('--stop', 'stop the running balance, drain, replace or move').conflicts('dryRun'))
     .addHelpText('after', HELP)
@@ -110,13 +109,6 @@ function parseReplicas(text: string): readonly BrokerId[] {
   const ids = text.split(',').map(each => parseNodeId(each.trim()))
   if (new Set(ids).size < ids.length) throw new MoldauError('ERR_USAGE', `'${text}' names a broker twice`)
   return ids
-}
-
-function parseRate(text: string): number {
-  if (text === 'off') return Number.POSITIVE_INFINITY
-  const bytes = plainBytes(text.replace(/\/s$/, ''))
-  if (/^\d{1,15}$/.test(bytes) && Number(bytes) >= RATE_MIN) return Number(bytes)
-  throw new MoldauError('ERR_USAGE', `'${text}' is not a rate of at least 1KB, such as 50MB, or off`)
 }
 
 async function run(goal: Goal, command: Command): Promise<void> {

@@ -1,9 +1,9 @@
 // Prints the plan of moldau cluster balance, drain and replace.
 import type { BrokerId } from '../../../protocol/types.ts'
-import { addedBy, bytesToCopy, type Move, nameOf, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
+import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../admin/balance/figures.ts'
+import { addedBy, bytesToCopy, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
 import type { Plan } from '../../admin/balance/run.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import { note, printable, printLine, printTable } from '../base/print.ts'
 
 const MOVES_SHOWN = 20
@@ -37,17 +37,14 @@ export function printPlan(plan: Plan, rate: number): void {
 }
 
 export function warnOfLowRate({ moves }: Plan, rate: number): void {
-  const endless = moves.filter(move => move.bytesIn * addedBy(move).length >= rate)
+  const endless = endlessMoves(moves, rate)
   if (endless.length === 0) return
   note(`moldau: ${namesText(endless)} cannot catch up with new records at ${bytesText(rate)}/s; raise --throttle`)
 }
 
-function printBrokers({ layout: { brokers, partitions }, moves }: Plan): void {
-  const targets = new Map(moves.map(move => [nameOf(move), move.to]))
-  const planned = partitions.map(each => {
-    const replicas = targets.get(nameOf(each))
-    return replicas === undefined ? each : { ...each, replicas, leader: replicas[0]! }
-  })
+function printBrokers({ layout, moves }: Plan): void {
+  const { brokers, partitions } = layout
+  const planned = partitionsAfter(layout, moves)
   const cells = brokers.map(({ id, rack, machine, isLive }) => {
     const after = figuresOf(id, planned)
     const figures = figuresOf(id, partitions).map((before, index) => changeText(before, after[index]!))
@@ -57,25 +54,8 @@ function printBrokers({ layout: { brokers, partitions }, moves }: Plan): void {
 }
 
 function figuresOf(id: BrokerId, partitions: readonly PartitionFacts[]): readonly string[] {
-  const held = partitions.filter(each => each.replicas.includes(id))
-  const bytes = held.reduce((sum, each) => sum + each.bytes, 0)
-  const load = held.reduce((sum, each) => sum + (each.leader === id ? each.load : each.bytesIn), 0)
-  return [
-    `${held.filter(each => each.leader === id).length}`,
-    `${held.length}`,
-    bytesText(bytes),
-    `${bytesText(load)}/s`
-  ]
-}
-
-/** Returns the bytes that the busiest broker sends or receives. */
-function busiestBytes(moves: readonly Move[]): number {
-  const copies = moves.flatMap(move => addedBy(move).map(receiver => ({ ...move, receiver })))
-  const lists = [
-    ...groupedBy(copies, each => each.leader).values(),
-    ...groupedBy(copies, each => each.receiver).values()
-  ]
-  return Math.max(0, ...lists.map(list => list.reduce((sum, each) => sum + each.bytes, 0)))
+  const { leaders, replicas, bytes, load } = shareOf(id, partitions)
+  return [`${leaders}`, `${replicas}`, bytesText(bytes), `${bytesText(load)}/s`]
 }
 
 function changeText(before: string, after: string): string {

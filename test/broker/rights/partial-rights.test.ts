@@ -1,5 +1,6 @@
 // Requests of a user who has rights on the resources called `open`, and none on those called `hidden`.
 import { type Test, test } from 'tap'
+import { recordOnce } from '../../../broker/metrics/lag-recorder.ts'
 import { bitOf } from '../../../broker/security/acls/rules.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
@@ -79,7 +80,12 @@ test('a user can neither use nor close the fetch session of another user', async
 })
 
 test('lists, cursors and counts in responses omit resources that the user may not describe', async t => {
-  const { alice, admin, ids } = await withOpen(t, 'DESCRIBE TOPIC', 'DESCRIBE GROUP', 'DESCRIBE TRANSACTIONAL_ID')
+  const { alice, admin, ids, active } = await withOpen(
+    t,
+    'DESCRIBE TOPIC',
+    'DESCRIBE GROUP',
+    'DESCRIBE TRANSACTIONAL_ID'
+  )
   await admin.send(offsetCommit, 8, { groupId: 'open', topics: [{ name: 'hidden', partitions: [{}] }] })
   const producer = await admin.send(initProducerId, 4, { transactionalId: 'open', transactionTimeoutMs: 60_000 })
   const topics = ['open', 'hidden'].map(name => ({ name, partitions: [0] }))
@@ -102,7 +108,12 @@ test('lists, cursors and counts in responses omit resources that the user may no
   ]
   t.strictSame((await alice.send(describeCluster, 2, { includeMeasures: true })).measures, [])
   t.equal((await alice.send(describeCluster, 2, { includePlacement: true })).traffic, null)
+  const details = { includeDetails: true, includeTrafficHistory: true, lagHistoryOf: 'open' }
+  await recordOnce(active)
+  shows(t, await alice.send(describeCluster, 2, details), { details: [], trafficHistory: [], lagHistory: [] })
   await addAcls(admin, [aclOf('DESCRIBE CLUSTER')])
+  t.strictSame((await alice.send(describeCluster, 2, { lagHistoryOf: 'hidden' })).lagHistory, [])
+  responses.push(await alice.send(describeCluster, 2, { lagHistoryOf: 'open' }))
   responses.push(await alice.send(describeCluster, 2, { includeMeasures: true }))
   responses.push(await alice.send(describeCluster, 2, { includePlacement: true }))
   // The random ids that the user may see are removed, because they can contain `__`, the prefix of internal topics.

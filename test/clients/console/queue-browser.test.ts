@@ -11,7 +11,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     Object.entries(QUEUE_SETTINGS).map(each => each.join('='))
   )
   await Stage.use(bootstrap, 'orders', async stage => {
-    await stage.fill(['<b>first</b>'])
+    await stage.fill([`<b>first</b>${'x'.repeat(300)}`])
     const next = stage.worker()
     const job = await next()
     const page = await openPage(t, `${address}/#/groups/orders`)
@@ -29,6 +29,10 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
       .getByText('Nothing has changed yet. Every other group that reads orders sees these records again.')
       .waitFor()
     await page.getByText('<b>first</b>').waitFor()
+    await page.setViewportSize({ width: 375, height: 500 })
+    const fits = `[...document.querySelectorAll('dialog, dialog .scroll')].every(each => each.scrollWidth <= each.clientWidth)
+      && document.querySelector('dialog footer button').getBoundingClientRect().bottom <= innerHeight`
+    t.equal(await page.evaluate(fits), true, 'the dialog fits a small window')
     await page.getByRole('button', { name: 'Send 1 record back' }).click()
     await page.getByText('Sent 1 record back.').waitFor()
     shows(t, await next(), { offset: 1, text: job.text })

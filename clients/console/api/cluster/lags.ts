@@ -6,12 +6,7 @@ import { type ListedGroup, lagOf, listedGroups } from '../../../remote/groups.ts
 import type { Remote } from '../../../remote/remote.ts'
 import { keyOf } from '../../../remote/topics.ts'
 import type { Group } from '../../contract/groups.ts'
-
-interface Point {
-  readonly atMs: number
-  readonly lag: number
-  readonly behindMs: number | null
-}
+import { joined, type LagPoint } from './history.ts'
 
 export interface GroupLag extends Omit<ListedGroup, 'committed'> {
   readonly lag: number | null
@@ -26,7 +21,7 @@ interface Behind extends TopicPartition {
   readonly lag: number
 }
 
-const POINTS_MAX = 360
+const POINTS_MAX = 720
 /** The maximum number of partitions whose time lag is measured in one pass, because each measurement fetches a batch.
  *  The partitions with the most unread records come first. */
 const TIMES_MAX = 200
@@ -38,7 +33,7 @@ const DEVIATIONS = 4
 
 export class Lags {
   #groups: readonly GroupLag[] = []
-  readonly #points = new Map<string, Point[]>()
+  readonly #points = new Map<string, LagPoint[]>()
   /** For each group and partition, the offset and timestamp of the next record that the group will read. */
   #times = new Map<string, { readonly offset: Offset; readonly timestamp: TimestampMs }>()
 
@@ -105,8 +100,9 @@ export class Lags {
     return isSteady(points) ? 0 : ((last.lag - first.lag) * 1000) / (last.atMs - first.atMs)
   }
 
-  seriesOf(group: string): Group['lagSeries'] {
-    const points = this.#points.get(group) ?? []
+  /** `recorded` fills the times without measurements. */
+  seriesOf(group: string, recorded: readonly LagPoint[] = []): Group['lagSeries'] {
+    const points = joined(recorded, this.#points.get(group) ?? [])
     return {
       atMs: points.map(each => each.atMs),
       lag: points.map(each => each.lag),
@@ -136,10 +132,10 @@ export class Lags {
 /** The lag of a healthy group rises and falls with its batches and commits. So it counts as changing only if all of the
  *  last third of the points lie clearly above or below all of the first third. A lag that grows while the oldest unread
  *  record gets no older is also steady: the group gets more records, and handles them as soon as before. */
-function isSteady(points: readonly Point[]): boolean {
+function isSteady(points: readonly LagPoint[]): boolean {
   const third = Math.ceil(points.length / 3)
   const [early, late] = [points.slice(0, third), points.slice(-third)]
-  const gap = (low: readonly Point[], high: readonly Point[], key: 'lag' | 'behindMs'): number =>
+  const gap = (low: readonly LagPoint[], high: readonly LagPoint[], key: 'lag' | 'behindMs'): number =>
     Math.min(...high.map(each => each[key] ?? Infinity)) - Math.max(...low.map(each => each[key] ?? -Infinity))
   const noise = DEVIATIONS * Math.sqrt(Math.min(...points.map(each => each.lag)) + 1)
   const grows = gap(early, late, 'lag') > noise && gap(early, late, 'behindMs') > 0
@@ -148,7 +144,7 @@ function isSteady(points: readonly Point[]): boolean {
   return !grows && !shrinks
 }
 
-function isAlwaysFalling(points: readonly Point[]): boolean {
+function isAlwaysFalling(points: readonly LagPoint[]): boolean {
   return points.every((each, index) => each.lag < (points[index - 1]?.lag ?? Infinity))
 }
 

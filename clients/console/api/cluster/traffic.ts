@@ -8,6 +8,7 @@ import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import type { Series } from '../../contract/contract.ts'
+import { joined, type TrafficPoint } from './history.ts'
 
 export type Measures = ResponseOf<typeof describeCluster>['measures'][number]
 
@@ -28,12 +29,6 @@ interface Measured {
   readonly measures: Measures
 }
 
-interface Point extends Rates {
-  readonly atMs: number
-  readonly produceMedianMs: number | null
-  readonly produceP99Ms: number | null
-}
-
 const NONE: Rates = { recordsIn: 0, bytesIn: 0, bytesOut: 0 }
 const TIMEOUT_MS = 3000
 /** One hour of measurements at the usual interval. */
@@ -43,7 +38,7 @@ const GAP_MS = 30_000
 
 export class Traffic {
   readonly #last = new Map<BrokerId, Measured>()
-  readonly #points: Point[] = []
+  readonly #points: TrafficPoint[] = []
   #brokers: ReadonlyMap<BrokerId, BrokerRates> = new Map()
   #topics: ReadonlyMap<string, Rates> = new Map()
 
@@ -95,7 +90,8 @@ export class Traffic {
     if (this.#points.length > POINTS_MAX) this.#points.shift()
   }
 
-  series(): Series {
+  /** `recorded` fills the times without measurements. */
+  series(recorded: readonly TrafficPoint[] = []): Series {
     const series: Series = {
       atMs: [],
       recordsIn: [],
@@ -105,7 +101,7 @@ export class Traffic {
       produceP99Ms: []
     }
     let beforeMs: number | null = null
-    for (const point of this.#points) {
+    for (const point of joined(recorded, this.#points)) {
       const { atMs } = point
       if (beforeMs !== null && atMs - beforeMs > GAP_MS) add(series, { atMs: beforeMs + 1 })
       add(series, point)
@@ -116,7 +112,7 @@ export class Traffic {
 }
 
 /** Adds a point. Missing values become gaps. */
-function add(series: Series, point: Partial<Point> & Pick<Point, 'atMs'>): void {
+function add(series: Series, point: Partial<TrafficPoint> & Pick<TrafficPoint, 'atMs'>): void {
   series.atMs.push(point.atMs)
   series.recordsIn.push(point.recordsIn ?? null)
   series.bytesIn.push(point.bytesIn ?? null)

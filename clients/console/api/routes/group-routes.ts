@@ -4,7 +4,8 @@ import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
 import { groupReport } from '../../../admin/group-report.ts'
-import { applySeek, parseShift, parseTopicChoice, planSeek } from '../../../admin/group-seek.ts'
+import { applySeek, parseShift, planSeek } from '../../../admin/group-seek.ts'
+import { parseTopicChoice } from '../../../admin/partitions/choice.ts'
 import { redrive } from '../../../admin/redrive.ts'
 import { ofGroup, settingsOf } from '../../../remote/configs.ts'
 import { unlessDenied } from '../../../remote/denied.ts'
@@ -23,6 +24,7 @@ import {
 } from '../../contract/groups.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { describedSettings } from '../cluster/described-settings.ts'
+import { lagHistory } from '../cluster/history.ts'
 import { Done, type Route, route } from './route.ts'
 
 const Named = Type.Object({ group: Type.String() })
@@ -140,10 +142,11 @@ function appliesTo(type: string, setting: string): boolean {
 
 async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
   const remote = await cluster.remote()
-  const [info, [settings], lags] = await Promise.all([
+  const [info, [settings], lags, recorded] = await Promise.all([
     groupReport(remote, name),
     unlessDenied(settingsOf(remote, [ofGroup(name)]), []),
-    cluster.measuredLags()
+    cluster.measuredLags(),
+    cluster.mayDescribeCluster ? lagHistory(remote, name) : []
   ])
   const nowMs = Date.now()
   const partitions = info.partitions.map(({ nextTimestamp, ...each }) => ({
@@ -165,7 +168,7 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
     lag: known.length === 0 ? null : known.reduce((sum, each) => sum + (each.lag ?? 0), 0),
     behindMs: known.length === 0 ? null : Math.max(...known.map(each => each.behindMs ?? 0)),
     trend: lags.trendOf(name),
-    lagSeries: lags.seriesOf(name),
+    lagSeries: lags.seriesOf(name, recorded),
     history: [...info.rebalances]
   }
 }

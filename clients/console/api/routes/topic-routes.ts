@@ -66,7 +66,7 @@ export const topicRoutes: readonly Route[] = [
       const shown = rows.slice(offset, offset + limit)
       const byName = new Map(topics.map(each => [each.name, each]))
       const contents = await contentsOf(
-        await cluster.remote(),
+        await cluster.reader(),
         shown.map(each => byName.get(each.topic)!)
       )
       return { total: rows.length, topics: shown.map((each, index) => ({ ...each, ...contents[index]! })) }

@@ -1,0 +1,15 @@
+// The throttle of moves, as people type it.
+import { plainBytes } from '../../../broker/config/units.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+
+/** The default. */
+export const THROTTLE = '50MB'
+const RATE_MIN = 1024
+
+/** Returns bytes per second, or Infinity for `off`. */
+export function parseThrottle(text: string): number {
+  if (text === 'off') return Number.POSITIVE_INFINITY
+  const bytes = plainBytes(text.replace(/\/s$/, ''))
+  if (/^\d{1,15}$/.test(bytes) && Number(bytes) >= RATE_MIN) return Number(bytes)
+  throw new MoldauError('ERR_USAGE', `'${text}' is not a rate of at least 1KB, such as 50MB, or off`)
+}
