@@ -19,7 +19,16 @@ export function handleOutputFailures(): void {
   process.on('exit', code => {
     if (hasFailed && code === 0) process.exitCode = 1
   })
-  if (fstatSync(process.stdout.fd).isFile()) process.stdout._write = writeWhole
+  if (isOutputAFile()) process.stdout._write = writeWhole
+}
+
+function isOutputAFile(): boolean {
+  try {
+    return fstatSync(process.stdout.fd).isFile()
+  } catch {
+    // Windows has no status for some consoles and pipes.
+    return false
+  }
 }
 
 /** Node.js does not notice when a file takes only a part of a write, as the last write before a full disk does. */

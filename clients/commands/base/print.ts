@@ -66,8 +66,9 @@ export function printable(text: string): string {
   })
 }
 
+/** Keeps line breaks, and the tabs at which programs split the output of Kafka's scripts. */
 function printableLines(text: string): string {
-  return text.split('\n').map(printable).join('\n')
+  return text.replace(/[^\t\n]+/g, printable)
 }
 
 /** JSON.stringify escapes only the control characters below the space. The result is the same JSON value. */
