@@ -3,15 +3,13 @@
 import net from 'node:net'
 
 const links = new Map<string, number>(Object.entries(JSON.parse(process.env.LINK_PORTS ?? '{}')))
-const connect = net.connect
+const connect = net.Socket.prototype.connect as (...all: unknown[]) => net.Socket
 
-net.connect = ((...args: unknown[]) => {
-  const [options, ...rest] = args
-  if (typeof options !== 'object' || options === null) return (connect as (...all: unknown[]) => net.Socket)(...args)
-  const { host, port } = options as { host?: string; port?: number }
-  const proxied = links.get(`${host}:${port}`)
-  return (connect as (...all: unknown[]) => net.Socket)(
-    proxied === undefined ? options : { ...options, host: '127.0.0.1', port: proxied },
-    ...rest
-  )
-}) as typeof net.connect
+// A broker makes its sockets itself, so replacing net.connect would not reach them.
+net.Socket.prototype.connect = function (this: net.Socket, options: unknown, ...rest: unknown[]): net.Socket {
+  // net.connect passes its arguments on as one array.
+  const [given, ...more] = Array.isArray(options) ? options : [options, ...rest]
+  const proxied = links.get(`${given?.host}:${given?.port}`)
+  if (proxied === undefined) return connect.call(this, options, ...rest)
+  return connect.call(this, { ...given, host: '127.0.0.1', port: proxied }, ...more)
+}

@@ -6,7 +6,7 @@ import { bytesText } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
 import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
 import { ROOM_ADVICE } from './disks.ts'
-import { certificatesOf, expiryFindings } from './expiry.ts'
+import { certificatesOf, expiryFindings, hasExpired, RENEWAL_ADVICE } from './expiry.ts'
 import { type Finding, listed, type NamedFinding, named } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
@@ -18,7 +18,10 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
   const rejected = addressCauses(survey, state, 'rejected')
   const out = outCauses(survey, state)
   const contact = [...rejected, ...named('voters', contactCauses(survey, state))]
-  const certificates = named('certificates', expiryFindings(expired, survey.atMs))
+  const certificates = named('certificates', [
+    ...expiryFindings(expired, survey.atMs),
+    ...rejectedByBrokers(survey, state)
+  ])
   const disks = named('disks', fullDisks(survey))
   const rest = [...contact, ...named('addresses', waitingCauses(state)), ...addressCauses(survey, state, 'other')]
   // A certificate or a disk cannot explain why a port is closed, but it can explain a lack of contact.
@@ -129,7 +132,7 @@ function evidenceOf(survey: Survey, { id, condition }: NodeState): string {
   const visit = survey.visits.find(each => each.id === id)
   const reach = visit?.reach
   if (visit && reach === 'refused') return `no process listens at ${addressText(visit.address)}`
-  if (visit && reach === 'silent') return `${addressText(visit.address)} only accepts connections`
+  if (visit && reach === 'silent') return `${addressText(visit.address)} accepts connections, but is silent`
   if (visit && (reach === 'unreachable' || reach === 'unresolved'))
     return `${addressText(visit.address)}: ${listenerProblem(reach)}`
   const probes = statusesOf(survey).flatMap(each => each.controllers.filter(({ nodeId }) => nodeId === id))
@@ -155,12 +158,12 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
     }
   }
   if (state.hasController) {
-    return having(state, 'cut off').map(({ id, isFenced }): Finding => {
+    return having(state, 'cut off').map(({ id, isFenced, isVoter }): Finding => {
       const { text, advice } = explain(failed.filter(each => each.from === id))
       return {
         level: isFenced ? 'warning' : 'problem',
         text: `broker ${id} is cut off: it answers here, but has no contact with the controller${text}`,
-        advice: `${advice}; broker ${id} rejoins by itself`
+        advice: `${advice}; broker ${id} rejoins by itself${isVoter ? '; stop no other voter meanwhile' : ''}`
       }
     })
   }
@@ -171,6 +174,24 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
       ? advice
       : 'an election takes some seconds; if it takes longer, check that a majority of the voters run and reach each other'
   return [{ level: 'problem', text: `the cluster has no controller${text}`, advice: `${next}; ${KEEP_THE_DATA}` }]
+}
+
+/** Controllers that no broker can connect to because of TLS or the login, and that cannot say so themselves. */
+function rejectedByBrokers(survey: Survey, { nodes }: Nodes): readonly Finding[] {
+  const probes = statusesOf(survey).flatMap(each => each.controllers)
+  const isExplained = (id: number): boolean =>
+    survey.visits.some(each => each.id === id && (each.view !== null || each.reach === 'rejected'))
+  return nodes.flatMap(({ id }): Finding[] => {
+    const own = probes.filter(each => each.nodeId === id)
+    const rejection = own.find(each => each.outcome === 'rejected')
+    if (rejection === undefined || isExplained(id) || own.some(each => each.outcome === 'answered')) return []
+    if (hasExpired(rejection.reason)) {
+      const text = `the certificate of node ${id} has expired, so the other nodes cannot connect to ${rejection.address}`
+      return [{ level: 'problem', text, advice: RENEWAL_ADVICE }]
+    }
+    const advice = `check the certificates and logins of the controller listener on node ${id} and on the brokers`
+    return [{ level: 'problem', text: `the brokers cannot connect to node ${id}: ${rejection.reason}`, advice }]
+  })
 }
 
 function waitingCauses(state: Nodes): readonly Finding[] {

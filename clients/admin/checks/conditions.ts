@@ -2,7 +2,16 @@
 import type { Address } from '../../../broker/net/network.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { addressText } from '../../remote/addresses.ts'
-import { isHeard, type Survey, statusesOf, unheardMs, type View, type Visit, viewsOf } from './observations.ts'
+import {
+  FETCH_GAP_MS,
+  isHeard,
+  type Survey,
+  statusesOf,
+  unheardMs,
+  type View,
+  type Visit,
+  viewsOf
+} from './observations.ts'
 
 /**
  * - `down`: its ports refuse connections.
@@ -48,6 +57,9 @@ export interface Nodes {
 
 /** A node that the controller has not heard for this long has lost contact. Shorter gaps occur in elections. */
 export const LOST_CONTACT_MS = 2000
+
+/** The same for a broker that shows no other sign of it, and that may only be busy. */
+const SURELY_LOST_MS = 5000
 
 export const isOut = ({ condition }: NodeState): boolean => condition === 'down' || condition === 'not responding'
 
@@ -133,10 +145,7 @@ function ofBroker(survey: Survey, { id, reach, view }: Visit, isFenced: boolean,
   const silentMs = unheardMs(survey.quorum, id)
   if (view !== null) {
     if (!hasController) return 'running'
-    const isWithout = view.controllerId < 0
-    const hasLostContact =
-      silentMs === null ? isWithout : silentMs > LOST_CONTACT_MS && (isWithout || isFenced || Number.isFinite(silentMs))
-    return hasLostContact ? 'cut off' : isFenced ? 'fenced' : 'running'
+    return hasLostContact(view, silentMs, isFenced) ? 'cut off' : isFenced ? 'fenced' : 'running'
   }
   if (reach === 'rejected') return 'not reachable from here'
   const isServing = hasController && !isFenced
@@ -148,6 +157,15 @@ function ofBroker(survey: Survey, { id, reach, view }: Visit, isFenced: boolean,
   const hasWitness = silentMs !== null || outcomes.length > 0
   if (isServing && !hasWitness && reach !== 'silent') return 'not reachable from here'
   return reach === 'refused' || outcomes.includes('refused') ? 'down' : 'not responding'
+}
+
+function hasLostContact({ controllerId, status: [status] }: View, silentMs: number | null, isFenced: boolean): boolean {
+  if (silentMs === null) return controllerId < 0
+  if (status?.controllers.some(each => each.nodeId === status.leaderId && each.outcome !== 'answered'))
+    return silentMs >= FETCH_GAP_MS
+  if (controllerId < 0 || isFenced) return silentMs > LOST_CONTACT_MS
+  // A new controller has not heard from anyone yet.
+  return silentMs > SURELY_LOST_MS && Number.isFinite(silentMs)
 }
 
 function ofController(survey: Survey, id: BrokerId): Condition {

@@ -20,8 +20,10 @@ export function named(check: string, findings: readonly Finding[]): readonly Nam
   return findings.map(each => ({ check, ...each }))
 }
 
+const NOT_CHECKED = ' were not checked: '
+
 export function unchecked(check: string, reason: string): Finding {
-  return { level: 'warning', text: `${check} were not checked: ${reason}`, isUnchecked: true }
+  return { level: 'warning', text: check + NOT_CHECKED + reason, isUnchecked: true }
 }
 
 /** A fault in one of these can cause the faults in the following ones. */
@@ -37,7 +39,19 @@ export function ordered(causes: readonly NamedFinding[], others: readonly NamedF
     if (level === 'problem') return placeIn(PROBLEMS, check)
     return level === 'ok' ? 300 : isUnchecked ? 200 : 100 + placeIn(WARNINGS, check)
   }
-  return [...causes, ...others.toSorted((a, b) => rankOf(a) - rankOf(b))]
+  return [...causes, ...joined(others).toSorted((a, b) => rankOf(a) - rankOf(b))]
+}
+
+/** Makes one finding of the checks that were left out for the same reason. */
+function joined(findings: readonly NamedFinding[]): readonly NamedFinding[] {
+  const reasonOf = ({ text }: Finding): string => text.slice(text.indexOf(NOT_CHECKED))
+  return findings.flatMap(finding => {
+    if (!finding.isUnchecked) return finding
+    const same = findings.filter(each => each.isUnchecked && reasonOf(each) === reasonOf(finding))
+    if (same[0] !== finding) return []
+    const subjects = same.map(({ text }) => text.slice(0, text.indexOf(NOT_CHECKED))).join(', ')
+    return { ...finding, text: subjects.replace(/, (?!.*(, | and ))/, ' and ') + reasonOf(finding) }
+  })
 }
 
 /** Formats a list as "orders-0, orders-1 and 5 more". */

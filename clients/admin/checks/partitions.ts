@@ -20,12 +20,10 @@ export async function checkPartitions(
 ): Promise<readonly Finding[]> {
   // Internal topics are sorted last, because a finding names only the first few partitions.
   const topics = [...(await topicsOf(remote, null))].sort((a, b) => Number(a.isInternal) - Number(b.isInternal))
-  const { brokers } = await remote.any(describeCluster, { includePlacement: true })
   const all = topics.flatMap(({ name, partitions }) =>
     partitions.map(each => ({ ...each, name: `${name}-${each.partition}` }))
   )
-  if (!found.hasController)
-    return [...stranded(all, found.nodes), unchecked('in-sync replicas', 'there is no controller')]
+  if (!found.hasController) return withoutController(all, found.nodes)
   const behind = all.filter(each => each.isr.length < each.replicas.length)
   const reading = settingsOf(
     remote,
@@ -41,6 +39,7 @@ export async function checkPartitions(
       .map((each, index) => [each.name, Number(settings?.[index]?.[0]?.value ?? 1)])
   )
   const full = statusesOf(found.survey).flatMap(each => (each.fullDirectories.length > 0 ? [each.nodeId] : []))
+  const { brokers } = await remote.any(describeCluster, { includePlacement: true })
   const machines = new Set(brokers.map(each => each.machine ?? each.brokerId)).size
   return partitionFindings({ all, behind, topics, minimum, nodes: found.nodes, full, machines })
 }
@@ -58,17 +57,29 @@ interface Observed {
   readonly machines: number
 }
 
-/** Partitions whose leader has gone, and for which the metadata name no other. */
+/** Partitions whose leader has gone, and for which the metadata name no other. A leader that is only silent may still
+ *  serve other clients. */
 function stranded(all: readonly Named[], nodes: readonly NodeState[]): readonly Finding[] {
+  const out = nodes.filter(each => isOut(each) && all.some(({ leader }) => leader === each.id))
+  const names = all.filter(({ leader }) => out.some(each => each.id === leader)).map(each => each.name)
+  const what = out.every(each => each.condition === 'down')
+    ? 'is down, so neither writes nor reads succeed'
+    : 'does not respond'
+  const text = `${plural(names.length, 'partition')} with a leader that ${what}: ${listed(names)}`
+  return names.length === 0 ? [] : [{ level: 'problem', text }]
+}
+
+/** Only a controller can take a replica out of the in-sync replicas, and until then the leader waits for it. */
+function withoutController(all: readonly Named[], nodes: readonly NodeState[]): readonly Finding[] {
   const out = new Set(nodes.filter(isOut).map(each => each.id))
-  const names = all.filter(each => out.has(each.leader)).map(each => each.name)
-  if (names.length === 0) return []
-  const count = `${names.length} of ${plural(all.length, 'partition')} ${names.length === 1 ? 'has' : 'have'}`
+  const names = all
+    .filter(({ leader, isr }) => leader >= 0 && !out.has(leader) && isr.some(id => out.has(id)))
+    .map(each => each.name)
+  const text = `${plural(names.length, 'partition')} in which writes with acks=all wait for a missing replica: ${listed(names)}`
   return [
-    {
-      level: 'problem',
-      text: `${count} a leader that does not respond, so neither writes nor reads succeed: ${listed(names)}`
-    }
+    ...stranded(all, nodes),
+    ...(names.length === 0 ? [] : [{ level: 'problem', text } as const]),
+    unchecked('in-sync replicas', 'there is no controller')
   ]
 }
 

@@ -8,6 +8,7 @@ import type { Finding } from './finding.ts'
 export async function checkRights(remote: Remote): Promise<readonly Finding[]> {
   const { errorCode } = await remote.any(describeLogDirs, { topics: [] })
   if (errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return []
-  const text = 'this user may not describe the cluster: clocks, disks, and hidden topics and groups are not checked'
+  const text =
+    'this user may not describe the cluster: voters, clocks, disks, and hidden topics and groups are not checked'
   return [{ level: 'warning', text, advice: 'run moldau doctor as an administrator' }]
 }

@@ -11,7 +11,16 @@ import { settingsOf } from '../../remote/configs.ts'
 import { metadataQuorum } from '../../remote/quorum.ts'
 import { NoBrokerError, type Remote, type RemoteOptions } from '../../remote/remote.ts'
 import { afterWaiting } from '../../remote/what-answers.ts'
-import { FETCH_GAP_MS, isHeard, type QuorumReading, type Survey, type View, type Visit } from './observations.ts'
+import { hasSignOfLife } from './conditions.ts'
+import {
+  FETCH_GAP_MS,
+  isHeard,
+  type QuorumReading,
+  type Survey,
+  type View,
+  type Visit,
+  viewsOf
+} from './observations.ts'
 
 /** How long a node may send nothing before it counts as not responding. */
 export const SILENCE_MS = 1000
@@ -38,28 +47,46 @@ export async function surveyOf(remote: Remote, silenceMs = SILENCE_MS): Promise<
     quorum: first,
     atMs: Date.now()
   }
-  if (!needsSecondReading(survey)) return survey
+  const witness = secondWitness(survey)
+  if (witness === null) return await revisited(survey, visit)
   await pause(Math.max(0, beganMs + FETCH_GAP_MS + 100 - performance.now()))
-  const informed = visits.find(each => (each.view?.controllerId ?? -1) >= 0)?.address ?? remote.address
-  return { ...survey, quorum: await quorumAt(remote, first ? remote.address : informed, silenceMs / 3) }
+  return await revisited({ ...survey, quorum: await quorumAt(remote, witness, silenceMs / 3) }, visit)
+}
+
+/** A broker that was silent although others hear from it gets a second chance, because it may have been busy. */
+async function revisited(survey: Survey, visit: (id: BrokerId, address: Address) => Promise<Visit>): Promise<Survey> {
+  const visits = survey.visits.map(async each =>
+    each.reach === 'silent' && hasSignOfLife(survey, each.id) ? await visit(each.id, each.address) : each
+  )
+  return { ...survey, visits: await Promise.all(visits) }
 }
 
 function isAt({ address }: Visit, { host, port }: Address): boolean {
   return address.host === host && address.port === port
 }
 
-/** A node that has died a moment ago looks like one that runs at another address, until the controller misses its next
- *  fetch. And a bootstrap broker that is cut off cannot ask the controller, but other brokers can. */
-function needsSecondReading({ visits, quorum, bootstrapView }: Survey): boolean {
-  if (quorum === 'denied') return false
-  const views = [bootstrapView, ...visits.flatMap(each => each.view ?? [])]
-  if (quorum === null) return bootstrapView.controllerId < 0 && views.some(each => each.controllerId >= 0)
-  const probes = views.flatMap(each => each.status[0]?.controllers ?? [])
-  const missed = [
-    ...visits.filter(each => each.view === null).map(each => each.id),
-    ...probes.filter(each => each.outcome !== 'answered').map(each => each.nodeId)
-  ]
-  return missed.some(id => isHeard(quorum, id))
+/** Returns the broker through which the controller is to be asked once more, if that is needed. A node that has died a
+ *  moment ago looks like one that runs at another address, until the controller misses its next fetch. And a bootstrap
+ *  broker that is cut off cannot ask the controller, but other brokers can. */
+function secondWitness(survey: Survey): Address | null {
+  const { visits, quorum, bootstrap, bootstrapView } = survey
+  if (quorum === 'denied') return null
+  const failedIn = (view: View) => (view.status[0]?.controllers ?? []).filter(each => each.outcome !== 'answered')
+  const unanswered = visits.filter(each => each.view === null).map(each => each.id)
+  if (quorum !== null) {
+    const missed = [
+      ...unanswered,
+      ...viewsOf(survey)
+        .flatMap(failedIn)
+        .map(each => each.nodeId)
+    ]
+    return missed.some(id => isHeard(quorum, id)) ? bootstrap : null
+  }
+  const hasController = (view: View): boolean =>
+    view.controllerId >= 0 &&
+    !unanswered.includes(view.controllerId) &&
+    failedIn(view).every(each => each.nodeId !== view.status[0]?.leaderId)
+  return visits.find(({ view }) => view !== null && view !== bootstrapView && hasController(view))?.address ?? null
 }
 
 async function visitOf(remote: Remote, id: BrokerId, address: Address, clusterId: string, silenceMs: number) {

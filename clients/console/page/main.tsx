@@ -1,16 +1,16 @@
 // The layout shared by all views, and the choice of the view for each URL.
 import { render } from 'preact'
-import type { Overview } from '../contract/contract.ts'
+import type { Overview } from '../contract/nodes.ts'
 import { Empty, Loading } from './components/ui.tsx'
 import { GroupPage } from './groups/group.tsx'
 import { GroupsPage } from './groups/groups.tsx'
+import { Outage } from './outage.tsx'
 import { OverviewPage } from './overview.tsx'
 import { Account, LoginPage } from './security/login.tsx'
 import { SecurityPage } from './security/security.tsx'
-import { useData, useLost } from './state/api.ts'
+import { useData } from './state/api.ts'
 import { linkTo, type Place, usePlace } from './state/router.ts'
 import { CallerContext, useSession } from './state/session.ts'
-import { time } from './text/format.ts'
 import { TopicPage } from './topics/topic.tsx'
 import { TopicsPage } from './topics/topics.tsx'
 
@@ -41,7 +41,6 @@ function Page() {
 
 function Console() {
   const place = usePlace()
-  const lost = useLost()
   const [section = ''] = place.path
   const overview = useData<Overview>('overview', section === '' ? OVERVIEW_MS : ELSEWHERE_MS)
   return (
@@ -67,12 +66,8 @@ function Console() {
         )}
         <Account />
       </header>
-      {lost !== null && (
-        <p class="notice problem" role="alert">
-          The broker has not responded since {time(lost).slice(11)}. This page shows older data and tries again.
-        </p>
-      )}
       <main id="content" tabindex={-1}>
+        <Outage isOverview={section === ''} />
         <View place={place} overview={overview} />
       </main>
       <footer class="muted page">Time zone: {Intl.DateTimeFormat().resolvedOptions().timeZone}</footer>

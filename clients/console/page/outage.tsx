@@ -7,7 +7,7 @@ import { capital, time } from './text/format.ts'
 
 type Node = NodeList['nodes'][number]
 
-const EVERY_MS = 3000
+const EVERY_MS = 5000
 
 /** The overview lists the causes itself. */
 export function Outage({ isOverview }: { isOverview: boolean }) {

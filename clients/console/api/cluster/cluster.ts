@@ -65,7 +65,7 @@ export class ClusterAccess {
     }
   )
   readonly state = new Cached(5000, async () => await clusterState(await this.reader(), await this.nodes.get()))
-  readonly topics = new Cached(5000, async () => await topicsOf(await this.remote(), null))
+  readonly topics = new Cached(5000, async () => await topicsOf(await this.reader(), null))
   /** Null if the caller may not describe the cluster. */
   readonly sizes = new Cached(10_000, async () =>
     this.mayDescribeCluster ? await topicSizes(await this.reader()) : null
@@ -227,13 +227,17 @@ export class ClusterAccess {
   /** Returns the findings apart from the causes. Findings about groups are not cached, so that they agree with the list
    *  of groups. */
   async findings(): Promise<readonly NamedFinding[]> {
-    const [checked, lags, { causes }] = await Promise.all([this.#checked.get(), this.measuredLags(), this.nodes.get()])
+    const [checked, lags, { causes, hasController }] = await Promise.all([
+      this.#checked.get(),
+      this.measuredLags(),
+      this.nodes.get()
+    ])
     const problem = this.#lagProblem
     const ofGroups =
       problem === null
         ? groupFindings(lags)
         : causes.length > 0
-          ? [unchecked('groups', problem)]
+          ? [unchecked('groups', hasController ? problem : 'there is no controller')]
           : [{ level: 'problem', text: `the positions of the groups cannot be read: ${problem}` } as const]
     // An expired certificate of a key store is among the causes.
     const certificates = this.certificates.filter(each => each.store !== 'key' || each.notAfterMs >= Date.now())
@@ -247,8 +251,9 @@ export class ClusterAccess {
   async #check(): Promise<readonly NamedFinding[]> {
     const [reader, found] = [await this.reader(), await this.nodes.get()]
     const [checked, disks] = await Promise.all([runChecks(reader, found, CHECKS), this.disks.get()])
-    // The page says once what the caller's rights hide.
-    return [...checked.filter(each => !each.isDenied), ...named('disks', diskFindings(disks, found))]
+    // The page says once what the caller's rights hide, and a controller that is late once needs no attention.
+    const shown = checked.filter(each => !each.isDenied && !(each.isUnchecked && each.check === 'voters'))
+    return [...shown, ...named('disks', diskFindings(disks, found))]
   }
 }
 

@@ -1,8 +1,6 @@
 // The latest survey of the nodes, and a client that knows from it which brokers not to wait for.
 import { setTimeout as pause } from 'node:timers/promises'
-import { MoldauError } from '../../../../protocol/failure.ts'
 import { type Diagnosis, diagnose, isOutage, readerFor, unusable } from '../../../admin/checks/index.ts'
-import { addressText } from '../../../remote/addresses.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { Cached } from './cached.ts'
 
@@ -72,11 +70,9 @@ export class Surveys {
   }
 
   async #survey(): Promise<Diagnosis> {
-    const remote = await this.#remote()
-    const found = await diagnose(remote)
-    // The console logs in with its broker's certificate. If that fails, the visits say nothing about the other brokers.
-    const own = found.survey.visits.find(each => addressText(each.address) === addressText(remote.address))
-    if (own?.rejection !== undefined) throw new MoldauError('ERR_AUTHENTICATION', own.rejection)
+    // A new connection, because the shared one may be held up by a request that waits for a controller.
+    const remote = await (await this.#remote()).another()
+    const found = await diagnose(remote).finally(() => remote.close())
     const conditions = JSON.stringify([found.nodes, found.hasController, found.causes.length])
     if (this.#conditions !== null && conditions !== this.#conditions) this.#onChange()
     this.#conditions = conditions

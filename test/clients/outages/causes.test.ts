@@ -1,0 +1,204 @@
+// The causes that are concluded from given surveys, also for clusters that say little: Apache Kafka, older releases, and
+// users without Describe on the cluster.
+import { test } from 'tap'
+import { causesOf } from '../../../clients/admin/checks/causes.ts'
+import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
+import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
+import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
+
+const NOW_MS = 1_800_000_000_000
+const IDS = [1, 2, 3]
+
+interface Scene {
+  /** By id. Other brokers answer. */
+  readonly reach?: Readonly<Record<number, Visit['reach']>>
+  readonly fenced?: readonly number[]
+  readonly leader?: number
+  /** How long ago the controller has heard from a node. Without this field, no controller responds. */
+  readonly unheard?: Readonly<Record<number, number>> | 'denied'
+  /** What the brokers find at the controller ports. Without this field, they send no status. */
+  readonly probes?: Readonly<Record<number, readonly [outcome: string, reason?: string]>>
+  readonly staticVoters?: readonly number[]
+  readonly status?: Readonly<Record<number, Partial<Status>>>
+  readonly withoutController?: readonly number[]
+}
+
+const addressOf = (id: number) => ({ host: `kafka-${id}`, port: 9092 })
+
+function viewOf(nodeId: number, scene: Scene): View {
+  const { leader = 1, fenced = [], probes, staticVoters = [] } = scene
+  const leaderId = scene.withoutController?.includes(nodeId) ? -1 : leader
+  const controllers = IDS.map(id => {
+    const [outcome, reason = ''] = probes?.[id] ?? ['answered']
+    return { nodeId: id, address: `kafka-${id}:9093`, outcome, reason }
+  })
+  const status = { nodeId, leaderId, metadataOffset: 9, knowsVoters: true, controllers, fullDirectories: [] }
+  return {
+    clusterId: 'c',
+    controllerId: leaderId,
+    brokers: IDS.map(id => ({
+      brokerId: id,
+      ...addressOf(id),
+      rack: null,
+      machine: null,
+      isFenced: fenced.includes(id)
+    })),
+    status: probes ? [{ ...status, certificates: [], consoleUrl: '', ...scene.status?.[nodeId] }] : [],
+    staticVoters
+  }
+}
+
+function readingOf({ unheard, leader = 1 }: Scene): QuorumReading | 'denied' | null {
+  if (unheard === undefined || unheard === 'denied') return unheard ?? null
+  const currentVoters = IDS.map(replicaId => {
+    const atMs = NOW_MS - (unheard[replicaId] ?? 0)
+    return {
+      replicaId,
+      replicaDirectoryId: ZERO_UUID,
+      logEndOffset: 9,
+      lastFetchTimestamp: atMs,
+      lastCaughtUpTimestamp: atMs
+    }
+  })
+  return { leaderId: leader, currentVoters, observers: [], beforeMs: NOW_MS, afterMs: NOW_MS }
+}
+
+function surveyOf(scene: Scene): Survey {
+  const visits = IDS.map((id): Visit => {
+    const reach = scene.reach?.[id] ?? 'answered'
+    const rejection = reach === 'rejected' ? { rejection: 'the TLS handshake failed: certificate has expired' } : {}
+    return { id, address: addressOf(id), reach, view: reach === 'answered' ? viewOf(id, scene) : null, ...rejection }
+  })
+  const bootstrapView = visits[0]?.view ?? viewOf(1, scene)
+  return { bootstrap: addressOf(1), bootstrapView, visits, quorum: readingOf(scene), atMs: NOW_MS }
+}
+
+function linesOf(scene: Scene): string {
+  const survey = surveyOf(scene)
+  return causesOf(survey, nodesOf(survey))
+    .map(({ level, text, advice }) => `${level} ${text} -> ${advice}`)
+    .join('\n')
+}
+
+const TWO_REFUSED = { 2: 'refused', 3: 'refused' } as const
+const FULL = { fullDirectories: [{ directory: '/data', freeBytes: 0, reserveBytes: 1024 }] }
+
+const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
+  'a healthy cluster has no cause': [{ unheard: {}, probes: {} }, /^$/],
+  'a controller that has not yet noticed the loss of its majority is not believed': [
+    { reach: TWO_REFUSED, unheard: { 2: 900, 3: 900 }, probes: { 2: ['refused'], 3: ['refused'] } },
+    /^problem 2 of 3 voters are down: 2, 3; [^\n]* -> start brokers 2, 3;[^\n]*$/
+  ],
+  'a dead and a paused voter get different advice': [
+    { reach: { 2: 'refused', 3: 'silent' }, leader: -1, probes: { 2: ['refused'], 3: ['silent'] } },
+    /^problem 2 of 3 voters are down or do not respond: 2, 3; .* -> start broker 2; check whether broker 3 is paused/
+  ],
+  'without a status, the voters come from the settings': [
+    { reach: TWO_REFUSED, leader: -1, staticVoters: IDS },
+    /^problem 2 of 3 voters are down: 2, 3;[^\n]*$/
+  ],
+  'a user without rights is told about brokers, and nothing about voters': [
+    { reach: TWO_REFUSED, leader: -1, unheard: 'denied' },
+    /^problem 2 of 3 brokers are down: 2, 3; the cluster has no controller -> start brokers 2, 3; do not format[^\n]*$/
+  ],
+  'a closed port of a broker that the controller hears is a wrong address': [
+    { reach: { 3: 'refused' }, unheard: {}, probes: {} },
+    /^problem broker 3 advertises kafka-3:9092, .* -> set advertised.listeners of broker 3[^\n]*$/
+  ],
+  'a closed port without a witness may be either': [
+    { reach: { 3: 'refused' }, unheard: 'denied' },
+    /^problem broker 3 advertises .* -> start broker 3 if it has stopped; if it runs, check[^\n]*$/
+  ],
+  'a name that has gone with its machine is not a wrong address': [
+    { reach: { 3: 'unresolved' }, fenced: [3], unheard: { 3: 60_000 }, probes: { 3: ['silent'] } },
+    /^warning broker 3 does not respond \(kafka-3:9092: the host name cannot be resolved\)[^\n]*$/
+  ],
+  'a node whose controller port is open is starting, not down': [
+    { reach: { 3: 'refused' }, fenced: [3], unheard: {}, probes: {} },
+    /^warning broker 3 is starting or stopping[^\n]*$/
+  ],
+  'a dead controller is replaced by the others': [
+    { reach: { 3: 'refused' }, leader: 3, probes: { 3: ['refused'] } },
+    /^problem 1 of 3 brokers is down: 3; the cluster has no controller -> start broker 3; the other voters should elect/
+  ],
+  'running voters that do not reach each other': [
+    { leader: -1, probes: { 2: ['silent', 'host unreachable'], 3: ['silent'] } },
+    /^problem the cluster has no controller; broker 1 cannot reach node 2 at kafka-2:9093: host unreachable -> check the network/
+  ],
+  'an expired certificate at the port for clients': [
+    { reach: { 2: 'rejected' }, unheard: {}, probes: {} },
+    /^problem the certificate of broker 2 has expired[^\n]*$/
+  ],
+  'an expired certificate comes before the start that it prevents': [
+    {
+      reach: { 3: 'refused' },
+      fenced: [3],
+      unheard: { 3: 60_000 },
+      probes: { 3: ['rejected', 'certificate has expired'] }
+    },
+    /^problem the certificate of node 3 has expired.*\nwarning broker 3 is starting[^\n]*$/
+  ],
+  'an expired certificate between the nodes comes before the lack of a controller': [
+    {
+      leader: -1,
+      probes: {},
+      status: { 2: { certificates: [{ listener: 'C', subject: 'CN=n', notAfterMs: NOW_MS - 60_000 }] } }
+    },
+    /^problem the certificate CN=n of broker 2 expired 1m ago.*\nproblem the cluster has no controller/
+  ],
+  'a lost majority comes before a full disk': [
+    { reach: TWO_REFUSED, leader: -1, probes: { 2: ['refused'], 3: ['refused'] }, status: { 1: FULL } },
+    /^problem 2 of 3 voters are down.*\nproblem the disk of broker 1 is full[^\n]*$/
+  ]
+}
+
+for (const [name, [scene, expected]] of Object.entries(SCENES)) {
+  test(name, async t => void t.match(linesOf(scene), expected))
+}
+
+test('if the bootstrap broker is cut off, the metadata are read from another broker', async t => {
+  const scene = { leader: 2, withoutController: [1], unheard: { 1: 9000 }, fenced: [1], probes: {} }
+  const { informed, hasController, nodes } = nodesOf(surveyOf(scene))
+  t.strictSame([informed, hasController], [addressOf(2), true])
+  t.strictSame(
+    nodes.map(each => each.condition),
+    ['cut off', 'running', 'running']
+  )
+})
+
+test('the address of a console is a web address with a host that can be reached, or none', async t => {
+  const status = {
+    1: { consoleUrl: 'https://[::]:9094/' },
+    2: { consoleUrl: 'http://web:80/' },
+    3: { consoleUrl: 'javascript:alert(1)' }
+  }
+  const { nodes } = nodesOf(surveyOf({ unheard: {}, probes: {}, status }))
+  t.strictSame(
+    nodes.map(each => each.consoleUrl),
+    ['https://kafka-1:9094/', 'http://web:80/', null]
+  )
+})
+
+test('a cause comes before worse consequences, and checks that were left out for one reason share a line', async t => {
+  const others = [
+    ...named('clocks', [{ level: 'ok', text: 'fine' }]),
+    ...['groups', 'queues', 'transactions'].flatMap(check => named(check, [unchecked(check, 'no time')])),
+    ...named('certificates', [{ level: 'warning', text: 'expires' }]),
+    ...named('queues', [{ level: 'warning', text: 'dead letters' }]),
+    ...named('partitions', [{ level: 'problem', text: 'no leader' }]),
+    ...named('disks', [{ level: 'problem', text: 'failed' }])
+  ]
+  t.strictSame(
+    ordered(named('addresses', [{ level: 'warning', text: 'down' }]), others).map(each => each.text),
+    [
+      'down',
+      'failed',
+      'no leader',
+      'dead letters',
+      'expires',
+      'groups, queues and transactions were not checked: no time',
+      'fine'
+    ]
+  )
+})
