@@ -27,7 +27,7 @@ const ROOMS: Record<string, readonly string[]> = {
   preact: ['clients/console/page/'],
   level: ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
   'classic-level': ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
-  msgpackr: ['storage/'],
+  msgpackr: ['storage/', 'clients/records/message-pack.ts'],
   kafkajs: ['clients/'],
   'node:fs': ['storage/files/files-node.ts', 'storage/files/spare-descriptors.ts', 'clients/cli.ts', 'clients/'],
   'node:net': ['broker/net/', 'broker/net/peers.ts', 'clients/'],

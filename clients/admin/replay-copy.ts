@@ -1,7 +1,7 @@
 // Copies ranges of records. Remembers for each partition where the copy has to continue after an interruption.
 import type { LogRecord, RecordHeader } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { Filter } from '../records/filter.ts'
+import type { Filter } from '../records/filter/filter.ts'
 import { type Rate, RateLimit } from '../records/rate.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -12,7 +12,7 @@ export interface CopyOptions extends Pick<WriterOptions, 'compression'> {
   /** If true, each record keeps its partition. Otherwise the partition is chosen by the record's key. */
   readonly keepPartition: boolean
   readonly keepTimestamps: boolean
-  readonly matches: Filter
+  readonly filter: Filter
   readonly rate: Rate | null
   readonly signal: AbortSignal
 }
@@ -50,7 +50,7 @@ export class Copy {
   /** Copies until the end of the ranges, or until the signal is aborted. Resolves when every record that was read is
    *  acknowledged. */
   async run(): Promise<void> {
-    const { into, matches, rate, signal, keepPartition, keepTimestamps, compression = 'none' } = this.#o
+    const { into, filter, rate, signal, keepPartition, keepTimestamps, compression = 'none' } = this.#o
     const writer = await RecordWriter.open(this.#remote, {
       compression,
       onAcknowledged: (total, _topic, numbers) => {
@@ -63,7 +63,7 @@ export class Copy {
     try {
       for await (const { topic, partition, records, nextOffset } of readSpans(this.#remote, this.#ranges, { signal })) {
         for (const record of records) {
-          if (matches(record)) {
+          if (filter.matches(record, partition)) {
             await limit.pass(sizeOf(record), signal)
             if (signal.aborted) return
             this.#open.set(++number, { partition, offset: record.offset })
@@ -96,6 +96,10 @@ export class Copy {
     return this.#ranges
       .map(each => ({ ...each, from: next.get(each.partition) ?? each.from }))
       .filter(each => each.from < each.to)
+  }
+
+  get filter(): Filter {
+    return this.#o.filter
   }
 
   /** The number of offsets that were read so far, for the progress line. */

@@ -1,7 +1,7 @@
 // What a replay will copy: the range of each partition, the number of its records, and their times.
 import type { Codec } from '../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import type { Filter } from '../records/filter.ts'
+import type { Filter } from '../records/filter/filter.ts'
 import { boundsOf, offsetsOf, type Place } from '../remote/places.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -82,17 +82,32 @@ async function lastRead(remote: Remote, span: Span & { readonly to: Offset }): P
   }
 }
 
+/** Reads until the records show that a filter with a pending refusal is right. A replay does this before it creates or
+ *  writes anything. */
+export async function tryFilter(
+  remote: Remote,
+  ranges: readonly Span[],
+  filter: Filter,
+  signal: AbortSignal
+): Promise<void> {
+  if (filter.pendingRefusal === null) return
+  for await (const { partition, records } of readSpans(remote, ranges, { signal })) {
+    for (const record of records) filter.matches(record, partition)
+    if (filter.pendingRefusal === null) return
+  }
+}
+
 /** Reads the ranges and counts the records that match. The records cannot be counted by their offsets, because
  *  transaction markers, compacted records and aborted transactions have offsets too. */
 export async function countMatches(
   remote: Remote,
   ranges: readonly (Span & { readonly to: Offset })[],
-  matches: Filter,
+  filter: Filter,
   signal: AbortSignal
 ): Promise<readonly Part[]> {
   const parts = new Map(ranges.map(each => [each.partition, { ...each, records: 0, first: null, last: null } as Part]))
   for await (const { partition, records } of readSpans(remote, ranges, { signal })) {
-    const found = records.filter(matches)
+    const found = records.filter(each => filter.matches(each, partition))
     const part = parts.get(partition) as Part
     parts.set(partition, {
       ...part,

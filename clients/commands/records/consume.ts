@@ -4,7 +4,9 @@ import { type Command, Option } from 'commander'
 import pc from 'picocolors'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
-import { allOf, FILTERS_HELP, type Filter, parseFilter } from '../../records/filter.ts'
+import { tryFilter } from '../../admin/replay-plan.ts'
+import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
+import { FORMS, type Forms, inForms } from '../../records/forms.ts'
 import {
   jsonFormat,
   PLACEHOLDERS,
@@ -24,19 +26,22 @@ import { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'
 import { PLACES_HELP, parseCount, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
 import { readAsMember } from './consume-group.ts'
+import { addFilter, FilterReport } from './filter-flags.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends ConnectionFlags, Forms {
   readonly from?: Place
   readonly to?: Place
   readonly exit?: boolean
   readonly partition?: readonly number[]
   readonly number?: number
   readonly group?: string
-  readonly filter?: readonly Filter[]
+  readonly filter?: readonly string[]
   readonly format?: RecordFormat
   readonly output?: 'text' | 'json'
   readonly isolation: Isolation
 }
+
+const HEX_BYTES = 32
 
 const HELP = `
 ${PLACES_HELP}
@@ -55,6 +60,7 @@ Examples:
   moldau consume orders                    new records, until Ctrl-C
   moldau consume orders --from -10 --exit  the last 10 of each partition
   moldau consume orders --from 2h --filter key=customer-1
+  moldau consume totals --exit --key-as uuid --value-as int64 --filter 'value>9'
   moldau consume orders --exit -o json > orders.jsonl`
 
 export function define(command: Command): void {
@@ -70,11 +76,9 @@ export function define(command: Command): void {
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('-n, --number <N>', 'end after this number of records', parsed('--number', parseCount))
     .option('-g, --group <GROUP>', 'read as a member of this group, from its offsets, and commit what was printed')
-    .option(
-      '--filter <FILTER>',
-      'only records that match, such as key=customer-1; may be repeated',
-      parsedList('--filter', parseFilter)
-    )
+    .option('--filter <FILTER>', 'only records that match, such as key=customer-1; may be repeated', addFilter)
+    .addOption(new Option('--key-as <FORM>', 'show and filter keys in this form').choices(FORMS))
+    .addOption(new Option('--value-as <FORM>', 'show and filter values in this form').choices(FORMS))
     .addOption(
       new Option('--format <FORMAT>', PLACEHOLDERS)
         .argParser(parsed('--format', text => parseFormat(text, process.stdout.isTTY)))
@@ -100,7 +104,11 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   const output = new Output()
   const signal = AbortSignal.any([interrupt.signal, output.closed])
   const isEndless = flags.exit !== true && flags.to === undefined
-  const printer = new Printer(output, formatOf(flags, topics), flags, signal)
+  const filter = new Filter(flags.filter ?? [])
+  const report = new FilterReport(filter)
+  if (isEndless) report.beginEndless()
+  const selection = { ...flags, filter, afterRead: () => void (isEndless && report.printNotes()) }
+  const printer = new Printer(output, formatOf(flags, topics), selection, signal)
   await withRemote(flags, async remote => {
     const spans = await spansOf(remote, topics, flags)
     if (isEndless) {
@@ -110,6 +118,9 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     const options = { isolation: flags.isolation, signal, onGap: noteGap }
     if (flags.group === undefined) await printSpans(remote, spans, options, printer)
     else {
+      // A filter that is refused in the end must not have moved the offsets of the group.
+      if (!isEndless) await tryFilter(remote, spans, filter, signal)
+      if (!isEndless && !signal.aborted) report.refuseIfPending()
       const member = await GroupMember.open(remote, flags.group, topics)
       await readAsMember(remote, member, { spans, isEndless, ...options }, printer)
     }
@@ -119,6 +130,7 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     // limit, the exit code is 0, because Ctrl-C is the normal way to stop it.
     process.exit(isEndless && flags.number === undefined ? 0 : interrupt.exitCode)
   }
+  if (!isEndless && !signal.aborted) report.end()
   if (!isEndless && printer.printed === 0) hint('no records there')
 }
 
@@ -180,35 +192,36 @@ function noteGap({
   )
 }
 
+interface Selection extends Forms, Pick<Flags, 'number'> {
+  readonly filter: Filter
+  readonly afterRead: () => void
+}
+
 /** Prints the records that match, up to the limit. */
 export class Printer {
   readonly #output: Output
   readonly #format: RecordFormat
-  readonly #matches: (record: LogRecord) => boolean
+  readonly #selection: Selection
+  readonly #misfits = new Set<string>()
   readonly #limit: number
   readonly #signal: AbortSignal
   /** Called when the operating system has accepted printed records. `nextOffset` is the offset after these records. */
   onPrinted: (topic: string, partition: number, nextOffset: Offset) => void = () => {}
   printed = 0
 
-  constructor(
-    output: Output,
-    format: RecordFormat,
-    { filter = [], number }: Pick<Flags, 'filter' | 'number'>,
-    signal: AbortSignal
-  ) {
+  constructor(output: Output, format: RecordFormat, selection: Selection, signal: AbortSignal) {
     this.#output = output
     this.#format = format
-    this.#matches = allOf(filter)
-    this.#limit = number ?? Number.POSITIVE_INFINITY
+    this.#selection = selection
+    this.#limit = selection.number ?? Number.POSITIVE_INFINITY
     this.#signal = signal
   }
 
   /** Resolves with false when no more records are wanted. */
   async print({ topic, partition, records, nextOffset }: ReadRecords): Promise<boolean> {
     for (const record of records) {
-      if (!this.#matches(record)) continue
-      const isFull = this.#output.add(this.#format(topic, partition, record))
+      if (!this.#selection.filter.matches(inForms(record, this.#selection), partition)) continue
+      const isFull = this.#output.add(this.#format(topic, partition, this.#shown(record, partition)))
       this.printed++
       const isLast = this.printed >= this.#limit
       if (!isFull && !isLast) continue
@@ -218,6 +231,18 @@ export class Printer {
     }
     if (!(await this.#output.flush(this.#signal))) return false
     this.onPrinted(topic, partition, nextOffset)
+    this.#selection.afterRead()
     return true
+  }
+
+  /** Bytes that do not fit their form are not printed as they are, because the text 12 would look like the number. */
+  #shown(record: LogRecord, partition: number): LogRecord {
+    return inForms(record, this.#selection, (bytes, why, part) => {
+      if (!this.#misfits.has(part))
+        note(`moldau: the ${part} at ${partition}@${record.offset} is ${why}; such ${part}s are shown in brackets`)
+      this.#misfits.add(part)
+      const hex = `${bytes.toString('hex', 0, HEX_BYTES)}${bytes.length > HEX_BYTES ? '…' : ''}`
+      return Buffer.from(`(${why}${hex === '' ? '' : `; hex ${hex}`})`)
+    })
   }
 }

@@ -4,9 +4,9 @@ import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { Copy } from '../../admin/replay-copy.ts'
-import { countMatches, type Part, preview, rangesOf } from '../../admin/replay-plan.ts'
+import { countMatches, type Part, preview, rangesOf, tryFilter } from '../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../admin/topics.ts'
-import { allOf, FILTERS_HELP, type Filter, parseFilter } from '../../records/filter.ts'
+import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
 import { timeText } from '../../records/record-format.ts'
 import { type Place, parsePartitions } from '../../remote/places.ts'
@@ -23,13 +23,14 @@ import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import { PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import { addFilter, FilterReport } from './filter-flags.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
   readonly from: Place
   readonly to?: Place
   readonly into: string
   readonly partition?: readonly number[]
-  readonly filter?: readonly Filter[]
+  readonly filter?: readonly string[]
   readonly rate?: Rate
   readonly keepTimestamps?: boolean
   readonly create?: boolean
@@ -60,7 +61,7 @@ export function define(command: Command): void {
     .option('--to <PLACE>', 'end before this place (default: the present end)', parsePlaceOf('--to'))
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
-    .option('--filter <FILTER>', 'only records that match; may be repeated', parsedList('--filter', parseFilter))
+    .option('--filter <FILTER>', 'only records that match; may be repeated', addFilter)
     .option('--rate <RATE>', 'at most 1000/s (records) or 5MB/s', parsed('--rate', parseRate))
     .option('--keep-timestamps', 'copy the time of each record too')
     .option('--create', 'create the target with the partitions and settings of TOPIC, if it is missing')
@@ -81,9 +82,14 @@ async function replay(name: string, flags: Flags): Promise<void> {
       throw new MoldauError('ERR_UNKNOWN_NAME', message)
     }
     const ranges = await rangesOf(remote, topic, flags)
-    const matches = allOf(flags.filter ?? [])
+    const filter = new Filter(flags.filter ?? [])
+    const report = new FilterReport(filter)
+    await tryFilter(remote, ranges, filter, interrupt.signal)
+    if (interrupt.signal.aborted) return
+    report.refuseIfPending()
     if (flags.dryRun) {
-      const parts = await countMatches(remote, ranges, matches, interrupt.signal)
+      const parts = await countMatches(remote, ranges, filter, interrupt.signal)
+      report.printNotes()
       if (interrupt.exitCode === null) printPlan(name, parts, flags, target)
       return
     }
@@ -95,7 +101,7 @@ async function replay(name: string, flags: Flags): Promise<void> {
       into: flags.into,
       keepPartition: partitions === topic.partitions.length,
       keepTimestamps: flags.keepTimestamps === true,
-      matches,
+      filter,
       rate: flags.rate ?? null,
       signal: interrupt.signal,
       compression
@@ -105,6 +111,7 @@ async function replay(name: string, flags: Flags): Promise<void> {
       ranges.reduce((sum, each) => sum + each.to - each.from, 0),
       interrupt
     )
+    report.printNotes()
     if (flags.output === 'json') printJson({ topic: name, into: flags.into, copied: copy.written, partitions: parts })
   })
   if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)

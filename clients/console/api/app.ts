@@ -12,6 +12,7 @@ import Fastify, {
 import { Refusal } from '../../../broker/http/access.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
+import { FilterRefusal } from '../../records/filter/syntax.ts'
 import { isDenied } from '../../remote/denied.ts'
 import { ResponseError } from '../../remote/remote.ts'
 import { Failure } from '../contract/contract.ts'
@@ -171,6 +172,10 @@ const MISSING: readonly number[] = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorC
 
 function failureOf(error: FastifyError | MoldauError): { status: number; body: Failure } {
   if (error instanceof Refusal) return { status: error.status, body: { error: error.message, code: error.code } }
+  if (error instanceof FilterRefusal) {
+    const { message, code, filter, position } = error
+    return { status: 400, body: { error: message, code, filter, position } }
+  }
   if (error instanceof ResponseError) {
     const { errorCode, message, code } = error
     const status = CONFLICTS.includes(errorCode) ? 409 : MISSING.includes(errorCode) ? 404 : 422

@@ -12,9 +12,18 @@ const rate = (description: string) => nullable(Type.Number({ description }))
 export const timestamp = (description: string) =>
   Type.Integer({ description: `${description}, in milliseconds since 1970` })
 
+const mistaken = {
+  filter: Type.String({ description: 'The filter that cannot be parsed' }),
+  position: Type.Integer({ description: 'The character of the filter at which the mistake begins, from 1' })
+}
+
+export const FilterMistake = Type.Object({ error: Type.String(), ...mistaken })
+
 export const Failure = Type.Object({
   error: Type.String({ description: 'What is wrong and what to do, in one line' }),
-  code: Type.String()
+  code: Type.String(),
+  filter: Type.Optional(mistaken.filter),
+  position: Type.Optional(mistaken.position)
 })
 
 export const Finding = Type.Object({
@@ -162,7 +171,14 @@ export const TopicChange = Type.Object(
 export const Bytes = Type.Object({
   size: count('The full size in bytes, before truncation'),
   text: Type.Optional(Type.String({ description: 'Set if the bytes are valid UTF-8' })),
-  base64: Type.Optional(Type.String())
+  base64: Type.Optional(Type.String()),
+  decoded: Type.Optional(
+    Type.Object(
+      { size: count('The size of the whole text in bytes, before truncation'), text: Type.String() },
+      { description: 'The bytes in the form that keyAs or valueAs asks for' }
+    )
+  ),
+  misfit: Type.Optional(Type.String({ description: 'Why the bytes do not have that form' }))
 })
 
 export const RecordView = Type.Object({
@@ -179,7 +195,14 @@ export const RecordPage = Type.Object({
   cursor: nullable(Type.String({ description: 'The cursor for the next page; null if there are no more records' })),
   searched: count('Offsets that this request has read'),
   left: count('Offsets that are left to read'),
-  skipped: count('Live only: records that were left out, because the topic grows faster than the view reads')
+  skipped: count('Live only: records that were left out, because the topic grows faster than the view reads'),
+  notes: Type.Optional(
+    Type.Array(Type.Object({ kind: Type.Enum(['missing', 'mismatch']), field: Type.String(), text: Type.String() }), {
+      description: 'Fields of the filters that the records of this request lack, or that cannot be compared'
+    })
+  ),
+  /** Set while a filter that cannot be parsed is searched for in its plain form, and no record has matched it. */
+  refusal: Type.Optional(FilterMistake)
 })
 
 export const RecordDraft = Type.Object(
@@ -223,6 +246,7 @@ export const Replay = Type.Object({
   offsets: count('Offsets in the range'),
   done: count('Offsets that were read so far'),
   copied: count('Records that were acknowledged'),
+  notes: Type.Optional(Type.Array(Type.String(), { description: 'At the end: what the records lack for the filters' })),
   first: nullable(timestamp('The time of the first record')),
   last: nullable(timestamp('The time of the last record')),
   rest: Type.Array(Type.Object({ partition: count(), from: count(), to: count() }), {
@@ -251,6 +275,7 @@ export type Partition = Static<typeof Partition>
 export type Topic = Static<typeof Topic>
 export type TopicDraft = Static<typeof TopicDraft>
 export type TopicChange = Static<typeof TopicChange>
+export type FilterMistake = Static<typeof FilterMistake>
 export type Bytes = Static<typeof Bytes>
 export type RecordView = Static<typeof RecordView>
 export type RecordPage = Static<typeof RecordPage>

@@ -12,7 +12,6 @@ import { duration, localInput, shortIds, utcOf } from '../../../clients/console/
 import { hexDump } from '../../../clients/console/page/text/hex.ts'
 import { amountText } from '../../../clients/console/page/text/setting-value.ts'
 import { commandLine } from '../../../clients/console/page/text/terminal.ts'
-import { parseFilter } from '../../../clients/records/filter.ts'
 import { keyOf } from '../../../clients/remote/topics.ts'
 import { shows } from '../../harness/shows.ts'
 
@@ -169,7 +168,7 @@ test('a record filter can match fields of a JSON value, or text anywhere in the 
     'any=*omer-7',
     'any=web'
   ]) {
-    t.equal(parseFilter(filter)(order), true, filter)
+    t.equal(filterOf([filter]).matches(order, 0), true, filter)
   }
   for (const filter of [
     'value.customer.id=70',
@@ -178,11 +177,15 @@ test('a record filter can match fields of a JSON value, or text anywhere in the 
     'value.toString=*',
     'any=we'
   ]) {
-    t.equal(parseFilter(filter)(order), false, filter)
+    t.equal(filterOf([filter]).matches(order, 0), false, filter)
   }
-  t.equal(parseFilter('value.customer=7')(record('no JSON 7')), false)
-  t.equal(filterOf(['value~a.\\d{2,}'])(record('- a\n12 -')), true)
-  t.equal(filterOf(['value~^(.+)+!$'])(record('a'.repeat(200))), false, 'with backtracking, this search would not end')
+  t.equal(filterOf(['value.customer=7']).matches(record('no JSON 7'), 0), false)
+  t.equal(filterOf(['value~a.\\d{2,}']).matches(record('- a\n12 -'), 0), true)
+  t.equal(
+    filterOf(['value~^(.+)+!$']).matches(record('a'.repeat(200)), 0),
+    false,
+    'with backtracking, this search would not end'
+  )
   t.throws(() => filterOf(['value~(']), { code: 'ERR_USAGE' })
   t.end()
 })

@@ -2,13 +2,14 @@
 // opening more pages adds no load on the broker. A feed reads the newest records at most once a second. If a topic
 // grows faster than a page can show, the feed skips records and reports how many it has skipped.
 import type { Offset } from '../../../../protocol/types.ts'
-import type { Filter } from '../../../records/filter.ts'
+import type { Filter } from '../../../records/filter/filter.ts'
+import type { Forms } from '../../../records/forms.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
 import { filterOf } from './filters.ts'
-import { boundsFor, readRanges } from './records.ts'
+import { boundsFor, notesOf, readRanges } from './records.ts'
 
-export interface LiveQuery {
+export interface LiveQuery extends Forms {
   readonly topic: string
   readonly partitions?: readonly number[]
   readonly filters?: readonly string[]
@@ -51,7 +52,7 @@ export class LiveFeeds {
 
 class Feed {
   readonly #question: Omit<LiveQuery, 'cursor'>
-  readonly #matches: Filter
+  readonly #filter: Filter
   /** Included in every cursor, so that a cursor from an earlier feed can be detected. */
   readonly #id = Date.now()
   readonly #ticks: Tick[] = []
@@ -62,7 +63,8 @@ class Feed {
 
   constructor(question: Omit<LiveQuery, 'cursor'>) {
     this.#question = question
-    this.#matches = filterOf(question.filters)
+    this.#filter = filterOf(question.filters)
+    this.#filter.refuseImplausible()
   }
 
   async after(remote: Remote, cursor: string | undefined): Promise<RecordPage> {
@@ -86,6 +88,7 @@ class Feed {
       cursor: `live:${this.#id}:${last.number}:${last.skipped}`,
       searched: records.length,
       left: 0,
+      ...notesOf(this.#filter),
       skipped: isKnown ? last.skipped - Number(skipped) + Math.max(0, records.length - LIMIT) : 0
     }
   }
@@ -106,7 +109,7 @@ class Feed {
       return { partition, from, to: end }
     })
     const unread = ranges.filter(each => each.from < each.to)
-    const found = await readRanges(remote, topic, unread, this.#matches, () => false)
+    const found = await readRanges(remote, topic, unread, { ...this.#question, filter: this.#filter }, () => false)
     const records = found.flatMap(each => each.found).sort((a, b) => a.timestamp - b.timestamp)
     this.#next = new Map(bounds.map(each => [each.partition, each.end]))
     const tick = { number: (this.#ticks.at(-1)?.number ?? 0) + 1, records, skipped }

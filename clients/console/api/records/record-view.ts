@@ -1,6 +1,7 @@
 // Records as the page shows them. Large values are truncated, so that a list of records stays small.
 import { isUtf8 } from 'node:buffer'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
+import { decoded, type Form, type Forms } from '../../../records/forms.ts'
 import type { Bytes, RecordView } from '../../contract/contract.ts'
 
 /** The record list truncates each key, value and header to this many bytes. */
@@ -9,16 +10,24 @@ export const LISTED_BYTES = 4096
 export const SHOWN_BYTES = 1024 * 1024
 const HEADERS_MAX = 100
 
-export function recordView(partition: number, record: LogRecord, bytesMax: number): RecordView {
+export function recordView(partition: number, record: LogRecord, bytesMax: number, forms: Forms = {}): RecordView {
   const { offset, timestamp, key, value, headers } = record
   return {
     partition,
     offset,
     timestamp,
-    key: bytesView(key, bytesMax),
-    value: bytesView(value, bytesMax),
+    key: inForm(key, bytesMax, forms.keyAs),
+    value: inForm(value, bytesMax, forms.valueAs),
     headers: headers.slice(0, HEADERS_MAX).map(each => ({ key: each.key, value: bytesView(each.value, bytesMax) }))
   }
+}
+
+function inForm(bytes: Buffer | null, bytesMax: number, form: Form | undefined): Bytes | null {
+  const [view, found] = [bytesView(bytes, bytesMax), decoded(bytes, form)]
+  if (view === null || found === null) return view
+  if ('misfit' in found) return { ...view, misfit: found.misfit }
+  const text = Buffer.from(found.text)
+  return { ...view, decoded: { size: text.length, text: text.toString('utf8', 0, endOfText(text, bytesMax)) } }
 }
 
 /** Binary data is truncated to a quarter of the limit, because a hex dump needs more space than text. */

@@ -2,7 +2,8 @@
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
-import type { Filter } from '../../../records/filter.ts'
+import type { Filter } from '../../../records/filter/filter.ts'
+import { type Forms, inForms } from '../../../records/forms.ts'
 import { type Bounds, boundsOf, offsetsOf, parsePlace } from '../../../remote/places.ts'
 import { readSpans } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
@@ -13,7 +14,7 @@ import { filterOf } from './filters.ts'
 import { LISTED_BYTES, recordView, SHOWN_BYTES } from './record-view.ts'
 import { type Order, type Range, type Read, search, sizeOf } from './search.ts'
 
-export interface RecordQuery {
+export interface RecordQuery extends Forms {
   readonly from?: string
   readonly to?: string
   readonly order?: Order
@@ -34,7 +35,7 @@ const SEARCH_MS = 500
 
 /** Without `from`, the search begins with the newest records; otherwise at `from`. */
 export async function findRecords(remote: Remote, topic: string, query: RecordQuery): Promise<RecordPage> {
-  const matches = filterOf(query.filters)
+  const filter = filterOf(query.filters)
   const known = query.cursor === undefined ? await firstRanges(remote, topic, query) : parseCursor(query.cursor)
   const { order, block, ranges } = known
   const endMs = performance.now() + SEARCH_MS
@@ -44,15 +45,26 @@ export async function findRecords(remote: Remote, topic: string, query: RecordQu
     limit: query.limit ?? LIMIT,
     isTimeUp,
     block,
-    read: asked => readRanges(remote, topic, asked, matches, order === 'oldest' ? isTimeUp : () => false)
+    read: asked => readRanges(remote, topic, asked, { ...query, filter }, order === 'oldest' ? isTimeUp : () => false)
   })
   const { found, rest } = result
+  // With a cursor, an earlier request may have found the record that makes the filter right.
+  if (rest.length === 0 && query.cursor === undefined && filter.pendingRefusal !== null) throw filter.pendingRefusal
   return {
     records: [...found],
     cursor: rest.length === 0 ? null : cursorText({ order, block: result.block, ranges: rest }),
     searched: result.searched,
     left: sizeOf(rest),
-    skipped: 0
+    skipped: 0,
+    ...notesOf(filter)
+  }
+}
+
+export function notesOf(filter: Filter): Pick<RecordPage, 'notes' | 'refusal'> {
+  const refusal = filter.pendingRefusal
+  return {
+    ...(filter.hasRead && { notes: [...filter.notes()] }),
+    ...(refusal !== null && { refusal: { error: refusal.message, filter: refusal.filter, position: refusal.position } })
   }
 }
 
@@ -92,6 +104,9 @@ export async function boundsFor(
   )
 }
 
+/** Which records are wanted, and in which forms. */
+type Wanted = Forms & { readonly filter: Filter }
+
 interface Progress {
   readonly found: RecordView[]
   next: Offset
@@ -103,7 +118,7 @@ export async function readRanges(
   remote: Remote,
   topic: string,
   ranges: readonly Range[],
-  matches: Filter,
+  wanted: Wanted,
   isTimeUp: () => boolean
 ): Promise<readonly Read<RecordView>[]> {
   const progress = new Map<number, Progress>(
@@ -113,7 +128,7 @@ export async function readRanges(
   let isWhole = true
   for await (const { partition, records, nextOffset } of readSpans(remote, spans, { isolation: ISOLATION })) {
     const lane = progress.get(partition) as Progress
-    note(lane, partition, records, matches)
+    note(lane, partition, records, wanted)
     lane.next = nextOffset
     isWhole = !isTimeUp()
     if (!isWhole) break
@@ -124,8 +139,11 @@ export async function readRanges(
   })
 }
 
-function note(lane: Progress, partition: number, records: readonly LogRecord[], matches: Filter): void {
-  for (const record of records) if (matches(record)) lane.found.push(recordView(partition, record, LISTED_BYTES))
+function note(lane: Progress, partition: number, records: readonly LogRecord[], wanted: Wanted): void {
+  for (const record of records) {
+    if (!wanted.filter.matches(inForms(record, wanted), partition)) continue
+    lane.found.push(recordView(partition, record, LISTED_BYTES, wanted))
+  }
   lane.first ??= records[0]?.timestamp ?? null
   lane.last = records.at(-1)?.timestamp ?? lane.last
 }
@@ -136,7 +154,8 @@ export async function oneRecord(
   remote: Remote,
   topic: string,
   partition: number,
-  offset: Offset
+  offset: Offset,
+  forms: Forms = {}
 ): Promise<{ readonly record: LogRecord; readonly view: RecordView }> {
   const [bounds] = await boundsFor(remote, topic, [partition])
   const where = `topic ${topic}, partition ${partition}, offset ${offset}`
@@ -146,7 +165,7 @@ export async function oneRecord(
   }
   for await (const { records } of readSpans(remote, [{ topic, partition, from: offset, to: offset + 1 }])) {
     const [record] = records
-    if (record !== undefined) return { record, view: recordView(partition, record, SHOWN_BYTES) }
+    if (record !== undefined) return { record, view: recordView(partition, record, SHOWN_BYTES, forms) }
   }
   throw new MoldauError('ERR_UNKNOWN_NAME', `${where}: there is no record; compaction or a transaction removed it`)
 }

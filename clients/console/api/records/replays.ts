@@ -89,6 +89,7 @@ export class Replays {
       error,
       done: copy.done,
       copied: copy.written,
+      notes: state === 'running' ? [] : copy.filter.notes().map(each => each.text),
       rest: rest.map(({ partition, from, to }) => ({ partition, from, to }))
     }
   }

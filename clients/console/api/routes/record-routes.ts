@@ -1,6 +1,7 @@
 // /api/topics/:topic/records: find records, follow new ones, read one, write one.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import { FORMS } from '../../../records/forms.ts'
 import { RecordWriter } from '../../../remote/writer.ts'
 import { RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
 import { findRecords, oneRecord } from '../records/records.ts'
@@ -14,8 +15,10 @@ const Placed = Type.Object({
   offset: Type.Integer({ minimum: 0 })
 })
 const Filters = Type.Array(Type.String(), {
-  description: 'key=customer-1, value=*paid*, header:source=web, value.customer.id=7, or a text that occurs anywhere'
+  description: 'As --filter, such as key=customer-1, any=*paid* or value.total>=100 and header:source in (web, app)'
 })
+const Form = Type.Optional(Type.Enum(FORMS, { description: 'The form in which the bytes are shown and filtered' }))
+const forms = { keyAs: Form, valueAs: Form }
 const Partitions = Type.Array(Type.Integer({ minimum: 0 }))
 const Limit = Type.Integer({ minimum: 1, maximum: 500 })
 const Cursor = Type.String({ description: 'The cursor of the previous response' })
@@ -33,6 +36,7 @@ export const recordRoutes: readonly Route[] = [
       order: Type.Optional(Type.Union([Type.Literal('newest'), Type.Literal('oldest')])),
       partition: Type.Optional(Partitions),
       filter: Type.Optional(Filters),
+      ...forms,
       limit: Type.Optional(Limit),
       cursor: Type.Optional(Cursor)
     }),
@@ -52,6 +56,7 @@ export const recordRoutes: readonly Route[] = [
     query: Type.Object({
       partition: Type.Optional(Partitions),
       filter: Type.Optional(Filters),
+      ...forms,
       cursor: Type.Optional(Cursor)
     }),
     response: RecordPage,
@@ -95,9 +100,10 @@ export const recordRoutes: readonly Route[] = [
     summary: 'One record with up to 1 MiB of its value',
     needs: 'Read on topic {topic}',
     params: Placed,
+    query: Type.Object(forms),
     response: RecordView,
-    handle: async ({ params: { topic, partition, offset } }, cluster) => {
-      return (await oneRecord(await cluster.remote(), topic, partition, offset)).view
+    handle: async ({ params: { topic, partition, offset }, query }, cluster) => {
+      return (await oneRecord(await cluster.remote(), topic, partition, offset, query)).view
     }
   }),
   route({

@@ -2,7 +2,7 @@
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { Copy } from '../../../admin/replay-copy.ts'
-import { preview, rangesOf } from '../../../admin/replay-plan.ts'
+import { preview, rangesOf, tryFilter } from '../../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../../admin/topics.ts'
 import { parseRate } from '../../../records/rate.ts'
 import { parsePlace } from '../../../remote/places.ts'
@@ -17,6 +17,8 @@ const Identified = Type.Object({ id: Type.String() })
 /** The maximum number of running replays for each caller, on a broker with security. */
 const RUNNING_MAX = 4
 const ALL_RUNNING_MAX = 32
+/** How long a request looks for a record that shows a doubtful filter to be right. */
+const TRIAL_MS = 20_000
 const OWNER_OR_ADMINISTRATOR = 'the user who started the replay, or Alter on the cluster'
 
 export const replayRoutes: readonly Route[] = [
@@ -95,7 +97,7 @@ async function start(
 ): Promise<Replay> {
   const { replays } = cluster
   const { topic: name, into, filters = [], partitions, rate, to } = request
-  const matches = filterOf(filters)
+  const filter = filterOf(filters)
   const limit = rate === undefined ? null : parseRate(rate)
   const remote = await cluster.another()
   let isHandedOver = false
@@ -110,6 +112,8 @@ async function start(
       ...(to !== undefined && { to: parsePlace(to) }),
       ...(partitions !== undefined && { partition: partitions })
     })
+    await tryFilter(remote, ranges, filter, AbortSignal.timeout(TRIAL_MS))
+    if (filter.pendingRefusal !== null) throw filter.pendingRefusal
     const { parts, compression } = await preview(remote, ranges)
     if (request.dryRun) {
       return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [] }
@@ -127,7 +131,7 @@ async function start(
       into,
       keepPartition: target.partitions.length === topic.partitions.length,
       keepTimestamps: request.keepTimestamps === true,
-      matches,
+      filter,
       rate: limit,
       signal: stop.signal,
       compression

@@ -10,10 +10,15 @@ const OPEN_DEPTH = 2
 export function parsedJson(text: string): unknown {
   if (!/^\s*[[{]/.test(text)) return undefined
   try {
-    return JSON.parse(text)
+    return JSON.parse(text, withAllDigits)
   } catch {
     return undefined
   }
+}
+
+/** JSON.parse rounds whole numbers beyond 2^53, such as ids, but tells their source. */
+function withAllDigits(_name: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
+  return typeof value === 'number' && /^-?\d{16,}$/.test(source) ? BigInt(source) : value
 }
 
 interface JsonProps {
@@ -35,7 +40,11 @@ export function Json({ value, name, depth = 0 }: JsonProps) {
     return (
       <div>
         {label}
-        <span class={typeof value}>{JSON.stringify(value)}</span>
+        {typeof value === 'bigint' ? (
+          <span class="number">{String(value)}</span>
+        ) : (
+          <span class={typeof value}>{JSON.stringify(value)}</span>
+        )}
       </div>
     )
   }

@@ -1,10 +1,11 @@
 // Shows new records as they arrive, the newest on top. If the topic grows too fast to show all of them, the page shows
 // the newest records and the number of skipped ones.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { RecordPage, RecordView } from '../../contract/contract.ts'
-import { Empty, Problem } from '../components/ui.tsx'
-import { get, messageOf, queryText } from '../state/api.ts'
+import type { FilterMistake, RecordPage, RecordView } from '../../contract/contract.ts'
+import { Empty } from '../components/ui.tsx'
+import { get, messageOf, mistakeOf, queryText } from '../state/api.ts'
 import { count, short } from '../text/format.ts'
+import { FilterNotes, ReadAsText, SearchProblem } from './filter-notices.tsx'
 import { apiQuery, type RecordsProps } from './question.ts'
 import { RecordList } from './record-list.tsx'
 
@@ -20,7 +21,9 @@ interface Live {
   readonly arrived: number
   readonly skipped: number
   readonly perSecond: number
-  readonly error: string | null
+  readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
+  /** The notes of the last response are about all records that the feed has read. */
+  readonly about?: Pick<RecordPage, 'notes' | 'refusal'>
   readonly hasBegun: boolean
 }
 
@@ -35,6 +38,7 @@ function after(before: Live, page: RecordPage, seconds: number): Live {
     skipped: before.hasBegun ? before.skipped + page.skipped : 0,
     perSecond: arrived / seconds,
     error: null,
+    about: page,
     hasBegun: true
   }
 }
@@ -65,7 +69,7 @@ export function LiveRecords(props: RecordsProps) {
           setLive(before => after(before, page, seconds))
         } catch (failure) {
           if (stop.signal.aborted) return
-          setLive(before => ({ ...before, error: messageOf(failure) }))
+          setLive(before => ({ ...before, error: { text: messageOf(failure), mistake: mistakeOf(failure) } }))
         }
         const intervalMs = lastMs - busyMs > QUIET_MS ? QUIET_INTERVAL_MS : INTERVAL_MS
         const restMs = intervalMs - (performance.now() - lastMs)
@@ -78,7 +82,9 @@ export function LiveRecords(props: RecordsProps) {
   }, [isPaused])
   return (
     <>
-      {live.error !== null && <Problem text={live.error} />}
+      {live.error !== null && <SearchProblem {...live.error} />}
+      {live.records.length === 0 && <ReadAsText search={question.search} pending={live.about?.refusal} />}
+      <FilterNotes notes={live.about?.notes} hasRecords={live.records.length > 0} />
       <p class="searching">
         <span class={isPaused ? 'muted' : 'pulse'}>
           {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {count(live.arrived)} since you opened this view

@@ -5,7 +5,7 @@ import { CopyButton, inputOf, Terminal } from '../components/ui.tsx'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { localInput, plural, utcOf } from '../text/format.ts'
 import { LiveRecords } from './live-records.tsx'
-import { commandFor, type Question, questionIn, type RecordsProps, VIEWS } from './question.ts'
+import { commandFor, FORMS, type Question, questionIn, type RecordsProps, VIEWS } from './question.ts'
 import { RecordSearch } from './record-search.tsx'
 
 const AN_HOUR_MS = 3_600_000
@@ -68,9 +68,11 @@ function QuestionForm({ topic, partitions, question }: RecordsProps) {
       <input
         type="search"
         class="wide"
-        placeholder="Text, or key=customer-1 and value.total=12"
+        placeholder="Text, or key=customer-1 and value.total>=100"
         aria-label="Search in records"
-        title="A text that occurs in the key, the value or a header. Or conditions: key=…, value=*part*, value.customer.id=7, header:source=web. Combine them with 'and'."
+        title="A text that occurs in the key, the value or a header. Or conditions: key=…, value=*part*, value.total>=100, value.status in (paid, sent), header:source exists, timestamp>now-2h. Combine them with and, or, not and brackets."
+        spellcheck={false}
+        autocapitalize="off"
         value={draft.search}
         onInput={inputOf(search => set({ search }))}
       />
@@ -85,9 +87,23 @@ function QuestionForm({ topic, partitions, question }: RecordsProps) {
           onInput={inputOf(partition => set({ partition }))}
         />
       )}
+      <FormChoice part="Key" form={draft.keyAs} onChoose={keyAs => ask({ ...draft, keyAs })} />
+      <FormChoice part="Value" form={draft.valueAs} onChoose={valueAs => ask({ ...draft, valueAs })} />
       <button class="main">Search</button>
       <CopyButton label="Copy link" text={location.href} />
     </form>
+  )
+}
+
+function FormChoice({ part, form, onChoose }: { part: string; form: string; onChoose: (form: string) => void }) {
+  return (
+    <select aria-label={`${part} as`} value={form} onChange={event => onChoose(event.currentTarget.value)}>
+      {FORMS.map(([name, text]) => (
+        <option value={name}>
+          {part} as {text}
+        </option>
+      ))}
+    </select>
   )
 }
 

@@ -13,6 +13,16 @@ export const VIEWS = [
   ['live', 'Live']
 ] as const
 
+export const FORMS = [
+  ['', 'text'],
+  ['int64', 'int64'],
+  ['uuid', 'UUID'],
+  ['utf16', 'UTF-16'],
+  ['utf16le', 'UTF-16LE'],
+  ['utf16be', 'UTF-16BE'],
+  ['msgpack', 'MessagePack']
+] as const
+
 export interface Question {
   readonly view: (typeof VIEWS)[number][0]
   /** A time in UTC, or an offset. */
@@ -20,6 +30,9 @@ export interface Question {
   readonly until: string
   readonly search: string
   readonly partition: string
+  /** One of FORMS. */
+  readonly keyAs: string
+  readonly valueAs: string
 }
 
 export interface RecordsProps {
@@ -36,19 +49,23 @@ export function questionIn({ query }: Place): Question {
     from: query.get('from') ?? '',
     until: query.get('until') ?? '',
     search: query.get('search') ?? '',
-    partition: query.get('partition') ?? ''
+    partition: query.get('partition') ?? '',
+    keyAs: query.get('keyAs') ?? '',
+    valueAs: query.get('valueAs') ?? ''
   }
 }
 
 /** The query of /api/topics/:topic/records. */
-export function apiQuery({ view, from, until, search, partition }: Question) {
+export function apiQuery({ view, from, until, search, partition, keyAs, valueAs }: Question) {
   const place = view === 'newest' || view === 'live' ? undefined : view === 'start' ? 'start' : from || 'start'
   return {
     order: view === 'newest' ? 'newest' : undefined,
     from: place,
     to: view === 'time' && until !== '' ? until : undefined,
     partition: partition === '' ? undefined : partition,
-    filter: filtersOf(search)
+    filter: filtersOf(search),
+    keyAs,
+    valueAs
   }
 }
 
@@ -59,6 +76,8 @@ export function commandFor(topic: string, bootstrap: string, question: Question)
     '--from': view === 'newest' && filter.length === 0 ? '-50' : from,
     '--to': to,
     '-p': partition,
-    '--filter': filter
+    '--filter': filter,
+    '--key-as': question.keyAs,
+    '--value-as': question.valueAs
   })
 }

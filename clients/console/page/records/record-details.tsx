@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Bytes, RecordView } from '../../contract/contract.ts'
 import { CopyButton, Problem } from '../components/ui.tsx'
-import { get, messageOf } from '../state/api.ts'
+import { get, messageOf, queryText } from '../state/api.ts'
 import { useRights } from '../state/rights.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, time } from '../text/format.ts'
@@ -12,12 +12,14 @@ import { Json, parsedJson } from './json.tsx'
 import { Produce } from './produce.tsx'
 import type { RecordsProps } from './question.ts'
 
-const isCut = (of: Bytes | null): boolean => of !== null && (of.text === undefined || of.size > of.text.length)
+const isCut = (of: Bytes | null): boolean =>
+  of !== null && (of.text === undefined || of.decoded !== undefined || of.size > of.text.length)
 
 export function RecordDetails({
   topic,
   partitions,
   bootstrap,
+  question: { keyAs, valueAs },
   record
 }: RecordsProps & { readonly record: RecordView }) {
   const { partition, offset } = record
@@ -30,13 +32,20 @@ export function RecordDetails({
     const stop = new AbortController()
     // The record list truncates large keys and values, so a truncated record is fetched again with a higher limit.
     if (isCut(record.key) || isCut(record.value)) {
-      get<RecordView>(path, stop.signal).then(setWhole, failure => {
+      get<RecordView>(`${path}${queryText({ keyAs, valueAs })}`, stop.signal).then(setWhole, failure => {
         if (!stop.signal.aborted) setError(messageOf(failure))
       })
     }
     return () => stop.abort()
   }, [])
-  const view = linkTo(['topics', topic], { view: 'offset', from: String(offset), partition: String(partition) })
+  const valueText = whole.value?.decoded?.text ?? whole.value?.text
+  const view = linkTo(['topics', topic], {
+    view: 'offset',
+    from: String(offset),
+    partition: String(partition),
+    keyAs,
+    valueAs
+  })
   return (
     <div class="details">
       <dl class="facts">
@@ -73,7 +82,7 @@ export function RecordDetails({
         </>
       )}
       <div class="actions">
-        {whole.value?.text !== undefined && <CopyButton label="Copy value" text={whole.value.text} />}
+        {valueText !== undefined && <CopyButton label="Copy value" text={valueText} />}
         <CopyButton label="Copy link" text={`${location.href.split('#')[0]}${view}`} />
         <a class="button small" href={view}>
           Show what follows
@@ -104,6 +113,16 @@ export function RecordDetails({
 
 function Content({ of }: { of: Bytes | null }) {
   if (of === null) return <p class="muted">null</p>
+  if (of.decoded !== undefined) return <Content of={of.decoded} />
+  if (of.misfit !== undefined) {
+    const { misfit, ...stored } = of
+    return (
+      <>
+        <p class="notice warning">This is {misfit}. It is shown as it is stored.</p>
+        <Content of={stored} />
+      </>
+    )
+  }
   if (of.text === undefined) {
     const shown = atob(of.base64 ?? '')
     const note =

@@ -61,7 +61,9 @@ function toNeighbour(event: KeyboardEvent): void {
 
 function Preview({ of }: { of: Bytes | null }) {
   if (of === null) return <em>null</em>
+  if (of.misfit !== undefined) return <em title={of.misfit}>{of.misfit}</em>
   if (of.size === 0) return <em>empty</em>
-  if (of.text === undefined) return <em>{bytes(of.size)} binary</em>
-  return of.text.length > PREVIEW ? `${of.text.slice(0, PREVIEW)}…` : of.text || NONE
+  const { text } = of.decoded ?? of
+  if (text === undefined) return <em>{bytes(of.size)} binary</em>
+  return text.length > PREVIEW ? `${text.slice(0, PREVIEW)}…` : text || NONE
 }

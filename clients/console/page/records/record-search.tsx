@@ -1,10 +1,13 @@
 // Finds records step by step: each request searches briefly and returns where to continue. So the page can show the
 // progress of a long search, and can stop the search.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { RecordPage, RecordView } from '../../contract/contract.ts'
-import { Empty, Problem } from '../components/ui.tsx'
-import { get, messageOf, queryText } from '../state/api.ts'
+import type { FilterMistake, RecordPage, RecordView } from '../../contract/contract.ts'
+import { Empty } from '../components/ui.tsx'
+import { get, messageOf, mistakeOf, queryText } from '../state/api.ts'
+import { linkTo } from '../state/router.ts'
+import { anywhere, filtersOf } from '../text/conditions.ts'
 import { count, plural } from '../text/format.ts'
+import { FilterNotes, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
 import { apiQuery, type RecordsProps } from './question.ts'
 import { RecordList } from './record-list.tsx'
 
@@ -15,7 +18,8 @@ interface Search {
   readonly searched: number
   readonly left: number
   readonly isRunning: boolean
-  readonly error: string | null
+  readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
+  readonly about: Pick<RecordPage, 'notes' | 'refusal'>
   /** Continues the search. Null if there is nothing more to search. */
   readonly more: (() => void) | null
   readonly stop: () => void
@@ -26,7 +30,8 @@ function useSearch({ topic, question }: RecordsProps): Search {
   const [{ searched, left }, setProgress] = useState({ searched: 0, left: 0 })
   const [cursor, setCursor] = useState<string | null>(null)
   const [isRunning, setRunning] = useState(true)
-  const [error, setError] = useState<string | null>(null)
+  const [error, setError] = useState<Search['error']>(null)
+  const [about, setAbout] = useState<Search['about']>({})
   const stop = useRef(new AbortController())
   const run = async (from: string | null): Promise<void> => {
     const aborter = new AbortController()
@@ -43,10 +48,14 @@ function useSearch({ topic, question }: RecordsProps): Search {
         next = page.cursor
         setRecords(before => [...before, ...page.records])
         setProgress(before => ({ searched: before.searched + page.searched, left: page.left }))
+        setAbout(before => {
+          const notes = notesAfter(before.notes, page.notes)
+          return { ...(notes && { notes }), ...(page.refusal && { refusal: page.refusal }) }
+        })
         setCursor(next)
       } while (next !== null && found < PAGE && !aborter.signal.aborted)
     } catch (failure) {
-      if (!aborter.signal.aborted) setError(messageOf(failure))
+      if (!aborter.signal.aborted) setError({ text: messageOf(failure), mistake: mistakeOf(failure) })
     }
     if (stop.current === aborter) setRunning(false)
   }
@@ -60,6 +69,7 @@ function useSearch({ topic, question }: RecordsProps): Search {
     left,
     isRunning,
     error,
+    about,
     more: cursor === null ? null : () => void run(cursor),
     stop: () => {
       stop.current.abort()
@@ -70,10 +80,12 @@ function useSearch({ topic, question }: RecordsProps): Search {
 
 export function RecordSearch(props: RecordsProps) {
   const search = useSearch(props)
-  const { records, error, isRunning } = search
+  const { records, error, isRunning, about } = search
   return (
     <>
-      {error !== null && <Problem text={error} />}
+      {error !== null && <SearchProblem {...error} />}
+      {records.length === 0 && error === null && <ReadAsText search={props.question.search} pending={about.refusal} />}
+      {!isRunning && <FilterNotes notes={about.notes} hasRecords={records.length > 0} />}
       <Progress {...search} hasFilter={props.question.search !== ''} />
       {records.length > 0 && <RecordList {...props} records={records} />}
       {records.length === 0 && !isRunning && error === null && <Nothing {...props} left={search.left} />}
@@ -114,14 +126,19 @@ function Progress({ records, searched, left, isRunning, stop, hasFilter }: Searc
   )
 }
 
-function Nothing({ question, left }: RecordsProps & { left: number }) {
+function Nothing({ topic, question, left }: RecordsProps & { left: number }) {
   if (left > 0) return <Empty title="Nothing found so far." />
   if (question.search !== '') {
+    const asText = anywhere(question.search.trim())
+    const isCondition = filtersOf(question.search)[0] !== asText
     return (
       <Empty title="No record matches.">
         <span>
           The search looked in {question.view === 'newest' ? 'all records' : 'all records from that place on'}.
         </span>
+        {isCondition && !question.search.startsWith('any=') && (
+          <a href={linkTo(['topics', topic], { ...question, search: asText })}>Search for these words as a text</a>
+        )}
       </Empty>
     )
   }

@@ -7,6 +7,7 @@ import { linkTo } from '../state/router.ts'
 import { filtersOf } from '../text/conditions.ts'
 import { count, localInput, plural, time, utcOf } from '../text/format.ts'
 import { commandLine, flag } from '../text/terminal.ts'
+import { NoteList, ReadAsText } from './filter-notices.tsx'
 
 const REFRESH_MS = 500
 const AN_HOUR_MS = 3_600_000
@@ -73,6 +74,7 @@ export function ReplayDialog({ topic, bootstrap, onClose }: DialogProps) {
         ) : (
           <>
             <Fields form={form} set={set} />
+            {replay !== null && <ReadAsText search={form.search} />}
             {replay !== null && <Preview replay={replay} into={form.into} hasFilter={form.search !== ''} />}
           </>
         )}
@@ -116,7 +118,7 @@ function Fields({ form, set }: { form: Form; set: (changes: Partial<Form>) => vo
         <input required spellcheck={false} value={form.into} onInput={inputOf(into => set({ into }))} />
       </Field>
       <div class="fields">
-        <Field label="Only records with" hint="Text, or key=customer-1">
+        <Field label="Only records with" hint="Text, or value.total>=100">
           <input spellcheck={false} value={form.search} onInput={inputOf(search => set({ search }))} />
         </Field>
         <Field label="At most" hint="1000/s or 5MB/s">
@@ -177,6 +179,7 @@ function Progress({ first, into }: { first: Replay; into: string }) {
           </button>
         )}
       </p>
+      <NoteList texts={replay.notes ?? []} />
       {replay.rest.length > 0 && (
         <p class="muted">
           Not copied yet:{' '}

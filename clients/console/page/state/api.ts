@@ -1,15 +1,17 @@
 // Requests to /api. While a page is visible, it reloads its data periodically. If the broker does not respond, the last
 // data stays on the page, with a note.
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
-import type { Failure } from '../../contract/contract.ts'
+import type { Failure, FilterMistake } from '../../contract/contract.ts'
 
 /** An error response of the console's API, with the broker's message. */
 export class ApiError extends Error {
   readonly status: number
+  readonly mistake: FilterMistake | null
 
-  constructor(message: string, status: number) {
+  constructor(message: string, status: number, mistake: FilterMistake | null = null) {
     super(message)
     this.status = status
+    this.mistake = mistake
   }
 }
 
@@ -57,14 +59,16 @@ export async function request<T>(method: string, path: string, body?: unknown, s
   if (response.status === 401 && path !== 'session') dispatchEvent(new Event(SESSION_CHANGED))
   const text = await response.text()
   if (response.ok) return JSON.parse(text) as T
-  throw new ApiError(reasonIn(text) ?? `the broker answered with status ${response.status}`, response.status)
+  const { error = `the broker answered with status ${response.status}`, filter, position } = failureIn(text)
+  const mistake = filter === undefined || position === undefined ? null : { error, filter, position }
+  throw new ApiError(error, response.status, mistake)
 }
 
-function reasonIn(text: string): string | null {
+function failureIn(text: string): Partial<Failure> {
   try {
-    return (JSON.parse(text) as Failure).error
+    return { ...(JSON.parse(text) as Failure) }
   } catch {
-    return null
+    return {}
   }
 }
 
@@ -76,6 +80,10 @@ export function get<T>(path: string, signal?: AbortSignal): Promise<T> {
 export function messageOf(error: unknown): string {
   if (error instanceof ApiError) return error.message
   return 'The broker does not respond. The page tries again by itself.'
+}
+
+export function mistakeOf(error: unknown): FilterMistake | null {
+  return error instanceof ApiError ? error.mistake : null
 }
 
 export interface Data<T> {

@@ -1,0 +1,58 @@
+// Numbers and times in filters and in records.
+
+const NUMBER = /^([-+]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([-+]?\d{1,9}))?$/i
+const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(?:[.,](\d{1,9}))?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$/i
+
+export const isNumber = (text: string): boolean => NUMBER.test(text)
+
+/** Compares two decimal numbers exactly, whatever their length. The result is negative if `a` is less than `b`. */
+export function compareNumbers(a: string, b: string): number {
+  const [roughA, roughB] = [Number(a), Number(b)]
+  if (roughA !== roughB) return roughA < roughB ? -1 : 1
+  if (a === b) return 0
+  const [one, other] = [decimalOf(a), decimalOf(b)]
+  if (one.sign !== other.sign || one.sign === 0) return one.sign - other.sign
+  const length = Math.max(one.digits.length, other.digits.length)
+  return (
+    one.sign *
+    (one.power - other.power || compareTexts(one.digits.padEnd(length, '0'), other.digits.padEnd(length, '0')))
+  )
+}
+
+/** The number is `sign * 0.digits * 10^power`, and the first digit is not 0. */
+function decimalOf(text: string): { sign: number; digits: string; power: number } {
+  const [, minus, whole = '', fraction = '', exponent = '0'] = NUMBER.exec(text) ?? []
+  const digits = (whole + fraction).replace(/^0+/, '')
+  const sign = digits === '' ? 0 : minus === '-' ? -1 : 1
+  return { sign, digits, power: digits.length - fraction.length + Number(exponent) }
+}
+
+export const compareTexts = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)
+
+export interface Time {
+  readonly ms: number
+  /** The end of the day, minute, second or millisecond that the text names. */
+  readonly endMs: number
+}
+
+/** Parses ISO 8601. A time without a zone is local. Null for any other text, and for a time that does not exist. */
+export function timeOf(text: string): Time | null {
+  const [, date, minute, second, fraction, typedZone = ''] = TIME.exec(text) ?? []
+  if (date === undefined) return null
+  const zone = typedZone
+    .toUpperCase()
+    .replace('UTC', 'Z')
+    .replace(/^.\d\d$/, '$&:00')
+  const ms = Date.parse(`${date}T${minute ?? '00:00'}${second ?? ''}${zone}`) + Number(`0.${fraction ?? 0}`) * 1000
+  // Date.parse takes 2026-02-31 for a day in March.
+  if (Number.isNaN(ms) || !new Date(`${date}T00:00Z`).toISOString().startsWith(date)) return null
+  if (minute === undefined) return { ms, endMs: Date.parse(`${date}T24:00`) }
+  return { ms, endMs: ms + (second === undefined ? 60_000 : fraction === undefined ? 1000 : 1) }
+}
+
+/** Takes a number for the seconds, milliseconds, microseconds or nanoseconds since 1970. The unit follows from its size,
+ *  which is right for the years 1973 to 5138. */
+export function epochMsOf(number: number): number {
+  const size = Math.abs(number)
+  return size < 1e11 ? number * 1000 : size < 1e14 ? number : size < 1e17 ? number / 1e3 : number / 1e6
+}
