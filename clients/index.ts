@@ -3,19 +3,24 @@
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Kafka, KafkaConfig } from 'kafkajs'
 import { type Broker, startBroker as startBrokerWith } from '../broker/broker.ts'
 import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
 import { keepingAlive } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
+import { checkOptions, refuse, START_RULES } from './launch/in-process/arguments.ts'
+import { KafkaClients } from './launch/in-process/kafka-clients.ts'
 import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf } from './launch/in-process/records.ts'
-import { RequestFaults } from './launch/in-process/request-faults.ts'
+import { type Faults, RequestFaults } from './launch/in-process/request-faults.ts'
 import { removeTemporaryDirectory } from './temporary-directory.ts'
 
+export type { ApiName } from './launch/in-process/api-names.ts'
 export { type RunningCluster, type StartClusterOptions, startCluster } from './launch/in-process/cluster.ts'
+export type { RecordToProduce } from './launch/in-process/given-records.ts'
 export type { Inspection } from './launch/in-process/records.ts'
-export type { FaultOptions } from './launch/in-process/request-faults.ts'
+export type { FaultError, FaultOptions, Faults } from './launch/in-process/request-faults.ts'
 export type { Job, Queue } from './queue/job.ts'
 export type { QueueOptions } from './queue/options.ts'
 export { queue } from './queue/queue.ts'
@@ -39,8 +44,11 @@ export interface RunningBroker extends Inspection {
   readonly port: number
   readonly clusterId: string
   readonly dataDirectory: string
+  /** A kafkajs client for the broker, without log output, and with the login and certificates that the brokers use. `config`
+   *  overrides any of this. stop() disconnects its producers, consumers and admins. */
+  kafka(config?: Partial<KafkaConfig>): Kafka
   /** Makes the next requests of clients fail or wait. */
-  readonly faults: Pick<RequestFaults, 'fail' | 'delay' | 'clear'>
+  readonly faults: Faults
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
    *  milliseconds. Resolves when retention has deleted the records that are too old at the new time. */
   advance(time: string | number): Promise<void>
@@ -53,6 +61,8 @@ const DEFAULTS = { 'group.initial.rebalance.delay.ms': 0, listeners: 'PLAINTEXT:
 
 /** Throws a MoldauError for invalid settings, an unusable directory or a port in use. */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
+  if (Object.hasOwn(options ?? {}, 'brokers')) refuse('startBroker', 'the option brokers belongs to startCluster()')
+  checkOptions('startBroker', options, START_RULES)
   const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
   const leaveNothing = () => {
     if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
@@ -65,8 +75,10 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
   })
   const { host, port } = broker.listeners[0] as { host: string; port: number }
   const bootstrap = `${host === '' ? 'localhost' : host}:${port}`
+  const clients = new KafkaClients([broker])
   return {
     bootstrap,
+    kafka: config => clients.create(config),
     ...inspectionOf(accessTo([broker])),
     faults,
     async advance(time) {
@@ -77,6 +89,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     clusterId: broker.clusterId,
     dataDirectory: broker.dataDirectory,
     async stop() {
+      await clients.disconnect()
       await keepingAlive(broker.stop())
       leaveNothing()
     }

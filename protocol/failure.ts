@@ -40,6 +40,8 @@ export type FailureCode = keyof typeof FAILURES
 /** An operational failure. `code` identifies it; the message is one human-readable line. */
 export class MoldauError extends Error {
   readonly code: FailureCode
+  /** Declared here too, so that the types of the package compile for targets before ES2022. */
+  declare cause?: unknown
   constructor(code: FailureCode, message: string, options?: { cause?: unknown }) {
     super(message, options)
     this.name = 'MoldauError'

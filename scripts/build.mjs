@@ -143,7 +143,34 @@ async function compile() {
     logLevel: 'warning'
   })
   fs.copyFileSync(join(aside, 'clients/moldau.cjs'), join(aside, 'bin/moldau.cjs'))
+  await buildCommonJsEntry(build)
   await buildPage(build)
+}
+
+/** What `require('moldau')` loads, and its types. */
+async function buildCommonJsEntry(build) {
+  await build({
+    absWorkingDir: aside,
+    stdin: {
+      contents: `const library = require('./clients/library.js').loadLibrary(__dirname)
+        if (library === null) throw new Error('the build of moldau is not complete: bin/whole.cjs is missing')
+        exports.queue = library.queue
+        exports.startBroker = library.startBroker
+        exports.startCluster = library.startCluster`,
+      resolveDir: aside
+    },
+    outfile: join(aside, 'bin/entry.cjs'),
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    logLevel: 'warning'
+  })
+  const from = "from '../clients/index.js' with { 'resolution-mode': 'import' }"
+  const functions = ['queue', 'startBroker', 'startCluster'].map(
+    name => `export declare const ${name}: typeof library.${name}`
+  )
+  const types = [`import type * as library ${from}`, `export type * ${from}`, ...functions]
+  fs.writeFileSync(join(aside, 'bin/entry.d.cts'), `${types.join('\n')}\n`)
 }
 
 /** Builds the page of the console: one script and one style sheet with all packages in them. clients/console/serve.ts

@@ -1,6 +1,7 @@
 // A step of the build. Writes the whole program as one script, together with the code that V8 has compiled during a
 // start up to the first accepted record. clients/moldau.cts loads this file. It works only with the build of Node
-// that has written it: the same version, system and processor. Other builds load the modules instead.
+// that has written it: the same version, system and processor. For other builds, the command loads the modules instead,
+// and clients/library.ts loads the script without compiled code, which is written beside it.
 //   node code-cache.js FILE
 import { mkdtempSync, renameSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -9,6 +10,7 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
+import { TIME_NAMES } from '../clients/launch/in-process/real-time.ts'
 import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
 import { ClusterAdmin } from './bench/client/preparation.ts'
 import { batchOf, produceFrame } from './bench/client/request.ts'
@@ -16,7 +18,7 @@ import { untilAccepted } from './bench/rows/produce.ts'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
-/** The script runs as if it had this path, so that it can resolve its packages. The file does not actually exist. */
+/** The script runs as if it had this path, so that it can resolve its packages. */
 const whole = join(bin, 'whole.cjs')
 const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`))
 /** Packages that are not part of the script. Some have native code or need files of their own, and others are not
@@ -52,29 +54,71 @@ const levelBinding: Plugin = {
   }
 }
 
-const { outputFiles } = await build({
+/** In the script, kafkajs comes from its caller. */
+const givenKafkajs: Plugin = {
+  name: 'given-kafkajs',
+  setup({ onLoad }) {
+    onLoad({ filter: /load-kafkajs\.js$/ }, () => ({ contents: 'export const loadKafkajs = () => __kafkajs()' }))
+  }
+}
+/** These modules of kafkajs have no timers, and must be those that a test imports: it may register a codec, and compare
+ *  the classes of errors. */
+const sharedWithTests: Plugin = {
+  name: 'shared-with-tests',
+  setup({ onResolve }) {
+    onResolve({ filter: /\/(errors|compression)$/ }, ({ path, resolveDir }) => {
+      const shared = /kafkajs\/src\/(errors|protocol\/message\/compression)$/.exec(
+        join(resolveDir, path).replaceAll('\\', '/')
+      )
+      return shared === null ? null : { path: shared[0], external: true }
+    })
+  }
+}
+/** Parameters that hide the globals of the same names, which a test may replace by fake timers. */
+const TIME = `{ ${TIME_NAMES.join(', ')} } = globalThis`
+const BUNDLE = {
   absWorkingDir: root,
-  // The script runs the command line, or gives the functions of the package to clients/entry.ts.
-  stdin: {
-    contents: "if (__onLibrary) __onLibrary(require('./clients/index.js')); else require('./clients/cli.js')",
-    resolveDir: root
-  },
   write: false,
   bundle: true,
   format: 'cjs',
   platform: 'node',
   logLevel: 'warning',
-  minifyWhitespace: true,
+  minifyWhitespace: true
+} as const
+
+function replace(path: string, content: string | Buffer): void {
+  writeFileSync(`${path}.new`, content)
+  renameSync(`${path}.new`, path)
+}
+
+const kafkajs = await build({
+  ...BUNDLE,
+  stdin: { contents: "module.exports = require('kafkajs')", resolveDir: root },
+  plugins: [sharedWithTests],
+  banner: { js: `(function (require, module, ${TIME}) {` },
+  footer: { js: '})' }
+})
+
+const { outputFiles } = await build({
+  ...BUNDLE,
+  // The script runs the command line, or gives the functions of the package to clients/library.ts.
+  stdin: {
+    contents: "if (__onLibrary) __onLibrary(require('./clients/index.js')); else require('./clients/cli.js')",
+    resolveDir: root
+  },
   external: EXTERNAL,
-  plugins: [levelBinding],
+  plugins: [levelBinding, givenKafkajs],
   // A script that is loaded from V8's code cache cannot use import().
   supported: { 'dynamic-import': false },
   define: { 'import.meta.url': '__url' },
   banner: {
-    js: "(function (require, __file, __onLibrary) { const __url = require('node:url').pathToFileURL(__file).href;"
+    js: `(function (require, __file, __onLibrary, __kafkajs, ${TIME}) { const __url = require('node:url').pathToFileURL(__file).href;`
   },
   footer: { js: '})' }
 })
+const source = outputFiles[0]?.text ?? ''
+replace(join(dirname(file), 'whole-kafkajs.cjs'), kafkajs.outputFiles[0]?.text ?? '')
+replace(join(dirname(file), 'whole.cjs'), source)
 
 // Removes the KAFKA_* variables, so that the environment cannot configure the broker that this build starts. The timer
 // ends the build if that broker hangs.
@@ -99,7 +143,6 @@ const ready = new Promise<string>(found => {
     return true
   }) as typeof process.stdout.write
 })
-const source = outputFiles[0]?.text ?? ''
 const script = new Script(source, { filename: 'whole.cjs' })
 const run = script.runInThisContext() as (load: NodeJS.Require, file: string, onLibrary?: () => void) => void
 run(createRequire(whole), whole, () => {})
@@ -110,8 +153,7 @@ await untilAccepted(cluster.pipe, produceFrame(name, [0], -1, batchOf({ recordBy
 const code = script.createCachedData()
 const length = Buffer.alloc(8)
 length.writeUInt32LE(code.length)
-writeFileSync(`${file}.new`, Buffer.concat([length, code, Buffer.from(source)]))
-renameSync(`${file}.new`, file)
+replace(file, Buffer.concat([length, code, Buffer.from(source)]))
 cluster.close()
 // The broker ends this process when it has stopped. Windows cannot remove the directory while the broker has its lock.
 process.emit('SIGTERM', 'SIGTERM')

@@ -10,9 +10,9 @@ const PROGRAM = `
   const records = await broker.records('orders')
   const { code, stack } = await broker.records('missing').catch(error => error)
   await broker.stop()
-  console.log(JSON.stringify({ names: Object.keys(moldau), records, code, isCompiled: stack.includes('whole.cjs') }))`
+  console.log(JSON.stringify({ names: Object.keys(moldau), records, code, isScript: stack.includes('whole.cjs') }))`
 
-test('the package loads from the V8 code cache, and falls back to its modules if V8 rejects the cache', async t => {
+test('the package loads from the V8 code cache, and runs the same script if V8 rejects the cache', async t => {
   for (const flags of [[], ['--no-opt']]) {
     const { stdout } = await promisify(execFile)(process.execPath, [...flags, '--input-type=module', '-e', PROGRAM], {
       env: {}
@@ -21,7 +21,7 @@ test('the package loads from the V8 code cache, and falls back to its modules if
       names: Object.keys(library),
       records: [],
       code: 'ERR_UNKNOWN_NAME',
-      isCompiled: flags.length === 0
+      isScript: true
     })
   }
 })

@@ -2,8 +2,11 @@
 // errors.
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { type Test, test } from 'tap'
+import { HANDLERS } from '../../broker/handlers/index.ts'
 import { type RunningBroker, type StartBrokerOptions, startBroker, startCluster } from '../../clients/index.ts'
+import { API_NAMES } from '../../clients/launch/in-process/api-names.ts'
 import { longOnly } from '../form.ts'
+import { securedSettings } from './console/secured-console.ts'
 
 async function brokerFor(t: Test, options: StartBrokerOptions): Promise<{ broker: RunningBroker; kafka: Kafka }> {
   const broker = await startBroker(options)
@@ -122,4 +125,108 @@ test('a cluster from startCluster has the same functions for tests as a single b
     cluster.nodes.every(each => each.broker?.readiness === 'ready'),
     'no broker lost its session'
   )
+})
+
+test('a misspelt name or option is refused with the name that was probably meant', async t => {
+  const { broker } = await brokerFor(t, { topics: ['orders:1'] })
+  const { faults } = broker
+  // biome-ignore lint/suspicious/noExplicitAny: these calls are those of a test whose types are not checked
+  const wrong = (value: unknown): any => value
+  const cases: readonly [() => unknown, RegExp][] = [
+    [
+      () => faults.fail(wrong('produce'), 'INVALID_RECORD'),
+      /^faults.fail: there is no API 'produce'; did you mean 'Produce'\?$/
+    ],
+    [() => faults.delay(wrong('OFFSET_COMMIT'), 5), /did you mean 'OffsetCommit'\?/],
+    [() => faults.fail('Produce', wrong('NOT_LEADER')), /did you mean .*'NOT_LEADER_OR_FOLLOWER'/],
+    [() => faults.fail('Produce', wrong('NOT_LEADER_FOR_PARTITION')), /'NOT_LEADER_OR_FOLLOWER'/],
+    [() => faults.fail('Produce', wrong('NONE')), /no error 'NONE'/],
+    [() => faults.fail('Produce', wrong(6)), /no error 6/],
+    [() => faults.fail('Produce', 'INVALID_RECORD', wrong({ time: 2 })), /no option 'time'; did you mean 'times'/],
+    [() => faults.fail('Produce', 'INVALID_RECORD', wrong(2)), /options must be an object/],
+    [() => faults.fail('Produce', 'INVALID_RECORD', { times: -1 }), /times must be a whole number/],
+    [() => faults.fail('Heartbeat', 'NOT_COORDINATOR', { topic: 'orders' }), /Heartbeat requests name no topic/],
+    [() => faults.delay('Fetch', wrong('5s')), /must be a number of milliseconds, not '5s'/],
+    [() => startBroker(wrong({ topic: ['a:1'] })), /did you mean 'topics'/],
+    [() => startBroker(wrong({ brokers: 3 })), /startCluster/],
+    [() => startCluster(wrong({ nodes: 3 })), /no option 'nodes'; there are brokers, /],
+    [() => startBroker(wrong({ logLevel: 'loud' })), /one of silent/],
+    [() => broker.caughtUp('billing', wrong({ timeout: 5 })), /did you mean 'timeoutMs'/],
+    [() => broker.kafka(wrong({ clientID: 'a' })), /did you mean 'clientId'/],
+    [() => broker.produce('orders', wrong('one')), /must be a list/],
+    [() => broker.produce('orders', ['one', wrong({ id: 7 })]), /record 1: it has no value/],
+    [() => broker.produce('orders', [wrong({ value: 'a', header: {} })]), /did you mean 'headers'/]
+  ]
+  for (const [call, message] of cases) await t.rejects(async () => await call(), { code: 'ERR_USAGE', message })
+  t.strictSame(await broker.records('orders'), [])
+  t.strictSame(API_NAMES, HANDLERS.map(each => each.api.name).sort(), 'the type has every API of the broker')
+})
+
+test('an injected error reaches the client also if the response has its errors only in its items', async t => {
+  const { broker } = await brokerFor(t, { topics: ['orders:1'] })
+  const admin = broker.kafka().admin()
+  await admin.connect()
+  broker.faults.fail('DescribeGroups', 'GROUP_AUTHORIZATION_FAILED')
+  await t.rejects(admin.describeGroups(['billing']), { message: /Group authorization failed/ })
+  broker.faults.fail('DescribeConfigs', 'TOPIC_AUTHORIZATION_FAILED')
+  const resources = [{ type: 2, name: 'orders' }]
+  await t.rejects(admin.describeConfigs({ resources, includeSynonyms: false }), {
+    message: /Topic authorization failed/
+  })
+  const transaction = await broker.kafka().producer({ transactionalId: 'a' }).transaction()
+  broker.faults.fail('TxnOffsetCommit', 'GROUP_AUTHORIZATION_FAILED', { topic: 'orders' })
+  const topics = [{ topic: 'orders', partitions: [{ partition: 0, offset: '0' }] }]
+  await t.rejects(transaction.sendOffsets({ consumerGroupId: 'billing', topics }), {
+    message: /Group authorization failed/
+  })
+})
+
+test('produce() fills a topic, and leaves the faults to the program under test', async t => {
+  const { broker } = await brokerFor(t, { topics: ['orders:2'] })
+  broker.faults.fail('Produce', 'MESSAGE_TOO_LARGE')
+  const timestamp = new Date(Date.now() - 1000)
+  await broker.produce('orders', [
+    { partition: 1, key: 7, value: { id: 7 }, headers: { source: 'web' }, timestamp },
+    { partition: 1, key: Buffer.from('k'), value: null }
+  ])
+  const [first, second] = await broker.records('orders')
+  t.strictSame(
+    [String(first?.key), first?.text, first?.headers, first?.timestamp, second?.value],
+    ['7', '{"id":7}', [{ key: 'source', value: Buffer.from('web') }], timestamp, null]
+  )
+  await t.rejects(broker.produce('order', ['one']), { message: /did you mean 'orders'/ })
+  await t.rejects(broker.produce('orders', ['one', { partition: 2, value: 'two' }]), { message: /no partition 2/ })
+  t.equal((await broker.records('orders')).length, 2)
+  const producer = broker.kafka().producer()
+  await producer.connect()
+  await t.rejects(producer.send({ topic: 'orders', messages: [{ value: 'x' }] }), {
+    message: /larger than the max message size/
+  })
+})
+
+test('kafka() logs in on a secured broker, as the broker or as a given user, and stop() disconnects it', async t => {
+  const secured = Object.fromEntries((await securedSettings(t)).settings.map(each => each.split(/=(.*)/).slice(0, 2)))
+  const withScram = {
+    'inter.broker.listener.name': 'CLIENT',
+    'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-512',
+    'listener.name.client.scram-sha-512.sasl.jaas.config':
+      'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-password";'
+  }
+  for (const more of [{}, withScram]) {
+    const { broker } = await brokerFor(t, { topics: ['orders:1'], settings: { ...secured, ...more } })
+    await broker.produce('orders', ['one'])
+    const consumer = broker.kafka().consumer({ groupId: 'billing' })
+    const seen: string[] = []
+    await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+    await consumer.run({ eachMessage: async ({ message }) => void seen.push(String(message.value)) })
+    await broker.caughtUp('billing', { timeoutMs: 60_000 })
+    const as = (password: string) =>
+      broker.kafka({ sasl: { mechanism: 'scram-sha-512', username: 'admin', password }, retry: { retries: 0 } }).admin()
+    t.ok((await as('admin-password').listTopics()).includes('orders'))
+    await t.rejects(as('wrong').connect(), { message: /authentication failed/i })
+    const disconnected = new Promise(resolve => consumer.on('consumer.disconnect', resolve))
+    await broker.stop()
+    await disconnected
+    t.strictSame(seen, ['one'])
+  }
 })

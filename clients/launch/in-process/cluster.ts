@@ -3,15 +3,19 @@
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
+import type { Kafka, KafkaConfig } from 'kafkajs'
 import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
 import { freePorts } from '../processes/free-ports.ts'
 import { checkBrokers } from '../processes/layout.ts'
+import { checkOptions, START_RULES } from './arguments.ts'
+import { KafkaClients } from './kafka-clients.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
 import { InProcessNode } from './node.ts'
 import { type Access, accessTo, createTopicsIn, type Inspection, inspectionOf } from './records.ts'
-import { RequestFaults } from './request-faults.ts'
+import { type Faults, RequestFaults } from './request-faults.ts'
 
 export interface StartClusterOptions {
   /** From 1 to 9; the default is 3. */
@@ -30,6 +34,9 @@ export interface StartClusterOptions {
 export interface RunningCluster extends Inspection {
   /** `host:port,host:port,...` of all brokers. */
   readonly bootstrap: string
+  /** A kafkajs client for the cluster, without log output, and with the login and certificates that the brokers use. `config`
+   *  overrides any of this. stop() disconnects its producers, consumers and admins. */
+  kafka(config?: Partial<KafkaConfig>): Kafka
   readonly nodes: readonly InProcessNode[]
   node(nodeId: number): InProcessNode
   /** Ends the broker as kill -9 does: its sockets are reset. Resolves when the broker can be started again. */
@@ -48,7 +55,7 @@ export interface RunningCluster extends Inspection {
   /** Ends the effects of `partition` and of every `cut`. Data that was held back is then delivered. */
   heal(): void
   /** Makes the next client requests fail or wait, whichever broker receives them. */
-  readonly faults: Pick<RequestFaults, 'fail' | 'delay' | 'clear'>
+  readonly faults: Faults
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
    *  milliseconds. Resolves when retention has deleted the records that are too old at the new time. */
   advance(time: string | number): Promise<void>
@@ -62,6 +69,7 @@ const HOST = '127.0.0.1'
 /** Resolves when all brokers are ready. Rejects with a MoldauError for an invalid number of brokers, invalid settings
  *  or an unusable directory. */
 export async function startCluster(options: StartClusterOptions = {}): Promise<RunningCluster> {
+  checkOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
   const brokers = options.brokers ?? 3
   checkBrokers('brokers', brokers)
   const ports = await freePorts(2 * brokers)
@@ -119,13 +127,16 @@ interface Parts {
 function runningCluster({ nodes, links, faults, dataClock, stop }: Parts): RunningCluster {
   const node = (nodeId: number): InProcessNode => {
     const found = nodes.find(each => each.nodeId === nodeId)
-    if (found === undefined) throw new RangeError(`there is no node ${nodeId}`)
+    if (found === undefined)
+      throw new RangeError(`there is no node ${inspect(nodeId)}; there are the nodes 1 to ${nodes.length}`)
     return found
   }
+  const clients = new KafkaClients(nodes.flatMap(each => each.broker ?? []))
   let isOver = false
   return {
     bootstrap: nodes.map(each => each.bootstrap).join(','),
     ...inspectionOf(accessOf(nodes)),
+    kafka: config => clients.create(config),
     faults,
     async advance(time) {
       dataClock.advance(durationOf(time))
@@ -150,9 +161,10 @@ function runningCluster({ nodes, links, faults, dataClock, stop }: Parts): Runni
     },
     cut: (from, to) => links.cut(node(from).nodeId, node(to).nodeId),
     heal: () => links.heal(),
-    stop() {
+    async stop() {
       isOver = true
-      return stop()
+      await clients.disconnect()
+      await stop()
     }
   }
 }

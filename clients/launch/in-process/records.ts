@@ -1,5 +1,5 @@
-// Functions with which a test examines a cluster. They return the records of a topic, or wait until a group has read
-// them.
+// Functions with which a test fills and examines a cluster. They write or return the records of a topic, or wait until
+// a group has read them.
 
 import type { Broker } from '../../../broker/broker.ts'
 import { parseFirstTopics } from '../../../broker/config/first-topics.ts'
@@ -14,9 +14,16 @@ import { groupInfo, positionsOf } from '../../remote/groups.ts'
 import { boundsOf } from '../../remote/places.ts'
 import { readSpans, type Span } from '../../remote/reader.ts'
 import { Remote, ResponseError } from '../../remote/remote.ts'
-import { topicsOf } from '../../remote/topics.ts'
+import { partitionOf, topicsOf } from '../../remote/topics.ts'
+import { RecordWriter } from '../../remote/writer.ts'
+import { checkOptions, checkValue, MILLISECONDS, TEXT } from './arguments.ts'
+import { outgoingRecords, type RecordToProduce } from './given-records.ts'
+import { KIT_CLIENT_ID } from './request-faults.ts'
 
 export interface Inspection {
+  /** Writes records to an existing topic, and resolves when all are acknowledged. A text or bytes are a value without a
+   *  key. */
+  produce(topic: string, records: readonly RecordToProduce[]): Promise<void>
   /** All records of a topic, by partition and offset. */
   records(topic: string): Promise<readonly TopicRecord[]>
   /** Resolves when the committed offsets of a group have reached the end of every partition that the group reads.
@@ -46,14 +53,33 @@ const LIMIT_MS = 10_000
 
 export function inspectionOf(access: Access): Inspection {
   return {
-    records: topic => withRemote(access, remote => recordsOf(remote, topic)),
-    caughtUp: (group, { timeoutMs = LIMIT_MS } = {}) => withRemote(access, remote => waitFor(remote, group, timeoutMs))
+    async produce(topic, records) {
+      checkValue('produce', 'the topic', topic, TEXT)
+      const outgoing = outgoingRecords(topic, records)
+      await withRemote(access, async remote => {
+        // Checked first, so that a wrong partition in one record leaves the topic as it was.
+        const [info] = await topicsOf(remote, [topic])
+        for (const { partition } of outgoing) partitionOf(info!, partition ?? 0)
+        const writer = await RecordWriter.open(remote)
+        for (const each of outgoing) await writer.write(each)
+        await writer.flush()
+      })
+    },
+    async records(topic) {
+      checkValue('records', 'the topic', topic, TEXT)
+      return await withRemote(access, remote => recordsOf(remote, topic))
+    },
+    async caughtUp(group, options = {}) {
+      checkValue('caughtUp', 'the group', group, TEXT)
+      checkOptions('caughtUp', options, { timeoutMs: MILLISECONDS })
+      await withRemote(access, remote => waitFor(remote, group, options.timeoutMs ?? LIMIT_MS))
+    }
   }
 }
 
 async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T>): Promise<T> {
   const network = await clientNetwork(access.properties())
-  const remote = await Remote.connect({ addresses: access.addresses, network, clientId: 'moldau-test' })
+  const remote = await Remote.connect({ addresses: access.addresses, network, clientId: KIT_CLIENT_ID })
   try {
     return await work(remote)
   } finally {

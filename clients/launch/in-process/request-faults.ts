@@ -2,14 +2,29 @@
 // error. `delay` makes the broker handle the next requests later.
 import type { Handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
-import { ErrorCode, type ErrorName, errorMessage } from '../../../protocol/errors.ts'
-import type { Api } from '../../../protocol/schema.ts'
+import { APIS } from '../../../protocol/apis.ts'
+import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
+import type { Api, Fields } from '../../../protocol/schema.ts'
+import { API_NAMES, type ApiName } from './api-names.ts'
+import { COUNT, checkName, checkOptions, checkValue, MILLISECONDS, type Rule, refuse, TEXT } from './arguments.ts'
+import { type Body, refusalOf } from './fault-responses.ts'
+
+export type FaultError = Exclude<ErrorName, 'NONE'>
 
 export interface FaultOptions {
-  /** How many requests are affected; the default is 1. */
+  /** How many requests are affected; the default is 1. With Infinity, all are until `clear()`. */
   readonly times?: number
   /** If this is set, only requests that name this topic are affected. */
   readonly topic?: string
+}
+
+/** Each call throws ERR_USAGE for a name or an option that does not exist. */
+export interface Faults {
+  /** Answers the next requests of an API with an error. The broker does not handle these requests. */
+  fail(api: ApiName, error: FaultError, options?: FaultOptions): void
+  /** Makes the broker handle the next requests of an API later. */
+  delay(api: ApiName, ms: number, options?: FaultOptions): void
+  clear(): void
 }
 
 interface Fault {
@@ -20,65 +35,31 @@ interface Fault {
   readonly errorCode: number | null
 }
 
-type Body = Record<string, unknown>
-type Listed = readonly Body[]
+/** The client id of `produce()`, `records()` and `caughtUp()`. They must not use up the faults that are meant for the
+ *  program under test. */
+export const KIT_CLIENT_ID = 'moldau-test-kit'
 
-/** The responses of these APIs have an error code for each topic or partition. All other responses have a single error
- *  code. */
-const REFUSALS: Readonly<Record<string, (request: Body, errorCode: number) => Body>> = {
-  Produce: (request, errorCode) => ({
-    responses: each(request.topicData, topic => ({
-      ...namesOf(topic),
-      partitionResponses: each(topic.partitionData, ({ index }) => ({ index, errorCode, baseOffset: -1 }))
-    }))
-  }),
-  Fetch: (request, errorCode) => ({
-    responses: each(request.topics, topic => ({
-      ...namesOf(topic),
-      partitions: each(topic.partitions, ({ partition }) => ({
-        partitionIndex: partition,
-        errorCode,
-        highWatermark: -1,
-        abortedTransactions: null,
-        records: Buffer.alloc(0)
-      }))
-    }))
-  }),
-  Metadata: (request, errorCode) => ({
-    topics: each(request.topics, topic => ({ ...namesOf(topic), errorCode }))
-  }),
-  ListOffsets: byPartition,
-  OffsetCommit: byPartition
+const ERROR_NAMES = Object.keys(ErrorCode).filter(each => each !== 'NONE')
+const RULES: Readonly<Record<keyof FaultOptions, Rule>> = {
+  times: [`${COUNT[0]}, or Infinity`, value => COUNT[1](value) || value === Number.POSITIVE_INFINITY],
+  topic: TEXT
 }
+const TOPIC_LIST = /topics$|^topic(Data|Names|Partitions)$/i
 
-function byPartition(request: Body, errorCode: number): Body {
-  return {
-    topics: each(request.topics, topic => ({
-      ...namesOf(topic),
-      partitions: each(topic.partitions, ({ partitionIndex }) => ({ partitionIndex, errorCode }))
-    }))
-  }
-}
-
-function each(list: unknown, map: (item: Body) => Body): Listed {
-  return ((list ?? []) as Listed).map(map)
-}
-
-function namesOf({ name, topic, topicId }: Body): Body {
-  return { name: name ?? topic, topic: topic ?? name, topicId }
-}
-
-export class RequestFaults {
+export class RequestFaults implements Faults {
   readonly #faults = new Map<string, Fault[]>()
 
-  /** Answers the next requests of an API with an error. The broker does not handle these requests. */
-  fail(api: string, error: ErrorName, { times = 1, topic }: FaultOptions = {}): void {
-    this.#add(api, { topic: topic ?? null, left: times, delayMs: 0, errorCode: ErrorCode[error] })
+  fail(api: ApiName, error: FaultError, options: FaultOptions = {}): void {
+    const affected = affectedBy('faults.fail', api, options)
+    checkName('faults.fail', 'error', error, ERROR_NAMES)
+    this.#add(api, { ...affected, delayMs: 0, errorCode: ErrorCode[error] })
   }
 
-  /** Makes the broker handle the next requests of an API later. */
-  delay(api: string, ms: number, { times = 1, topic }: FaultOptions = {}): void {
-    this.#add(api, { topic: topic ?? null, left: times, delayMs: ms, errorCode: null })
+  delay(api: ApiName, ms: number, options: FaultOptions = {}): void {
+    const affected = affectedBy('faults.delay', api, options)
+    checkValue('faults.delay', 'the delay', ms, MILLISECONDS)
+    // A longer timer would fire at once.
+    this.#add(api, { ...affected, delayMs: Math.min(ms, 2 ** 31 - 1), errorCode: null })
   }
 
   clear(): void {
@@ -89,7 +70,9 @@ export class RequestFaults {
     return handlers.map(handler => ({
       ...handler,
       handle: (request, context, services) => {
-        const fault = this.#take(handler.api, request as Body, services)
+        const mayBeAffected =
+          this.#faults.size > 0 && context.clientId !== KIT_CLIENT_ID && !handler.isOfBroker(request, services)
+        const fault = mayBeAffected ? this.#take(handler.api, request as Body, services) : null
         if (fault === null) return handler.handle(request, context, services)
         if (fault.errorCode !== null) return refusalOf(handler, request, fault.errorCode, context)
         return after(fault.delayMs, async () => await handler.handle(request, context, services))
@@ -113,27 +96,31 @@ export class RequestFaults {
   }
 }
 
-function refusalOf(
-  { api, refuse }: Handler,
-  request: Parameters<Handler['handle']>[0],
-  errorCode: number,
-  context: Parameters<Handler['handle']>[1]
-): object | null {
-  const outcome = { errorCode, errorMessage: errorMessage(errorCode) }
-  // A producer with acks=0 gets no response.
-  if ((request as Body).acks === 0) return null
-  const build = REFUSALS[api.name]
-  if (build !== undefined) return build(request as Body, errorCode)
-  return refuse === null ? outcome : refuse(request, outcome, context)
+function affectedBy(call: string, api: ApiName, options: FaultOptions): Pick<Fault, 'topic' | 'left'> {
+  checkName(call, 'API', api, API_NAMES)
+  checkOptions(call, options, RULES)
+  const { times = 1, topic = null } = options
+  if (topic !== null && !hasTopicList(APIS.find(each => each.name === api)!.request.fields)) {
+    refuse(call, `${api} requests name no topic, so none would be affected; leave out the option topic`)
+  }
+  return { topic, left: times }
 }
 
-/** Newer versions of some requests name topics by id. */
-function namesTopic(request: Body, name: string, id: unknown): boolean {
-  const topics = [...each(request.topicData, same), ...each(request.topics, same)]
-  return topics.some(each => each.name === name || each.topic === name || (id !== undefined && each.topicId === id))
+function hasTopicList(fields: Fields): boolean {
+  return Object.entries(fields).some(([name, { shape }]) => {
+    return shape.kind === 'array' && (TOPIC_LIST.test(name) || hasTopicList(shape.element?.shape.fields ?? {}))
+  })
 }
 
-const same = (item: Body): Body => item
+/** Newer versions of some requests name topics by id, or list them for each group or transaction. */
+function namesTopic(body: Body, name: string, id: unknown): boolean {
+  const isIt = (item: Body): boolean =>
+    [item, item.name, item.topic, item.topicName].includes(name) || (id !== undefined && item.topicId === id)
+  return Object.entries(body).some(([field, list]) => {
+    if (!Array.isArray(list)) return false
+    return list.some(TOPIC_LIST.test(field) ? isIt : item => typeof item === 'object' && namesTopic(item, name, id))
+  })
+}
 
 async function after<T>(ms: number, work: () => Promise<T>): Promise<T> {
   await new Promise(resolve => setTimeout(resolve, ms))

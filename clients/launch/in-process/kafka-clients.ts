@@ -1,0 +1,111 @@
+// The kafkajs clients that `kafka()` returns to a test.
+import type { Kafka, KafkaConfig, Mechanism } from 'kafkajs'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Properties } from '../../../broker/config/security-properties.ts'
+import { systemClock } from '../../../broker/runtime/clock.ts'
+import { credentialsOf } from '../../../broker/security/client-network.ts'
+import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { checkOptions, type Rule } from './arguments.ts'
+import { loadKafkajs } from './load-kafkajs.ts'
+
+interface Connected {
+  disconnect(): Promise<void>
+}
+
+const ANY: Rule = ['anything', () => true]
+const RULES: Readonly<Record<keyof KafkaConfig, Rule>> = {
+  clientId: ANY,
+  brokers: ANY,
+  ssl: ANY,
+  sasl: ANY,
+  connectionTimeout: ANY,
+  authenticationTimeout: ANY,
+  reauthenticationThreshold: ANY,
+  requestTimeout: ANY,
+  enforceRequestTimeout: ANY,
+  retry: ANY,
+  socketFactory: ANY,
+  logLevel: ["a number of kafkajs's logLevel", value => typeof value === 'number'],
+  logCreator: ANY
+}
+/** The default of kafkajs, one second, is too short for a machine that runs many tests at once. */
+const CONNECT_MS = 10_000
+/** A consumer ends only after its fetch, for which kafkajs would wait five seconds. */
+const FETCH_WAIT_MS = 100
+/** A handler that never returns, or a dead broker, must not keep stop() waiting. */
+const DISCONNECT_MS = 2000
+
+export class KafkaClients {
+  readonly #brokers: readonly Broker[]
+  readonly #made: Connected[] = []
+
+  constructor(brokers: readonly Broker[]) {
+    this.#brokers = brokers
+  }
+
+  create(config: Partial<KafkaConfig> = {}): Kafka {
+    checkOptions('kafka', config, RULES)
+    const { Kafka, logLevel, Partitioners } = loadKafkajs()
+    const given = Object.fromEntries(Object.entries(config).filter(([, value]) => value !== undefined))
+    const defaults = { clientId: 'test', logLevel: logLevel.NOTHING, connectionTimeout: CONNECT_MS }
+    const kafka = new Kafka({ ...defaults, ...this.#connection('sasl' in given || 'ssl' in given), ...given })
+    const { producer, consumer, admin } = Kafka.prototype
+    const kept = <T extends Connected>(client: T): T => {
+      this.#made.push(client)
+      return client
+    }
+    // Without a named partitioner, kafkajs warns that its default has changed.
+    kafka.producer = own => kept(producer.call(kafka, { createPartitioner: Partitioners.DefaultPartitioner, ...own }))
+    kafka.consumer = own => kept(consumer.call(kafka, { maxWaitTimeInMs: FETCH_WAIT_MS, ...own }))
+    kafka.admin = own => kept(admin.call(kafka, own))
+    return kafka
+  }
+
+  /** A consumer that outlives its broker would try to connect for ever, and keep the test's process alive. */
+  async disconnect(): Promise<void> {
+    if (this.#made.length === 0) return
+    let timer: NodeJS.Timeout | undefined
+    const late = new Promise(resolve => {
+      timer = setTimeout(resolve, DISCONNECT_MS)
+    })
+    await Promise.race([Promise.allSettled(this.#made.splice(0).map(each => each.disconnect())), late])
+    clearTimeout(timer)
+  }
+
+  /** The brokers' login is valid on the listener that they use among each other. A test with a login of its own gets the
+   *  listener of `bootstrap`. */
+  #connection(hasOwnLogin: boolean): Pick<KafkaConfig, 'brokers' | 'ssl' | 'sasl'> {
+    const { listeners, services } = this.#brokers[0]!
+    const name = hasOwnLogin ? listeners[0]!.name : services.config.interBrokerListener
+    const addresses = this.#brokers.flatMap(each => each.listeners.filter(listener => listener.name === name))
+    const tls = services.security.tlsOf(name)?.current
+    const properties = services.security.interBrokerProperties()
+    const needsLogin = !hasOwnLogin && properties.get('security.protocol')?.startsWith('SASL_')
+    return {
+      brokers: addresses.map(({ host, port }) => `${host || 'localhost'}:${port}`),
+      ...(tls && {
+        ssl: { secureContext: tls.context, ...(!tls.checksHost && { checkServerIdentity: () => undefined }) }
+      }),
+      ...(needsLogin && { sasl: loginWith(properties) })
+    }
+  }
+}
+
+/** Lets kafkajs log in with the broker's own SASL client, which knows every mechanism and setting. */
+function loginWith(properties: Properties): Mechanism {
+  const { mechanism, client } = credentialsOf(properties, new NodeFiles(), systemClock)
+  return {
+    mechanism,
+    authenticationProvider: ({ saslAuthenticate }) => ({
+      authenticate: () =>
+        client(async message => {
+          // kafkajs passes both messages with their length in front.
+          const length = Buffer.alloc(4)
+          length.writeInt32BE(message.length)
+          const request = { encode: () => Buffer.concat([length, message]) }
+          const response = { decode: (bytes: Buffer) => bytes.subarray(4), parse: (bytes: Buffer) => bytes }
+          return (await saslAuthenticate({ request, response })) as Buffer
+        })
+    })
+  }
+}
