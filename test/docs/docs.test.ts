@@ -6,6 +6,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
 import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
+import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
+import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
 import { eventsIn } from './log-events.ts'
 
 const COMPATIBILITY = 'docs/compatibility.md'
@@ -91,6 +93,12 @@ test('the chart has the version of the package, and the alert rules of the docum
   const [rules, copy] = [readFileSync('docs/alerts.yml', 'utf8'), 'chart/files/alerts.yml']
   if (process.env.UPDATE === '1') writeFileSync(copy, rules)
   t.ok(readFileSync(copy, 'utf8') === rules, `${copy} is current; UPDATE=1 writes it`)
+  t.end()
+})
+
+test('the suite `manual` has a scene for each page with commands', t => {
+  const withCommands = pages().filter(page => blocksOf(page).flatMap(commandsOf).length > 0)
+  t.strictSame(withCommands.sort(), Object.keys({ ...SCENES, ...RUN_ELSEWHERE }).sort())
   t.end()
 })
 

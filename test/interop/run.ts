@@ -42,6 +42,7 @@ import { javaCluster } from './java/cluster.ts'
 import { javaFiles } from './java/files.ts'
 import { javaGroups } from './java/groups.ts'
 import { javaTools } from './java/tools.ts'
+import { manual } from './manual/manual.ts'
 import { move } from './move/move.ts'
 import { moveIn } from './move/move-in.ts'
 import { securing } from './security/securing.ts'
@@ -87,6 +88,7 @@ const suites: Suite[] = [
   upgrade,
   upgradeFromFirst,
   securing,
+  manual,
   container,
   chart,
   alerts,

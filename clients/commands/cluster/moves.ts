@@ -10,9 +10,11 @@ import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts
 import { brokersFrom, checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
 import { stopRun } from '../../admin/balance/run-state.ts'
+import { raiseMinimumOfStateTopics } from '../../admin/balance/state-topics.ts'
 import { parseThrottle, THROTTLE } from '../../admin/balance/throttle.ts'
 import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
+import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import {
   type ConnectionFlags,
@@ -180,6 +182,9 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   if (isTable) printOutcome(result)
   if (notElected.length > 0) note(`moldau: the planned leaders of ${namesText(notElected)} could not be elected`)
   const isComplete = outcome === 'done' || outcome === 'planned'
+  if (outcome === 'done' && goal.kind === 'balance' && goal.replicationFactor !== undefined) {
+    for (const line of await unlessDenied(raiseMinimumOfStateTopics(remote), [])) note(line)
+  }
   if (isComplete) await perform(await stepsNow(planned))
   if (!isTable) printJson({ outcome, moves: plan.moves, finishedMoves: finished.length, cordoned, steps })
   else if (flags.dryRun) note('nothing was changed')
