@@ -10,7 +10,7 @@ import type { TopicPartition } from '../../../protocol/types.ts'
 import { unreadableFile } from '../../input-file.ts'
 import { batchLine, recordLines } from '../../records/segment-dump.ts'
 import { Output } from '../base/output.ts'
-import { note } from '../base/print.ts'
+import { note, printableJson } from '../base/print.ts'
 
 const HELP = `
 Prints one JSON line for each record, as 'moldau consume -o json' does, also for
@@ -52,7 +52,7 @@ async function dump(paths: readonly string[], { batches = false }: { batches?: b
         if (!isBadBatch(error)) throw error
         damaged(position, `skipped a batch of ${bytes.length} bytes: ${(error as Error).message}`)
       }
-      const isFull = output.add(lines.map(line => Buffer.from(`${line}\n`)))
+      const isFull = output.add(lines.map(line => Buffer.from(`${printableJson(line)}\n`)))
       if (isFull && !(await output.flush(never))) return
     }
   }

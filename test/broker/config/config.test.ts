@@ -68,6 +68,8 @@ test('flags override the environment, which overrides the file', async t => {
     KAFKA_DEFAULT_REPLICATION_FACTOR: '3',
     KAFKA_BROKER_RACK: 'b',
     MOLDAU_LOG_FLUSH_POLICY: 'page-cache',
+    MOLDAU_PROFILE: 'prod',
+    MOLDAU_PROFILES_DIR: '/profiles',
     PATH: '/bin'
   }
   const { config, warnings } = loadConfig({ file, env, set: ['broker.rack=c=d'] })

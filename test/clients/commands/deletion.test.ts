@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { groupNames } from '../../../clients/remote/groups.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
+import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, type Result, run } from './command-process.ts'
 import { startOnTerminal } from './terminal.ts'
@@ -29,7 +30,7 @@ test('topic delete says how much goes and where, and only yes deletes', async t 
   shows(t, await topicsOf(remote, ['orders']), [{ name: 'orders' }])
 })
 
-test('group delete names the offsets that go', async t => {
+test('group delete names the offsets that go', longOnly, async t => {
   const { broker, remote } = await brokerWith(t, { orders: 2 })
   await run(broker, ['consume', 'orders', '--exit', '-g', 'billing'])
   const declined = await answering(broker.bootstrap, 'group delete billing', 'no\n')
