@@ -49,8 +49,8 @@ export function readingsOf(plain: PlainForm, expression: Expression): 'plain' | 
   const { text, isQuoted } = expression.operand
   if (!isSameField || isQuoted) return 'both'
   if (text === plain.operand.text) return 'expression'
-  // Spaces at the ends of a regular expression are a part of it.
-  return plain.operator === '~' && text === plain.operand.text.trim() ? 'plain' : 'both'
+  // Spaces at the ends of a regular expression are a part of it. Without its space, `key= *` would match every record.
+  return (plain.operator === '~' || text === '*') && text === plain.operand.text.trim() ? 'plain' : 'both'
 }
 
 /** Whether a regular expression has a `|` outside of all brackets. */

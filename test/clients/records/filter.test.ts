@@ -56,6 +56,7 @@ function refusalOf(typed: string): FilterRefusal | null {
 const MATCHES: Readonly<Record<string, readonly string[]>> = {
   '': [
     'key=7',
+    'key= *',
     'key==7',
     'value.total>700',
     'value.items[0].sku=B-2',

@@ -109,7 +109,7 @@ test('the page marks the mistake in a search, names a missing field, and shows f
   await page.getByText("did you mean 'total'?").waitFor()
   await page.goto(`${address}/#/topics/packed?keyAs=int64`)
   await page.getByText('not int64: 2 bytes instead of 8').waitFor()
-  await page.getByLabel('Value as').selectOption('msgpack')
+  await page.getByRole('combobox', { name: 'Value as' }).selectOption('msgpack')
   await page.getByText(ORDER).click()
   t.equal(await page.locator('.json .number').first().textContent(), '9007199254740993')
 })

@@ -47,7 +47,7 @@ export function Mistake({ mistake, title, level }: { mistake: FilterMistake; tit
         <mark>{marked || '\u00a0'}</mark>
         {from.slice(marked.length)}
       </code>
-      <span>{sentence(mistake.error)}</span>
+      <span>{sentence(mistake.error.replace(/ \(at position \d+\)$/, ''))}</span>
     </div>
   )
 }

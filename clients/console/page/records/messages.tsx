@@ -68,7 +68,7 @@ function QuestionForm({ topic, partitions, question }: RecordsProps) {
       <input
         type="search"
         class="wide"
-        placeholder="Text, or key=customer-1 and value.total>=100"
+        placeholder="Text, or key=a and value.total>=100"
         aria-label="Search in records"
         title="A text that occurs in the key, the value or a header. Or conditions: key=…, value=*part*, value.total>=100, value.status in (paid, sent), header:source exists, timestamp>now-2h. Combine them with and, or, not and brackets."
         spellcheck={false}
@@ -87,17 +87,19 @@ function QuestionForm({ topic, partitions, question }: RecordsProps) {
           onInput={inputOf(partition => set({ partition }))}
         />
       )}
-      <FormChoice part="Key" form={draft.keyAs} onChoose={keyAs => ask({ ...draft, keyAs })} />
-      <FormChoice part="Value" form={draft.valueAs} onChoose={valueAs => ask({ ...draft, valueAs })} />
       <button class="main">Search</button>
-      <CopyButton label="Copy link" text={location.href} />
+      <div class="record-forms">
+        <FormChoice part="Key" form={draft.keyAs} onChoose={keyAs => ask({ ...draft, keyAs })} />
+        <FormChoice part="Value" form={draft.valueAs} onChoose={valueAs => ask({ ...draft, valueAs })} />
+        <CopyButton label="Copy link" text={location.href} />
+      </div>
     </form>
   )
 }
 
 function FormChoice({ part, form, onChoose }: { part: string; form: string; onChoose: (form: string) => void }) {
   return (
-    <select aria-label={`${part} as`} value={form} onChange={event => onChoose(event.currentTarget.value)}>
+    <select title={`${part} as`} value={form} onChange={event => onChoose(event.currentTarget.value)}>
       {FORMS.map(([name, text]) => (
         <option value={name}>
           {part} as {text}
