@@ -20,9 +20,11 @@ import { IN_QUERY, withDotsInQuery } from '../contract/paths.ts'
 import type { Callers } from './callers.ts'
 import type { ClusterAccess, RequestSecurity } from './cluster/cluster.ts'
 import { hasTooManyValues, JSON_VALUES_MAX } from './json-size.ts'
+import { brokerRoutes } from './routes/broker-routes.ts'
 import { clusterRoutes } from './routes/cluster-routes.ts'
 import { Download } from './routes/download.ts'
 import { groupRoutes } from './routes/group-routes.ts'
+import { moveRoutes } from './routes/move-routes.ts'
 import { recordRoutes } from './routes/record-routes.ts'
 import { replayRoutes } from './routes/replay-routes.ts'
 import type { Route } from './routes/route.ts'
@@ -33,7 +35,16 @@ export interface Api {
   respond(id: number, security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
 }
 
-const ROUTES = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes, ...securityRoutes]
+const ROUTES = [
+  ...clusterRoutes,
+  ...brokerRoutes,
+  ...moveRoutes,
+  ...topicRoutes,
+  ...recordRoutes,
+  ...groupRoutes,
+  ...replayRoutes,
+  ...securityRoutes
+]
 const BODY_BYTES = 32 * 1024 * 1024
 /** The longest string of Kafka's protocol, percent-encoded. */
 const NAME_LENGTH_MAX = 3 * 32_767

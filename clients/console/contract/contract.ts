@@ -99,6 +99,7 @@ export const TopicRow = Type.Object({
 
 export const TopicList = Type.Object({
   total: count('Topics that match'),
+  hasController: Type.Boolean({ description: 'If false, `outOfSync` and `withoutLeader` are from before the outage' }),
   topics: Type.Array(TopicRow)
 })
 

@@ -1,6 +1,7 @@
 // The layout shared by all views, and the choice of the view for each URL.
 import { render } from 'preact'
 import type { Overview } from '../contract/nodes.ts'
+import { ClusterPage } from './cluster/cluster.tsx'
 import { Empty, Loading } from './components/ui.tsx'
 import { GroupPage } from './groups/group.tsx'
 import { GroupsPage } from './groups/groups.tsx'
@@ -22,6 +23,7 @@ const SECTIONS = [
   ['', 'Overview'],
   ['topics', 'Topics'],
   ['groups', 'Groups'],
+  ['cluster', 'Cluster'],
   ['security', 'Security']
 ] as const
 
@@ -90,6 +92,7 @@ function View({ place, overview }: { place: Place; overview: ReturnType<typeof u
     return <TopicPage key={name} topic={name} place={place} bootstrap={bootstrap} />
   if (section === 'groups' && name === undefined) return <GroupsPage place={place} />
   if (section === 'groups' && name !== undefined) return <GroupPage key={name} group={name} bootstrap={bootstrap} />
+  if (section === 'cluster') return <ClusterPage place={place} bootstrap={bootstrap} />
   if (section === 'security') return <SecurityPage place={place} bootstrap={bootstrap} />
   return (
     <Empty title="There is no such page.">

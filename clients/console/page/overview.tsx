@@ -116,7 +116,6 @@ function Charts({ traffic }: { traffic: Overview['traffic'] }) {
         Measuring the traffic…
       </p>
     )
-  const ms = (value: number): string => `${value < 10 ? value.toFixed(1) : Math.round(value)} ms`
   return (
     <section class="charts" aria-label="Traffic">
       <Chart
@@ -142,7 +141,7 @@ function Charts({ traffic }: { traffic: Overview['traffic'] }) {
           { name: 'median', values: produceMedianMs, color: '--blue' },
           { name: 'slowest 1 %', values: produceP99Ms, color: '--orange' }
         ]}
-        format={ms}
+        format={duration}
       />
     </section>
   )
@@ -160,7 +159,7 @@ const brokerColumns = ({ hasController }: Overview): readonly Column<Broker>[] =
     name: 'Broker',
     cell: each => (
       <>
-        <b>{each.id}</b> <span class="muted">{each.address}</span>
+        <a href={linkTo(['cluster', 'brokers', each.id])}>Broker {each.id}</a> <span class="muted">{each.address}</span>
       </>
     )
   },
@@ -196,7 +195,7 @@ function Disk({ broker }: { broker: Broker }) {
   if (freeBytes === null || totalBytes === null || totalBytes <= 0) return <span class="muted">{NONE}</span>
   const used = 1 - freeBytes / totalBytes
   const days = daysUntilFull === null ? null : Math.max(1, Math.round(daysUntilFull))
-  const forecast = days === null ? '' : `, full in ${plural(days, 'day')}`
+  const forecast = days === null ? '' : `, full in ${duration(days * 86_400_000)}`
   const others = totalBytes - freeBytes - (dataBytes ?? 0)
   return (
     <span class="disk">
@@ -214,7 +213,7 @@ function Largest({ overview }: { overview: Overview }) {
   const { largest } = overview
   return (
     <section>
-      <h2>Largest topics</h2>
+      <h2>Largest topics, with all replicas</h2>
       <Age overview={overview} part="largest" />
       {largest.length === 0 ? (
         !isOld(overview, 'largest') &&

@@ -1,10 +1,11 @@
 // Names that are long or that have a meaning in URLs, and what the console says about topics and settings.
 import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
-import type { Topic, TopicList } from '../../../clients/console/contract/contract.ts'
+import type { Topic, TopicList, TopicRow } from '../../../clients/console/contract/contract.ts'
 import { pathOf } from '../../../clients/console/contract/paths.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startConsole } from './console-process.ts'
@@ -43,7 +44,12 @@ test('/api serves every name, and describes topics and their settings', async t 
 
   await ask('POST', 'topics', { name: 'prices', partitions: 2, settings: { 'cleanup.policy': 'compact' } })
   for (const key of 'abc') await ask('POST', `topics/${TOPIC}/records`, { key, value: key })
-  const { topics }: TopicList = (await ask('GET', 'topics')).data
+  const { topics }: TopicList = (
+    await eventually(
+      () => ask('GET', 'topics'),
+      ({ data }) => data.topics.every((each: TopicRow) => each.records !== null)
+    )
+  ).data
   t.strictSame(
     topics.map(({ topic, records, isCompacted }) => [topic, records, isCompacted]),
     [

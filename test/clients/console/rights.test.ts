@@ -15,7 +15,14 @@ import { ADMIN, allow, startSecured } from './secured-console.ts'
 type Secured = Awaited<ReturnType<typeof startSecured>>
 
 const ACL = { ...allow('secret-user', 'READ', 'TOPIC', 'secret-topic'), host: '10.0.0.1' }
-const NAMES = { topic: 'secret-topic', group: 'secret-group', user: 'secret-user', partition: '0', offset: '0' }
+const NAMES = {
+  topic: 'secret-topic',
+  group: 'secret-group',
+  user: 'secret-user',
+  broker: '1',
+  partition: '0',
+  offset: '0'
+}
 const REPLAY = { topic: 'secret-topic', into: 'secret-copy', from: 'start', create: true }
 /** Valid input for each route that requires input. If such a route has no entry here, it responds with 400 and the test
  *  fails. */
@@ -27,6 +34,9 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
   'PATCH /api/groups/{group}': { body: { deadLetterTopic: '' } },
   'POST /api/groups/{group}/redrive': { body: {} },
   'POST /api/replays': { body: REPLAY },
+  'PATCH /api/brokers/{broker}': { body: { settings: { 'log.retention.ms': '1h' } } },
+  'POST /api/moves/preview': { body: {} },
+  'POST /api/moves': { body: { preview: 'any' } },
   'POST /api/users': { body: { name: 'new' } },
   'PATCH /api/users/{user}': { body: {} },
   'POST /api/acls': { body: { acls: [allow('nobody', 'ALL', 'CLUSTER')] } },
@@ -150,6 +160,24 @@ async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<v
   t.match(metrics, 'kafka_consumergroup_lag{consumergroup="billing",topic="orders",partition="0"} 1')
   t.match(metrics, /^moldau_authorization_denials_total [1-9]/m)
   t.notMatch(metrics, 'secret')
+  shows(
+    t,
+    await eventually(
+      () => ask(viewer, 'GET /api/brokers/1'),
+      each => each.text.includes('"problem":null')
+    ),
+    { status: 200, text: /"settings":null,.*"subject":"CN=broker"/ }
+  )
+  t.notMatch((await ask(viewer, 'GET /api/moves')).text, /secret|error/)
+  t.strictSame(JSON.parse((await ask(viewer, 'GET /api/rights?topic=orders&topic=secret-topic&group=billing')).text), {
+    cluster: ['DESCRIBE'],
+    someTopic: ['DESCRIBE'],
+    topics: [
+      { name: 'orders', operations: ['DESCRIBE'] },
+      { name: 'secret-topic', operations: [] }
+    ],
+    groups: [{ name: 'billing', operations: ['DESCRIBE'] }]
+  })
   const records = 'GET /api/topics/orders/records'
   shows(t, await ask(viewer, records), { status: 403, text: /needs Read on topic orders/ })
   shows(t, await ask(viewer, 'POST /api/topics/orders/records', { value: 'x' }), { status: 403, text: /needs Write/ })

@@ -1,7 +1,7 @@
 // The login form and the Security area in Chromium.
 import { test } from 'tap'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
-import { startSecured } from './secured-console.ts'
+import { ADMIN, allow, startSecured } from './secured-console.ts'
 
 test(
   'an administrator adds a user with an ACL, and that user sees only the allowed topic',
@@ -48,3 +48,33 @@ test(
     t.equal(await page.getByText('salaries').count(), 0)
   }
 )
+
+test('a user sees only the buttons that the rights allow', LONG_IN_CHROMIUM, async t => {
+  const { address, ask, addAcls } = await startSecured(t, ['moldau.topics=orders'])
+  await ask(ADMIN, 'POST /api/users', { name: 'viewer', password: 'viewer-password' })
+  await addAcls(
+    ...(['DESCRIBE', 'DESCRIBE_CONFIGS'] as const).map(each => allow('viewer', each, 'CLUSTER')),
+    ...(['WRITE', 'DESCRIBE_CONFIGS'] as const).map(each => allow('viewer', each, 'TOPIC', 'orders'))
+  )
+  const page = await openPage(t, address)
+  await page.getByRole('textbox', { name: 'User name' }).fill('viewer')
+  await page.getByLabel('Password').fill('viewer-password')
+  await page.getByRole('button', { name: 'Log in', exact: true }).click()
+  await page.getByRole('heading', { name: 'Overview' }).waitFor()
+  const pages: readonly [path: string, text: string, buttons: string[]][] = [
+    ['topics', 'orders', []],
+    ['topics/orders', 'You need Read on this topic', ['Write a record']],
+    ['topics/orders/settings', 'retention.ms', ['Write a record']],
+    ['topics/orders/partitions', '1 partition', ['Write a record']],
+    ['cluster', 'Broker 1', []],
+    ['cluster/brokers/1/settings', 'log.dirs', []],
+    ['security/users', 'SCRAM-SHA-512', []],
+    ['security/acls', 'allow Write', []],
+    ['security/quotas', 'There are no quotas', []]
+  ]
+  for (const [path, text, buttons] of pages) {
+    await page.goto(`${address}/#/${path}`)
+    await page.getByRole('main').getByText(text).first().waitFor()
+    t.strictSame(await page.locator('main button:not(.sort)').allTextContents(), buttons, path)
+  }
+})

@@ -12,10 +12,12 @@ import { type CheckName, runChecks } from '../../../admin/checks/index.ts'
 import { Remote } from '../../../remote/remote.ts'
 import { topicsOf } from '../../../remote/topics.ts'
 import type { Certificate } from '../../contract/security.ts'
+import { MoveRuns } from '../moves/runs.ts'
 import { LiveFeeds } from '../records/live.ts'
 import { Replays } from '../records/replays.ts'
 import { Cached } from './cached.ts'
 import { groupFindings } from './group-findings.ts'
+import { trafficHistory } from './history.ts'
 import { Lags } from './lags.ts'
 import { Surveys } from './surveys.ts'
 import { topicSizes } from './topic-sizes.ts'
@@ -56,6 +58,7 @@ export class ClusterAccess {
   traffic = new Traffic()
   readonly feeds = new LiveFeeds()
   readonly replays = new Replays()
+  readonly moves = new MoveRuns()
   readonly lags = new Lags()
   readonly nodes = new Surveys(
     () => this.remote(),
@@ -72,6 +75,13 @@ export class ClusterAccess {
   )
   readonly disks = new Cached(30_000, async () =>
     this.mayDescribeCluster ? await diskForecasts(await this.reader()) : []
+  )
+  /** The last hour of traffic, as the brokers have recorded it. */
+  readonly history = new Cached(
+    20_000,
+    async () =>
+      this.mayDescribeCluster ? await trafficHistory(await this.reader(), await this.#runningBrokers()) : [],
+    0
   )
   readonly #checked = new Cached(5000, async () => await this.#check())
   readonly #lagging = new Cached(MEASURE_MS, async () => await this.#measureLags())
@@ -111,7 +121,7 @@ export class ClusterAccess {
   }
 
   get isBusy(): boolean {
-    return this.replays.running > 0
+    return this.replays.running > 0 || this.moves.isBusy
   }
 
   /** Returns the caller's client of the cluster. If connecting fails, the next call tries again. */
@@ -167,6 +177,7 @@ export class ClusterAccess {
       this.#disconnect()
       this.changed()
       this.disks.forget()
+      this.history.forget()
       this.traffic = new Traffic()
     }
     if (!this.mayDescribeCluster) return
@@ -198,11 +209,14 @@ export class ClusterAccess {
     this.#disconnect()
   }
 
+  async #runningBrokers(): Promise<readonly number[]> {
+    const { nodes } = await this.nodes.get()
+    return nodes.filter(each => each.isReachable && !each.isFenced).map(each => each.id)
+  }
+
   async #measure(): Promise<void> {
     try {
-      const { nodes } = await this.nodes.get()
-      const running = nodes.filter(each => each.isReachable && !each.isFenced).map(each => each.id)
-      await this.traffic.measure(await this.reader(), running)
+      await this.traffic.measure(await this.reader(), await this.#runningBrokers())
     } catch (error) {
       if (!isFailure(error)) throw error
     }

@@ -7,7 +7,7 @@ import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import { groupedBy } from '../../../remote/grouped.ts'
 import type { Remote } from '../../../remote/remote.ts'
-import { nullIfFailed, OF_ONE_BROKER } from './prompt.ts'
+import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
 
 export interface TrafficPoint {
   readonly atMs: number

@@ -9,7 +9,7 @@ import { groupedBy } from '../../../remote/grouped.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { END, keyOf, START, type TopicInfo } from '../../../remote/topics.ts'
 import type { TopicRow } from '../../contract/contract.ts'
-import { nullIfFailed, OF_ONE_BROKER } from './prompt.ts'
+import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
 
 export type Contents = Pick<TopicRow, 'records' | 'isCompacted'>
 

@@ -92,7 +92,8 @@ async function figuresOf(cluster: ClusterAccess) {
     findings: cluster.findings(),
     sizes: cluster.sizes.get(),
     lags: cluster.measuredLags(),
-    disks: cluster.disks.get()
+    disks: cluster.disks.get(),
+    history: cluster.history.get()
   }
   const figures: { [Name in keyof typeof reads]?: Awaited<(typeof reads)[Name]> } = {}
   const failures: unknown[] = []
@@ -141,7 +142,7 @@ async function overviewOf(cluster: ClusterAccess): Promise<Overview> {
     topics: state?.topics ?? 0,
     partitions: state?.partitions ?? 0,
     findings: ordered(causes, findings).map(findingView),
-    traffic: cluster.traffic.series(),
+    traffic: cluster.traffic.series(figures.history),
     mayDescribeCluster: cluster.mayDescribeCluster,
     largest: largestOf(cluster),
     behind: behindOf(cluster),

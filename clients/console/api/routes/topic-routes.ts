@@ -69,7 +69,12 @@ export const topicRoutes: readonly Route[] = [
         await cluster.reader(),
         shown.map(each => byName.get(each.topic)!)
       )
-      return { total: rows.length, topics: shown.map((each, index) => ({ ...each, ...contents[index]! })) }
+      const { hasController } = await cluster.nodes.get()
+      return {
+        total: rows.length,
+        hasController,
+        topics: shown.map((each, index) => ({ ...each, ...contents[index]! }))
+      }
     }
   }),
   route({

@@ -25,9 +25,10 @@ const COLUMNS: readonly Column<TopicRow>[] = [
   { name: 'Size of all replicas', sort: 'bytes', isNumber: true, cell: each => bytes(each.bytes) },
   { name: 'Partitions', sort: 'partitions', isNumber: true, isMinor: true, cell: each => count(each.partitions) },
   { name: 'Replicas', isNumber: true, isMinor: true, cell: each => count(each.replicas) },
-  { name: 'Groups', isNumber: true, isMinor: true, cell: each => count(each.groups) },
-  { name: 'State', cell: each => <State topic={each} /> }
+  { name: 'Groups', isNumber: true, isMinor: true, cell: each => count(each.groups) }
 ]
+const STATE: Column<TopicRow> = { name: 'State', cell: each => <State topic={each} /> }
+const UNKNOWN_STATE: Column<TopicRow> = { name: 'State', cell: () => <span class="state">unknown</span> }
 
 function Name({ row: { topic, isCompacted } }: { row: TopicRow }) {
   return (
@@ -107,7 +108,7 @@ interface ListProps {
   readonly show: (changes: Record<string, string>) => void
 }
 
-function List({ data: { topics, total }, search, sort, show }: ListProps) {
+function List({ data: { topics, total, hasController }, search, sort, show }: ListProps) {
   if (total === 0) {
     return search === '' ? (
       <NoneYet things="topics">
@@ -125,7 +126,7 @@ function List({ data: { topics, total }, search, sort, show }: ListProps) {
       </p>
       <Table
         label="Topics"
-        columns={COLUMNS}
+        columns={[...COLUMNS, hasController ? STATE : UNKNOWN_STATE]}
         rows={topics}
         keyOf={(each: TopicRow) => each.topic}
         sort={sort}

@@ -1,0 +1,161 @@
+// The dialog of a balance or a drain. It shows the plan first, and then begins exactly that plan.
+import { useEffect, useState } from 'preact/hooks'
+import type { MovePreview, MoveRequest } from '../../contract/cluster.ts'
+import { TextField } from '../components/forms.tsx'
+import { type Column, Dialog, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
+import { request } from '../state/api.ts'
+import type { May } from '../state/rights.ts'
+import { goTo, linkTo } from '../state/router.ts'
+import { bytes, capital, count, duration, NONE, plural } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
+
+interface Props {
+  /** The broker to drain. Null for a balance. */
+  readonly drain: number | null
+  readonly bootstrap: string
+  readonly onClose: () => void
+}
+
+export const mayMove = (may: May): boolean => may.cluster('ALTER') && may.cluster('ALTER_CONFIGS')
+export const changeText = (before: string, after: string): string =>
+  before === after ? before : `${before} → ${after}`
+
+export function MoveDialog({ drain, bootstrap, onClose }: Props) {
+  const [throttle, setThrottle] = useState('')
+  const [factor, setFactor] = useState('')
+  const [found, setFound] = useState<{ asked: string; preview: MovePreview } | null>(null)
+  const { isBusy, error, run } = useAction()
+  const asked: MoveRequest = {
+    ...(drain !== null && { drain: [drain] }),
+    ...(factor !== '' && { replicationFactor: Number(factor) }),
+    ...(throttle !== '' && { throttle })
+  }
+  const preview = found?.asked === JSON.stringify(asked) ? found.preview : null
+  const plan = async (): Promise<void> => {
+    setFound({ asked: JSON.stringify(asked), preview: await request('POST', 'moves/preview', asked) })
+  }
+  const begin = async (id: string): Promise<void> => {
+    // A preview can be used only once, so after a refusal the button offers a new one.
+    await request('POST', 'moves', { preview: id }).finally(() => setFound(null))
+    onClose()
+    goTo(linkTo(['cluster', 'moves']))
+  }
+  useEffect(() => void run(plan), [])
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    void run(() => (preview === null ? plan() : begin(preview.id)))
+  }
+  const words = drain === null ? ['cluster', 'balance'] : ['cluster', 'drain', drain]
+  const verb =
+    preview?.total === 0 && drain !== null ? 'Cordon the broker' : `Begin ${plural(preview?.total ?? 0, 'move')}`
+  return (
+    <Dialog title={drain === null ? 'Balance the cluster' : `Drain broker ${drain}`} onClose={onClose}>
+      <form class="plan" onSubmit={submit}>
+        <p>
+          {drain === null
+            ? 'Spreads replicas and leaders evenly over the brokers, by size and load.'
+            : 'Moves all replicas to other brokers. The broker then gets no new ones, and stays a voter if it is one.'}{' '}
+          Clients go on working.
+        </p>
+        <div class="fields">
+          <TextField
+            label="Throttle"
+            hint="Per second and broker, or off"
+            placeholder="50MB"
+            value={throttle}
+            set={setThrottle}
+          />
+          <TextField
+            label="Replication factor"
+            hint={drain === null ? 'Add replicas up to this number' : 'Keep at least this many replicas'}
+            type="number"
+            placeholder="as it is"
+            value={factor}
+            set={setFactor}
+          />
+        </div>
+        {error !== null && (
+          <Problem text={capital(error).replace('use --replication-factor', 'set the replication factor to')} />
+        )}
+        {preview === null ? (
+          isBusy && (
+            <p class="loading" role="status">
+              Measuring the load…
+            </p>
+          )
+        ) : (
+          <Plan preview={preview} />
+        )}
+        <Terminal command={commandLine(bootstrap, words, { '--throttle': throttle, '--replication-factor': factor })} />
+        <footer>
+          <button class="main" disabled={isBusy || (drain === null && preview?.total === 0)}>
+            {preview === null ? 'Preview' : verb}
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  )
+}
+
+type Broker = MovePreview['brokers'][number]
+type Move = MovePreview['moves'][number]
+
+const BROKER_COLUMNS: readonly Column<Broker>[] = [
+  { name: 'Broker', cell: each => (each.isRunning ? each.id : `${each.id} (not running)`) },
+  {
+    name: 'Leads',
+    isNumber: true,
+    cell: ({ before, after }) => changeText(count(before.leaders), count(after.leaders))
+  },
+  {
+    name: 'Replicas',
+    isNumber: true,
+    cell: ({ before, after }) => changeText(count(before.replicas), count(after.replicas))
+  },
+  {
+    name: 'Size of its replicas',
+    isNumber: true,
+    isMinor: true,
+    cell: ({ before, after }) => changeText(bytes(before.bytes), bytes(after.bytes))
+  }
+]
+
+const MOVE_COLUMNS: readonly Column<Move>[] = [
+  { name: 'Partition', cell: each => `${each.topic}:${each.partition}` },
+  { name: 'Replicas', isNumber: true, cell: each => changeText(each.from.join(', '), each.to.join(', ')) },
+  { name: 'Leader', isNumber: true, isMinor: true, cell: each => changeText(`${each.leader}`, `${each.to[0]}`) },
+  { name: 'To copy', isNumber: true, cell: each => (each.bytes ? bytes(each.bytes) : NONE) }
+]
+
+function Plan({ preview: { brokers, moves, total, bytes: size, estimatedMs, notes } }: { preview: MovePreview }) {
+  const time = estimatedMs === null || estimatedMs < 1000 ? '' : `, about ${duration(estimatedMs)}`
+  return (
+    <>
+      <p class="notice" role="status">
+        {total === 0
+          ? 'No partition has to move.'
+          : `${plural(total, 'move')}, ${bytes(size)} to copy${time}. Nothing has changed yet.`}
+      </p>
+      {notes.map(each => (
+        <p class="notice warning">{capital(each)}.</p>
+      ))}
+      <Table
+        label="Brokers before and after"
+        columns={BROKER_COLUMNS}
+        rows={brokers}
+        keyOf={(each: Broker) => each.id}
+      />
+      {total > 0 && (
+        <>
+          <h3>{total > moves.length ? `The ${count(moves.length)} largest moves` : 'The moves, the largest first'}</h3>
+          <Table
+            label="Planned moves"
+            columns={MOVE_COLUMNS}
+            rows={moves}
+            keyOf={(each: Move) => `${each.topic} ${each.partition}`}
+          />
+        </>
+      )}
+    </>
+  )
+}
