@@ -114,12 +114,12 @@ const SWITCH = /^(enabled?\.(ssl|tls|sasl|auth\w*)|(ssl|tls|sasl|auth\w*|securit
 /** Throws ERR_CONFIG, and names each value that must not be ignored. */
 export function refuseUnhonoured(config: Config, given: ReadonlyMap<string, Given>, unused: readonly Unused[]): void {
   const accepted = [...given].map(([key, value]) => ({ ...value, key }))
-  const faults = [...unused, ...accepted.filter(each => isWithoutEffect(each, config))].flatMap(each => {
-    const fault = each.origin === BUILT_IN ? null : faultOf(each, config)
-    return fault === null ? [] : [`${each.origin}: ${shownKey(each.key)} has no effect (${fault})`]
+  const refusals = [...unused, ...accepted.filter(each => isWithoutEffect(each, config))].flatMap(each => {
+    const refusal = each.origin === BUILT_IN ? null : refusalOf(each, config)
+    return refusal === null ? [] : [`${each.origin}: ${shownKey(each.key)} has no effect (${refusal})`]
   })
-  if (faults.length === 0) return
-  failSetting(`${faults.join('; ')}; the broker would be more open than asked for, so correct or remove this`)
+  if (refusals.length === 0) return
+  failSetting(`${refusals.join('; ')}; the broker would be more open than asked for, so correct or remove this`)
 }
 
 /** Whether a key that the table of settings accepts is not used. */
@@ -133,7 +133,7 @@ function isWithoutEffect({ key }: Unused, config: Config): boolean {
   return !config.listeners.some(({ name }) => mechanisms.some(each => namesFor(name, general, each).includes(key)))
 }
 
-function faultOf({ key, text: raw, replacedBy }: Unused, config: Config): string | null {
+function refusalOf({ key, text: raw, replacedBy }: Unused, config: Config): string | null {
   const name = dotted(key).replace(/^(kafka\.)?(cfg\.)?/, '')
   const text = raw.trim().replace(/^(["'])(.*)\1$/, '$2')
   const lacking = lackingProtection(name, text, config)

@@ -6,7 +6,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { type Listener, usesSasl, usesTls } from '../config/endpoints.ts'
 import { isLoopback } from '../net/network.ts'
-import { serverSocket, type TlsPeer, trustFault } from '../net/tls.ts'
+import { serverSocket, type TlsPeer, trustRefusal } from '../net/tls.ts'
 import type { ListenerTls } from '../security/tls/listener-tls.ts'
 
 const HANDSHAKE_MS = 10_000
@@ -42,7 +42,7 @@ export class Https {
     socket.on('error', close).once('end', close).setTimeout(HANDSHAKE_MS, close)
     socket.once('secure', () => {
       socket.off('end', close).off('timeout', close).setTimeout(0)
-      socket.authorized = tls.clientAuth !== 'none' && trustFault(socket, 'client', tls) === null
+      socket.authorized = tls.clientAuth !== 'none' && trustRefusal(socket, 'client', tls) === null
       server.emit('secureConnection', socket)
     })
   }

@@ -66,14 +66,14 @@ export function acceptTls(plain: ByteStream, hello: Buffer, tls: ServerTls): Pro
     socket.once('secure', () => {
       socket.off('end', close)
       // Here rejectUnauthorized only requires that a certificate is sent, so check the verification result explicitly.
-      const fault = clientFault(socket, tls)
-      if (fault !== null) refuse(fault)
+      const refusal = clientRefusal(socket, tls)
+      if (refusal !== null) refuse(refusal)
       else resolve({ stream, certificate: clientAuth === 'none' ? undefined : socket.getPeerX509Certificate() })
     })
   })
 }
 
-/** Begins the server's side of a handshake. The caller must check the client's certificate, with `clientFault`. */
+/** Begins the server's side of a handshake. The caller must check the client's certificate, with `clientRefusal`. */
 export function serverSocket(transport: Duplex, tls: ServerTls, needsCertificate: boolean): TLSSocket {
   const socket = new (nodeTls().TLSSocket)(transport, {
     isServer: true,
@@ -105,13 +105,13 @@ function ignoreWrongAuthority(socket: TLSSocket): void {
 }
 
 /** Returns why a server refuses its client after the handshake, or null. */
-export function clientFault(socket: TLSSocket, tls: ServerTls): string | null {
+export function clientRefusal(socket: TLSSocket, tls: ServerTls): string | null {
   if (tls.clientAuth === 'none') return null
-  const fault = trustFault(socket, 'client', tls)
+  const refusal = trustRefusal(socket, 'client', tls)
   if (socket.getPeerX509Certificate() === undefined) {
     return tls.clientAuth === 'required' ? 'the client has sent no certificate' : null
   }
-  return fault === null ? null : `the client's certificate is not trusted: ${fault}`
+  return refusal === null ? null : `the client's certificate is not trusted: ${refusal}`
 }
 
 /** Data that is written to the returned stream is sent only after the server's certificate has been verified. */
@@ -145,16 +145,16 @@ function connectTlsOver(transport: { socket: Duplex } | { port: number }, host: 
   // Node emits this event before it sends data, at the place where it would refuse the certificate itself.
   return socket.once('secureConnect', () => {
     if (socket.authorized) return
-    const distrust = trustFault(socket, 'server', tls)
+    const distrust = trustRefusal(socket, 'server', tls)
     const certificate = socket.getPeerX509Certificate() as X509Certificate
-    const fault = distrust ?? (tls.checksHost ? hostFault(host, certificate) : null)
+    const refusal = distrust ?? (tls.checksHost ? hostRefusal(host, certificate) : null)
     const code = distrust === null ? 'ERR_TLS_CERT_ALTNAME_INVALID' : socket.authorizationError
-    if (fault !== null) socket.destroy(Object.assign(new Error(fault), { code }))
+    if (refusal !== null) socket.destroy(Object.assign(new Error(refusal), { code }))
   })
 }
 
 /** Returns why the certificate of the peer, which has this role, is not trusted; or null. */
-export function trustFault(socket: TLSSocket, role: 'client' | 'server', { verifyAgain }: Trust): string | null {
+export function trustRefusal(socket: TLSSocket, role: 'client' | 'server', { verifyAgain }: Trust): string | null {
   // Not `ssl`, which can be the handle of an earlier attempt to connect.
   const error = (socket as unknown as { _handle: { verifyError(): Error | null } })._handle.verifyError()
   if (!error) return null
@@ -171,7 +171,7 @@ function chainOf(socket: TLSSocket): X509Certificate[] {
 }
 
 /** Returns why a client that connects to `host` would refuse the names in this certificate, or null. */
-export function hostFault(host: string, certificate: X509Certificate): string | null {
+export function hostRefusal(host: string, certificate: X509Certificate): string | null {
   return nodeTls().checkServerIdentity(host, certificate.toLegacyObject())?.message ?? null
 }
 

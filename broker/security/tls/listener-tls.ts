@@ -13,7 +13,7 @@ import { subjectOf } from '../certificates/distinguished-name.ts'
 import { parsePrincipalRules } from '../certificates/principal-rules.ts'
 import { suitesWarning } from './algorithms.ts'
 import { loadTlsMaterial, readTlsSources, type TlsMaterial, type TlsSources } from './material.ts'
-import { type ListenerUse, replacementFault, usageFault } from './replacement.ts'
+import { type ListenerUse, replacementRefusal, usageRefusal } from './replacement.ts'
 
 export interface TlsParts {
   /** Whether the settings or the metadata name another node. */
@@ -106,11 +106,11 @@ export class ListenerTls {
       this.#candidate = { fingerprint, loaded: load(sources, isOutgoing) }
     const next = await this.#candidate.loaded
     if (!isServing) return next
-    const refusal = await replacementFault(this.#current, next, {
+    const refusal = await replacementRefusal(this.#current, next, {
       properties,
       use: this.#use(),
       hosts: this.#hosts(),
-      principalFault: certificate => this.#principalFault(certificate),
+      principalRefusal: certificate => this.#principalRefusal(certificate),
       nowMs: this.#o.clock.nowMs()
     })
     return refusal === null ? next : failSetting(refusal)
@@ -119,7 +119,7 @@ export class ListenerTls {
   /** What is wrong with the stores in use, but is no reason to stop. */
   async warnings(): Promise<string[]> {
     const use = this.#use()
-    const unusable = use === 'outgoing' ? null : await usageFault(this.#current, use)
+    const unusable = use === 'outgoing' ? null : await usageRefusal(this.#current, use)
     return [suitesWarning(this.#current.sources.properties), unusable].filter(each => each !== null)
   }
 
@@ -152,7 +152,7 @@ export class ListenerTls {
     return [...advertised, ...asVoter].flatMap(each => each.host ?? [])
   }
 
-  #principalFault(certificate: X509Certificate): string | null {
+  #principalRefusal(certificate: X509Certificate): string | null {
     const { config } = this.#o
     if (this.#listener.protocol !== 'SSL') return null
     const principal = this.principalIn(certificate)

@@ -5,8 +5,8 @@
 // that works with the present stores.
 import type { X509Certificate } from 'node:crypto'
 import { type Properties, valueIn } from '../../config/security-properties.ts'
-import { hostFault, nodeTls, type ServerTls } from '../../net/tls.ts'
-import { type HandshakeFaults, tryHandshake } from '../../net/trial-handshake.ts'
+import { hostRefusal, nodeTls, type ServerTls } from '../../net/tls.ts'
+import { type HandshakeRefusals, tryHandshake } from '../../net/trial-handshake.ts'
 import { isValidAt } from '../certificates/chain-check.ts'
 import { subjectOf } from '../certificates/distinguished-name.ts'
 import type { TlsMaterial } from './material.ts'
@@ -25,24 +25,28 @@ export interface ReplacementFacts {
   /** The hosts under which nodes reach this listener. */
   readonly hosts: readonly string[]
   /** Returns why other nodes would not treat the owner of this certificate as a node, or null. */
-  readonly principalFault: (certificate: X509Certificate) => string | null
+  readonly principalRefusal: (certificate: X509Certificate) => string | null
   readonly nowMs: number
 }
 
 /** Returns why `after` must not replace `before`, or null. */
-export async function replacementFault(before: Stores, after: Stores, facts: ReplacementFacts): Promise<string | null> {
+export async function replacementRefusal(
+  before: Stores,
+  after: Stores,
+  facts: ReplacementFacts
+): Promise<string | null> {
   const [old, next] = [before.chain[0], after.chain[0]]
   // Only an outgoing listener can be without a certificate.
   if (old === undefined || next === undefined) return null
   return (
-    certificateFault(old, next, facts) ??
-    nodeFault(old, next, after, facts) ??
-    (await newUsageFault(before, after, facts.use)) ??
-    (await connectionFault(before, after, facts.use))
+    certificateRefusal(old, next, facts) ??
+    nodeRefusal(old, next, after, facts) ??
+    (await newUsageRefusal(before, after, facts.use)) ??
+    (await connectionRefusal(before, after, facts.use))
   )
 }
 
-function certificateFault(
+function certificateRefusal(
   old: X509Certificate,
   next: X509Certificate,
   { properties, nowMs }: ReplacementFacts
@@ -64,26 +68,26 @@ function namesIn({ subjectAltName }: X509Certificate): string[] {
 }
 
 /** What other nodes check after the handshake. */
-function nodeFault(
+function nodeRefusal(
   old: X509Certificate,
   next: X509Certificate,
   { checksHost, clientAuth }: Stores,
-  { use, hosts, principalFault }: ReplacementFacts
+  { use, hosts, principalRefusal }: ReplacementFacts
 ): string | null {
   if (use !== 'cluster' && use !== 'outgoing') return null
-  const lost = hosts.find(host => checksHost && hostFault(host, old) === null && hostFault(host, next) !== null)
+  const lost = hosts.find(host => checksHost && hostRefusal(host, old) === null && hostRefusal(host, next) !== null)
   if (lost !== undefined)
     return `the new certificate lacks the name ${lost}, under which the other nodes reach this node`
-  return clientAuth !== 'none' && principalFault(old) === null ? principalFault(next) : null
+  return clientAuth !== 'none' && principalRefusal(old) === null ? principalRefusal(next) : null
 }
 
-async function newUsageFault(before: Stores, after: Stores, use: ListenerUse): Promise<string | null> {
-  const fault = await usageFault(after, use)
-  return fault === null || fault === (await usageFault(before, use)) ? null : fault
+async function newUsageRefusal(before: Stores, after: Stores, use: ListenerUse): Promise<string | null> {
+  const refusal = await usageRefusal(after, use)
+  return refusal === null || refusal === (await usageRefusal(before, use)) ? null : refusal
 }
 
 /** Returns why even a peer that trusts the certificate could not connect, or null. */
-export async function usageFault(stores: Stores, use: ListenerUse): Promise<string | null> {
+export async function usageRefusal(stores: Stores, use: ListenerUse): Promise<string | null> {
   if (stores.chain.length === 0) return null
   const options = { ...stores.options, ca: stores.chain.map(String), allowPartialTrustChain: true }
   const trusting = { context: nodeTls().createSecureContext(options), checksHost: false }
@@ -93,22 +97,24 @@ export async function usageFault(stores: Stores, use: ListenerUse): Promise<stri
   return client === null ? null : `the certificate does not work for a client of other nodes: ${advised(client)}`
 }
 
-function advised(fault: string): string {
-  if (/purpose/.test(fault)) return `${fault}; a server needs the key usage serverAuth, a client clientAuth`
-  return /no shared cipher|handshake failure/.test(fault) ? `${fault}; ssl.cipher.suites must suit its key` : fault
+function advised(refusal: string): string {
+  if (/purpose/.test(refusal)) return `${refusal}; a server needs the key usage serverAuth, a client clientAuth`
+  return /no shared cipher|handshake failure/.test(refusal)
+    ? `${refusal}; ssl.cipher.suites must suit its key`
+    : refusal
 }
 
 /** Nodes are changed one after another, so the new stores must work with the present stores, and with themselves. */
-async function connectionFault(before: Stores, after: Stores, use: ListenerUse): Promise<string | null> {
+async function connectionRefusal(before: Stores, after: Stores, use: ListenerUse): Promise<string | null> {
   if (use === 'clients') return null
   const present = await tryHandshake(before, before)
   if (use === 'alone' && (present.server !== null || present.client !== null)) return null
   for (const { client, server, roles, what } of trialsOf(before, after, use)) {
-    const faults = await tryHandshake(client, server)
-    const broken = roles.find(role => present[role] === null && faults[role] !== null)
+    const refusals = await tryHandshake(client, server)
+    const broken = roles.find(role => present[role] === null && refusals[role] !== null)
     if (broken === undefined) continue
-    const advice = /certificate/.test(faults[broken] ?? '') ? `; ${NEW_AUTHORITY}` : ''
-    return `${what}: ${faults[broken]}${advice}`
+    const advice = /certificate/.test(refusals[broken] ?? '') ? `; ${NEW_AUTHORITY}` : ''
+    return `${what}: ${refusals[broken]}${advice}`
   }
   return null
 }
@@ -119,7 +125,7 @@ const NEW_AUTHORITY =
 interface Trial {
   readonly client: Stores
   readonly server: Stores
-  readonly roles: readonly (keyof HandshakeFaults)[]
+  readonly roles: readonly (keyof HandshakeRefusals)[]
   readonly what: string
 }
 
