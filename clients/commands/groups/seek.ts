@@ -87,8 +87,8 @@ async function groupToMove(remote: Remote, name: string, { create, queue, to }: 
   if (!create) {
     return await knownGroup(remote, name).catch(error => {
       if (!isFailure(error, 'ERR_UNKNOWN_NAME') || to === undefined) throw error
-      const message = error.message.replace(/; start a consumer.*|(?<!\?)$/, '.')
-      throw new MoldauError(error.code, `${message} To give a new group its first position, add --create`)
+      const message = error.message.replace(/; start a consumer.*/, '')
+      throw new MoldauError(error.code, `${message} (--create gives a new group its first position)`)
     })
   }
   const info = await groupInfo(remote, name)

@@ -141,7 +141,11 @@ test('moldau group prints one line with the correct usage for invalid arguments'
   await (await memberAt(remote, 10)).leave()
   const refusals: readonly [args: readonly string[], code: number, err: string][] = [
     [['describe', 'biling'], 1, "there is no group 'biling'; did you mean 'billing'?"],
-    [['seek', 'biling', '--to', '4'], 1, "there is no group 'biling'; did you mean 'billing'?"],
+    [
+      ['seek', 'biling', '--to', '4'],
+      1,
+      "there is no group 'biling'; did you mean 'billing'? (--create gives a new group its first position)"
+    ],
     [['seek', 'billing', '--to', '4', '--topic', 'order'], 1, "there is no topic 'order'; did you mean 'orders'?"],
     [
       ['seek', 'billing', '--to', '4', '--topic', 'orders:2'],

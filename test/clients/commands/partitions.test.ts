@@ -61,7 +61,7 @@ test('a new group gets its first offsets only on request, and forgets a topic th
   const committed = async (): Promise<string[]> =>
     (await committedOffsets(remote, 'reports')).map(each => `${each.topic}:${each.partition}@${each.offset}`).sort()
   await fill(remote, 0, 3)
-  shows(t, await moldau('group seek reports --topic orders --to 2'), { code: 1, err: /no group.*add --create\n$/ })
+  shows(t, await moldau('group seek reports --topic orders --to 2'), { code: 1, err: /no group 'reports' \(--create / })
   shows(t, await moldau('group seek reports --topic orders --topic prices --to 2 --create'), { code: 0 })
   t.strictSame(await committed(), ['orders:0@2', 'orders:1@0', 'prices:0@0'])
   const member = await GroupMember.open(remote, 'reports', ['orders'])
@@ -187,7 +187,7 @@ test('topic move and topic elect change replicas and leaders', longOnly, async t
   shows(t, await moldau('topic elect orders'), { code: 0, out: 'elected 1 preferred leader: orders:0\n' })
   await reaches('3 of 3,2, in sync 2,3')
 
-  // Broker 2 misses two records, and then only broker 2 runs. The quorum keeps its majority throughout.
+  // Broker 2 misses two records, and then it is the only replica that runs.
   await cluster.kill(2)
   await reaches('3 of 3,2, in sync 3')
   await fill(remote, 0, 2)

@@ -1,13 +1,18 @@
-// Preloaded into node-rdkafka's tests. Avoids two races inside that client, which end its process on a busy machine
-// whatever the broker does.
+// Preloaded into node-rdkafka's tests. Avoids races inside that client, which end or block its process on a busy
+// machine whatever the broker does.
 const client = require(process.cwd())
 
-// `disconnect()` frees the callback of the consume loop at once. Called by a listener for `data` while further records
-// wait for that callback, it causes SIGSEGV (MessageWorker::WorkMessage). So the call is made after that turn.
-const { disconnect } = client.KafkaConsumer.prototype
-client.KafkaConsumer.prototype.disconnect = function (callback) {
-  setImmediate(() => disconnect.call(this, callback))
-  return this
+// The test of groups disconnects while records arrive. The native consume loop then calls a freed callback (SIGSEGV in
+// MessageWorker::WorkMessage), or keeps a record, for which rd_kafka_destroy waits for ever. Reading one record at a
+// time emits the same events without that loop.
+if (process.argv.some(each => each.endsWith('groups.spec.js'))) {
+  const { consume } = client.KafkaConsumer.prototype
+  client.KafkaConsumer.prototype.consume = function () {
+    const next = () => {
+      if (this.isConnected() && !this._isDisconnecting) consume.call(this, 1, next)
+    }
+    next()
+  }
 }
 
 // Dispatcher::Activate publishes its handle before initialising it. If a thread of librdkafka logs at that moment, libuv
