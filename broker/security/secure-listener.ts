@@ -128,9 +128,10 @@ export class SecureListener {
       this.#credentials ??= credentialsOf(this.clientProperties(), files, clock)
       return this.#credentials
     }
-    const onRefused = ({ message: reason }: MoldauError): MoldauError => {
+    const onRefused = (cause: MoldauError): MoldauError => {
+      const reason = cause.message
       if (quiet.mayLog(reason)) logger.error({ listener: this.listener.name, reason }, 'peer-login-failed')
-      return new MoldauError('ERR_DISCONNECTED', reason)
+      return new MoldauError('ERR_DISCONNECTED', reason, { cause })
     }
     return securedNetwork(
       plain,

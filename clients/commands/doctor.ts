@@ -1,6 +1,8 @@
 // moldau doctor: connects as a client does, and reports what is wrong and what to do.
 import type { Command } from 'commander'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { examine } from '../admin/checks/index.ts'
+import { listenerProblem } from '../remote/what-answers.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from './base/connection-flags.ts'
 import { type PatienceFlags, printFinding, withImpatientRemote, withPatience } from './base/findings.ts'
 import { printJson } from './base/print.ts'
@@ -12,8 +14,14 @@ export function define(command: Command): void {
 }
 
 async function report(flags: ConnectionFlags & OutputFlags & PatienceFlags): Promise<void> {
-  const findings = await withImpatientRemote(flags, examine)
+  const findings = await withImpatientRemote(flags, examine).catch(withStartHint)
   if (findings.some(each => each.level === 'problem')) process.exitCode = 1
   if (flags.output === 'json') printJson(findings)
   else for (const each of findings) printFinding(each)
+}
+
+function withStartHint(error: unknown): never {
+  if (!isFailure(error, 'ERR_DISCONNECTED') || !error.message.includes(listenerProblem('refused'))) throw error
+  const hint = 'a node that was started keeps this port closed until a majority of the voters run, and its log says so'
+  throw new MoldauError(error.code, `${error.message}; ${hint}`)
 }

@@ -78,7 +78,7 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security }: S
     return result('answered')
   } catch (error) {
     if (!isFailure(error)) throw error
-    if (error.code === 'ERR_AUTHENTICATION') return result('rejected', error.message)
+    if (isFailure(error.cause, 'ERR_AUTHENTICATION')) return result('rejected', error.message)
     if (error.code === 'ERR_TIMEOUT') return result('silent', `no response within ${PROBE_MS} ms`)
     return result(error.code === 'ERR_REFUSED' ? 'refused' : 'silent', troubleOf(error))
   } finally {

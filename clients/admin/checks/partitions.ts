@@ -133,9 +133,8 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
     })
   }
   // The controller takes some seconds to notice a broker that hangs.
-  const isUnnoticed = nodes.some(
-    each => each.isBroker && !each.isFenced && (isOut(each) || each.condition === 'cut off')
-  )
+  const missing = nodes.filter(each => isOut(each) || each.condition === 'cut off')
+  const isUnnoticed = missing.some(({ id }) => all.some(each => each.isr.includes(id)))
   if (findings.length === 0 && !isUnnoticed)
     findings.push({ level: 'ok', text: `all replicas of ${plural(all.length, 'partition')} are in sync` })
   const single = topics.filter(each => each.partitions.some(({ replicas }) => replicas.length === 1))

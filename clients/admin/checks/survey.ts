@@ -31,37 +31,41 @@ const SLOW_FACTOR = 5
 export async function surveyOf(remote: Remote, silenceMs = SILENCE_MS): Promise<Survey> {
   const known = await remote.any(describeCluster, { includeFencedBrokers: true })
   const beganMs = performance.now()
-  const visit = (id: BrokerId, address: Address) => visitOf(remote, id, address, known.clusterId, silenceMs)
-  const [first, own, visits] = await Promise.all([
-    known.controllerId < 0 ? null : quorumAt(remote, remote.address, silenceMs),
-    // The bootstrap address may be the only one that works, for example behind a forwarded port.
-    known.brokers.some(each => each.host === remote.address.host && each.port === remote.address.port)
-      ? null
-      : visit(-1, remote.address),
-    Promise.all(known.brokers.map(({ brokerId, host, port }) => visit(brokerId, { host, port })))
-  ])
-  const survey: Survey = {
-    bootstrap: remote.address,
-    bootstrapView: own?.view ?? visits.find(each => isAt(each, remote.address))?.view ?? { ...known, staticVoters: [] },
-    visits: visits.toSorted((a, b) => a.id - b.id),
-    quorum: first,
-    atMs: Date.now()
+  const brokers = known.brokers.map(({ brokerId: id, host, port }) => ({ id, address: { host, port } }))
+  /** Visits the brokers, apart from those in `settled`. */
+  const round = async (settled: readonly Visit[]) => {
+    const visit = ({ id, address }: Pick<Visit, 'id' | 'address'>) =>
+      settled.find(each => each.id === id) ?? visitOf(remote, id, address, known.clusterId, silenceMs)
+    const [own, visits] = await Promise.all([
+      // The bootstrap address may be the only one that works, for example behind a forwarded port.
+      brokers.some(each => isAt(each, remote.address)) ? null : visit({ id: -1, address: remote.address }),
+      Promise.all(brokers.toSorted((a, b) => a.id - b.id).map(visit))
+    ])
+    const view = (own ?? visits.find(each => isAt(each, remote.address)))?.view
+    return { bootstrapView: view ?? { ...known, staticVoters: [] }, visits }
   }
+  const [quorum, seen] = await Promise.all([
+    known.controllerId < 0 ? null : quorumAt(remote, remote.address, silenceMs),
+    round([])
+  ])
+  let survey: Survey = { bootstrap: remote.address, ...seen, quorum, atMs: Date.now() }
   const witness = secondWitness(survey)
-  if (witness === null) return await revisited(survey, visit)
-  await pause(Math.max(0, beganMs + FETCH_GAP_MS + 100 - performance.now()))
-  return await revisited({ ...survey, quorum: await quorumAt(remote, witness, silenceMs / 3) }, visit)
+  if (witness !== null) {
+    await pause(Math.max(0, beganMs + FETCH_GAP_MS + 100 - performance.now()))
+    survey = { ...survey, quorum: await quorumAt(remote, witness, silenceMs / 3) }
+  }
+  const doubtful = survey.visits.filter(each => isDoubtful(each, survey))
+  if (doubtful.length === 0) return survey
+  return { ...survey, ...(await round(survey.visits.filter(each => each.view === null && !doubtful.includes(each)))) }
 }
 
-/** A broker that was silent although others hear from it gets a second chance, because it may have been busy. */
-async function revisited(survey: Survey, visit: (id: BrokerId, address: Address) => Promise<Visit>): Promise<Survey> {
-  const visits = survey.visits.map(async each =>
-    each.reach === 'silent' && hasSignOfLife(survey, each.id) ? await visit(each.id, each.address) : each
-  )
-  return { ...survey, visits: await Promise.all(visits) }
+/** A broker that fails here although it has just answered someone may have been busy, or may have died in between. */
+function isDoubtful(visit: Visit, survey: Survey): boolean {
+  if (visit.reach !== 'silent' && visit.reach !== 'refused') return false
+  return isAt(visit, survey.bootstrap) || hasSignOfLife(survey, visit.id)
 }
 
-function isAt({ address }: Visit, { host, port }: Address): boolean {
+function isAt({ address }: Pick<Visit, 'address'>, { host, port }: Address): boolean {
   return address.host === host && address.port === port
 }
 

@@ -62,7 +62,7 @@ function Figures({ data, problem, isOutdated }: { data: Overview; problem?: stri
       </section>
       <div class="columns">
         {data.mayDescribeCluster && <Largest overview={data} />}
-        <Behind overview={data} />
+        {!(isOutdated && data.behind.length === 0) && <Behind overview={data} />}
       </div>
       <p class="muted foot">
         moldau {data.version}

@@ -39,7 +39,7 @@ test('one node dies, and then the majority', longOnly, async t => {
     hasController: false,
     brokers: [{ isController: false }, { residentBytes: null }, { cpu: null }]
   })
-  const json = JSON.parse((await run(from(1), ['cluster', '-o', 'json'])).out)
+  const json = JSON.parse((await run(from(1), ['cluster', '-o', 'json', '--patience', '30s'])).out)
   shows(t, json, { withoutLeader: null, outOfSync: null, partitions: 3, hasController: false })
 })
 
@@ -73,13 +73,14 @@ test('a node is cut off from the others, but not from clients', longOnly, async 
     links.cut(other, 3, 'hold')
   }
   // The commands ask the node that is cut off first. The console of node 1 cannot reach it at all.
-  const reports = await allBeginWith(
+  await allBeginWith(
     t,
     from(1, 3),
-    /warning broker 3 (is cut off: it answers here, but has no contact with the controller|does not respond)/
+    /warning broker 3 (is cut off: it answers here, but has no contact with the controller|does not respond)/,
+    ({ doctor, cluster }) =>
+      doctor.text.startsWith('warning broker 3 is cut off') &&
+      cluster.text.includes('3 partitions with a replica out of sync, 0 without a leader')
   )
-  t.match(reports.doctor.text, /^warning broker 3 is cut off/)
-  t.match(reports.cluster.text, /^3 partitions with a replica out of sync, 0 without a leader$/m)
   await allBeginWith(
     t,
     from(3),

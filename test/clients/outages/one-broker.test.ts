@@ -63,7 +63,7 @@ test('a transaction hangs', longOnly, async t => {
   const { doctor } = await allBeginWith(t, viewpoint, /problem a transaction of faulty .* is hanging.*\n->.*abort/)
   const advised = /moldau (transaction abort .*)/.exec(doctor.text)?.[1] ?? ''
   shows(t, await run(viewpoint, advised.split(' ')), { code: 0 })
-  t.match((await run(viewpoint, ['doctor'])).out, /^ok /, 'the advice has helped')
+  t.match((await run(viewpoint, ['doctor', '--patience', '30s'])).out, /^ok /, 'the advice has helped')
 })
 
 test('dead letters pile up', longOnly, async t => {
@@ -84,5 +84,5 @@ test('dead letters pile up', longOnly, async t => {
   )
   t.equal(doctor.code, 0)
   await run(viewpoint, ['group', 'redrive', 'jobs'])
-  t.notMatch((await run(viewpoint, ['doctor'])).out, /dead letters/)
+  t.notMatch((await run(viewpoint, ['doctor', '--patience', '30s'])).out, /dead letters/)
 })

@@ -5,8 +5,9 @@ import type { Remote } from '../../../remote/remote.ts'
 import { Cached } from './cached.ts'
 
 const KEEP_MS = 2000
-/** How long figures may take in an outage, and how long otherwise before the nodes are surveyed again. */
-const FIGURES_MS = 300
+/** In an outage, a request waits for figures until it is this old, but for at least SHORTEST_WAIT_MS. */
+const REQUEST_MS = 1300
+const SHORTEST_WAIT_MS = 300
 
 export class Surveys {
   readonly #remote: () => Promise<Remote>
@@ -45,15 +46,16 @@ export class Surveys {
   }
 
   /** Resolves when `work` has ended, or soon after an outage is known. A large cluster may take long without one. */
-  async waitUnlessOutage(work: Promise<unknown>): Promise<void> {
+  async waitUnlessOutage(work: Promise<unknown>, beganMs: number): Promise<void> {
     const ended = work.then(() => true)
-    for (let waitMs = FIGURES_MS; ; waitMs *= 2) {
-      const found = await this.get()
-      if (await Promise.race([ended, pause(isOutage(found) ? FIGURES_MS : waitMs, false)])) return
-      if (isOutage(found)) return
+    const endsWithin = (ms: number): Promise<boolean> => Promise.race([ended, pause(ms, false)])
+    // A node may have stopped responding after the last survey.
+    for (let waitMs = SHORTEST_WAIT_MS; !isOutage(await this.get()); waitMs *= 2) {
+      if (await endsWithin(waitMs)) return
       this.#cached.forget()
-      if (await Promise.race([ended, this.get().then(isOutage)])) return
+      if (await Promise.race([ended, this.get().then(() => false)])) return
     }
+    await endsWithin(Math.max(SHORTEST_WAIT_MS, beganMs + REQUEST_MS - performance.now()))
   }
 
   reset(): void {

@@ -85,7 +85,7 @@ function findingView({ level, text, advice, isUnchecked }: NamedFinding) {
 }
 
 /** Reads all figures. In an outage, a figure that fails or is late is missing from the result. */
-async function figuresOf(cluster: ClusterAccess) {
+async function figuresOf(cluster: ClusterAccess, beganMs: number) {
   const reads = {
     state: cluster.state.get(),
     topics: cluster.topics.get(),
@@ -103,15 +103,16 @@ async function figuresOf(cluster: ClusterAccess) {
       error => failures.push(error)
     )
   )
-  await cluster.nodes.waitUnlessOutage(Promise.all(all)).catch(error => failures.push(error))
+  await cluster.nodes.waitUnlessOutage(Promise.all(all), beganMs).catch(error => failures.push(error))
   const bug = failures.find(each => !isFailure(each))
   if (bug !== undefined) throw bug
   return { ...figures }
 }
 
 async function overviewOf(cluster: ClusterAccess): Promise<Overview> {
+  const beganMs = performance.now()
   const before = await surveyed(cluster)
-  const figures = before.isCurrent ? await figuresOf(cluster) : {}
+  const figures = before.isCurrent ? await figuresOf(cluster, beganMs) : {}
   const { clusterId, nodes, hasController, causes } = (before.isCurrent && cluster.nodes.last) || before
   const state = figures.state ?? cluster.state.last?.value
   const disks = figures.disks ?? []

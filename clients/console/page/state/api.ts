@@ -21,8 +21,10 @@ export const SESSION_CHANGED = 'session-changed'
 type Listener = (since: number | null) => void
 const listeners = new Set<Listener>()
 let lostSince: number | null = null
+let responses = 0
 
 function reached(isReached: boolean): void {
+  if (isReached) responses++
   const since = isReached ? null : (lostSince ?? Date.now())
   if (since === lostSince) return
   lostSince = since
@@ -41,8 +43,26 @@ export function useLost(): number | null {
   return since
 }
 
+/** A request to a broker that is paused or cut off does not fail, so a slow request makes the page ask /livez. */
+const SLOW_MS = 1000
+let isChecking = false
+
+async function checkAlive(): Promise<void> {
+  if (isChecking) return
+  isChecking = true
+  const before = responses
+  try {
+    await fetch('livez', { cache: 'no-store', signal: AbortSignal.timeout(2 * SLOW_MS) })
+    reached(true)
+  } catch {
+    if (responses === before) reached(false)
+  }
+  isChecking = false
+}
+
 export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
   let response: Response
+  const watch = setInterval(() => void checkAlive(), SLOW_MS)
   try {
     response = await fetch(`api/${path}`, {
       method,
@@ -54,6 +74,8 @@ export async function request<T>(method: string, path: string, body?: unknown, s
   } catch (error) {
     if (!signal?.aborted) reached(false)
     throw error
+  } finally {
+    clearInterval(watch)
   }
   reached(true)
   if (response.status === 401 && path !== 'session') dispatchEvent(new Event(SESSION_CHANGED))
