@@ -48,6 +48,7 @@ import { moveIn } from './move/move-in.ts'
 import { securing } from './security/securing.ts'
 import { security } from './security/security.ts'
 import { wine } from './systems/wine.ts'
+import { testKit } from './test-kit/test-kit.ts'
 import { javaTransactions } from './transactions/java-transactions.ts'
 import { transactions } from './transactions/transactions.ts'
 
@@ -64,6 +65,7 @@ const usage = `npm run interop -- [options]
 const suites: Suite[] = [
   kafkajs,
   commands,
+  testKit,
   kcat,
   python,
   javaTools,

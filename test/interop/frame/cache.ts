@@ -1,5 +1,5 @@
-// The programs that the interop tests build once and keep outside of the repository: test suites of clients in C, and
-// the releases of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
+// The programs that the interop tests build once and keep outside of the repository: test suites of clients in C, test
+// runners, and the releases of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
 // interop -- --build` builds what is missing, which takes some minutes.
 import { existsSync, mkdirSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -12,6 +12,19 @@ export const cache = process.env.MOLDAU_INTEROP_CACHE ?? join(homedir(), '.cache
 export const librdkafkaTests = join(cache, 'rdk/node_modules/@confluentinc/kafka-javascript/deps/librdkafka/tests')
 
 export const nodeRdkafkaFolder = join(cache, 'nrd/node_modules/node-rdkafka')
+
+/** The tools with which users run their tests. */
+export const TEST_RUNNERS = {
+  jest: '30.5.2',
+  '@jest/globals': '30.5.2',
+  'ts-jest': '29.4.15',
+  vitest: '3.2.7',
+  vite: '7.3.8',
+  typescript: '5.9.3',
+  '@types/jest': '30.0.0',
+  '@types/node': '20.19.43'
+}
+export const testRunners = join(cache, `test-runners-${TEST_RUNNERS.jest}-${TEST_RUNNERS.vitest}`)
 
 /** The commit of each release. The upgrade suites start with them. */
 export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c' } as const
@@ -61,6 +74,13 @@ const steps: Step[] = [
       ` && sed -i.orig 's/configure --prefix/configure ${UNOPTIMIZED} --prefix/' '${nodeRdkafkaFolder}/util/configure.js'` +
       // The headers of the running Node.js, which node-gyp would download otherwise.
       ` && npm_config_nodedir='${resolve(process.execPath, '../..')}' CXXFLAGS=-O0 npm rebuild node-rdkafka`
+  },
+  {
+    done: join(testRunners, 'node_modules/.package-lock.json'),
+    folder: testRunners,
+    command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${Object.entries(TEST_RUNNERS)
+      .map(each => each.join('@'))
+      .join(' ')}`
   },
   ...STREAMS_ARTIFACTS.map(artifact => ({
     done: jarOf(artifact),
