@@ -65,12 +65,16 @@ test('the trend of a group is the growth of its lag per second', t => {
 })
 
 test('a lag that varies around one level has no trend', t => {
-  const trendOf = (lagsSeen: readonly number[]): number | null => {
+  const trendOf = (lagsSeen: readonly number[], seconds = lagsSeen.map((_, index) => index * 5)): number | null => {
     const lags = new Lags()
     for (const [index, lag] of lagsSeen.entries()) {
       const committed = [{ topic: 'jobs', partition: 0, offset: 0, metadata: null }]
       const ends = new Map([[keyOf({ topic: 'jobs', partition: 0 }), lag]])
-      lags.add([{ group: 'queue', state: 'Stable', type: 'share', members: 1, committed }], ends, index * 5000)
+      lags.add(
+        [{ group: 'queue', state: 'Stable', type: 'share', members: 1, committed }],
+        ends,
+        seconds[index]! * 1000
+      )
     }
     return lags.trendOf('queue')
   }
@@ -79,6 +83,8 @@ test('a lag that varies around one level has no trend', t => {
   t.equal(trendOf([1000, 1020, 1045]), 0)
   t.equal(trendOf([10, 480, 30, 250, 20, 500]), 0, 'batches')
   t.equal(trendOf([10, 200, 150, 400, 350, 510]), 20)
+  t.equal(trendOf([2900, 3700, 3750, 3790, 3780, 3900], [0, 80, 85, 90, 95, 100]), 10, 'no page was open for a while')
+  t.equal(trendOf([0, 1, 2, 3, 4, 5].map(each => 1_000_000 + each * 50)), 10, 'a large lag grows slowly')
   t.equal(trendOf([90_010, 90_005, 90_000]), -1, 'a slow reader catches up')
   t.end()
 })

@@ -30,6 +30,8 @@ const TREND_MS = 120_000
 const OBSERVED_MS = 10_000
 /** Records that arrive at random make a lag of N vary by some multiples of the square root of N. */
 const DEVIATIONS = 4
+/** This many rises without a fall are no chance, however small they are. */
+const RISES_MIN = 5
 
 export class Lags {
   #groups: readonly GroupLag[] = []
@@ -130,22 +132,21 @@ export class Lags {
 }
 
 /** The lag of a healthy group rises and falls with its batches and commits. So it counts as changing only if all of the
- *  last third of the points lie clearly above or below all of the first third. A lag that grows while the oldest unread
+ *  last third of the time lies clearly above or below all of the first third. A lag that grows while the oldest unread
  *  record gets no older is also steady: the group gets more records, and handles them as soon as before. */
 function isSteady(points: readonly LagPoint[]): boolean {
-  const third = Math.ceil(points.length / 3)
-  const [early, late] = [points.slice(0, third), points.slice(-third)]
+  const [fromMs, toMs] = [points[0]!.atMs, points.at(-1)!.atMs]
+  const early = points.filter(each => each.atMs - fromMs <= (toMs - fromMs) / 3)
+  const late = points.filter(each => toMs - each.atMs <= (toMs - fromMs) / 3)
   const gap = (low: readonly LagPoint[], high: readonly LagPoint[], key: 'lag' | 'behindMs'): number =>
     Math.min(...high.map(each => each[key] ?? Infinity)) - Math.max(...low.map(each => each[key] ?? -Infinity))
   const noise = DEVIATIONS * Math.sqrt(Math.min(...points.map(each => each.lag)) + 1)
-  const grows = gap(early, late, 'lag') > noise && gap(early, late, 'behindMs') > 0
+  const steps = points.slice(1).map((each, index) => each.lag - points[index]!.lag)
+  const alwaysRises = steps.length >= RISES_MIN && steps.every(each => each > 0)
+  const grows = (gap(early, late, 'lag') > noise || alwaysRises) && gap(early, late, 'behindMs') > 0
   // A group that reads slowly through a large lag is catching up, however small the difference is.
-  const shrinks = gap(late, early, 'lag') > noise || isAlwaysFalling(points)
+  const shrinks = gap(late, early, 'lag') > noise || steps.every(each => each < 0)
   return !grows && !shrinks
-}
-
-function isAlwaysFalling(points: readonly LagPoint[]): boolean {
-  return points.every((each, index) => each.lag < (points[index - 1]?.lag ?? Infinity))
 }
 
 function timeKey(group: string, partition: TopicPartition): string {

@@ -75,8 +75,6 @@ function spoken(title: string, lines: readonly Line[], format: (value: number) =
   return `${title}. ${parts.join('. ')}`
 }
 
-/** A time axis that spans less than five minutes shows seconds. */
-const SHORT_S = 300
 const STEPS = {
   bytes: Array.from({ length: 50 }, (_, power) => 2 ** power),
   time: [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 10_800, 21_600, 43_200, 86_400, 604_800, 2_592_000].map(
@@ -100,7 +98,7 @@ function optionsFor({ lines, format, steps }: ChartProps, width: number): uPlot.
     cursor: { y: false, drag: { x: false, y: false } },
     scales: { y: { range: (_, _low, high) => [0, Math.max(high * 1.1, 1)] } },
     axes: [
-      { ...axis, size: 28, space: 70, values: (_, splits) => splits.map(each => clock(each, splits)) },
+      { ...axis, size: 28, space: 56, values: (_, splits) => splits.map(each => clock(each, splits)) },
       { ...axis, size: 72, values: (_, splits) => splits.map(format), ...(steps && { incrs: STEPS[steps] }) }
     ],
     series: [
@@ -117,6 +115,6 @@ function optionsFor({ lines, format, steps }: ChartProps, width: number): uPlot.
 }
 
 function clock(seconds: number, splits: readonly number[]): string {
-  const isShort = (splits.at(-1) ?? 0) - (splits[0] ?? 0) < SHORT_S
-  return new Date(seconds * 1000).toTimeString().slice(0, isShort ? 8 : 5)
+  const hasSeconds = splits.some(each => each % 60 !== 0)
+  return new Date(seconds * 1000).toTimeString().slice(0, hasSeconds ? 8 : 5)
 }
