@@ -1,7 +1,11 @@
 // Runs real clients and tools against a broker: see test/interop/run.ts for the options.
+import { devNull } from 'node:os'
 import { endAll } from '../../scripts/kafka/process.ts'
 import { interop } from './run.ts'
 
+// A profile would take the suites' commands to the cluster of whoever runs them.
+delete process.env.MOLDAU_PROFILE
+process.env.MOLDAU_PROFILES_DIR = devNull
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130))
 process.once('exit', endAll)
 const failed = await interop()

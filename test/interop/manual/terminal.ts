@@ -28,7 +28,11 @@ export class Terminal {
     program('npx', 'env')
     // An HTTP error must fail the command.
     program('curl', `'${which('curl')}' --fail-with-body --noproxy '*'`)
-    this.#env = { PATH: `${bin}:${process.env.PATH}`, HOME: directory, XDG_CONFIG_HOME: '', MOLDAU_BOOTSTRAP: '' }
+    this.#env = {
+      PATH: `${bin}:${process.env.PATH}`,
+      MOLDAU_PROFILES_DIR: join(directory, 'profiles'),
+      MOLDAU_BOOTSTRAP: ''
+    }
   }
 
   write(name: string, lines: readonly string[]): void {
