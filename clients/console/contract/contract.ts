@@ -29,7 +29,8 @@ export const Failure = Type.Object({
 export const Finding = Type.Object({
   level: Type.Union([Type.Literal('ok'), Type.Literal('warning'), Type.Literal('problem')]),
   text: Type.String(),
-  advice: Type.Optional(Type.String())
+  advice: Type.Optional(Type.String()),
+  isUnchecked: Type.Optional(Type.Boolean({ description: 'True if the finding only says that a check was not made' }))
 })
 
 const Traffic = {
@@ -42,6 +43,9 @@ export const Broker = Type.Object({
   id: count(),
   address: Type.String(),
   state: Type.String({ description: 'running, fenced, or not reachable from here' }),
+  condition: Type.String({
+    description: 'running, down, not responding, cut off, starting, fenced, not reachable from here, or unknown'
+  }),
   isController: Type.Boolean(),
   leaders: count('Partitions that this broker leads'),
   replicas: count(),
@@ -69,6 +73,16 @@ export const Overview = Type.Object({
   clusterId: Type.String(),
   version: Type.String({ description: 'The version of the broker that responds' }),
   bootstrap: Type.String({ description: 'The address for clients' }),
+  hasController: Type.Boolean({
+    description: 'If false, leaders and in-sync replicas are those from before the outage'
+  }),
+  old: Type.Array(
+    Type.Object({
+      part: Type.Enum(['brokers', 'largest', 'behind']),
+      readAtMs: nullable(timestamp('When the part was last read; null if it never was'))
+    }),
+    { description: 'The parts that cannot be read now. `brokers` includes the numbers of topics and partitions' }
+  ),
   brokers: Type.Array(Broker),
   topics: count(),
   partitions: count(),

@@ -1,6 +1,6 @@
 // The layout shared by all views, and the choice of the view for each URL.
 import { render } from 'preact'
-import type { Overview } from '../contract/nodes.ts'
+import type { Overview } from '../contract/contract.ts'
 import { ClusterPage } from './cluster/cluster.tsx'
 import { Empty, Loading } from './components/ui.tsx'
 import { GroupPage } from './groups/group.tsx'

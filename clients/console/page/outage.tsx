@@ -38,15 +38,23 @@ export function FindingNotice({ finding: { level, text, advice } }: { finding: F
   return (
     <div class={`notice ${level}`}>
       <strong>{capital(text)}</strong>
-      {advice && (
-        <span>
-          {advice
-            .split('; ')
-            .map(each => `${capital(each)}.`)
-            .join(' ')}
-        </span>
-      )}
+      {advice && <Advice text={advice} />}
     </div>
+  )
+}
+
+/** Makes a sentence of each step. A command stays as it is, because it may contain any name. */
+function Advice({ text }: { text: string }) {
+  const [, before = text, command, after = ''] =
+    /^(.*?)'(moldau .*)'( .*)$/s.exec(text) ?? /^(.*?)(moldau .*)$/s.exec(text) ?? []
+  const sentences = (part: string): string => part.replace(/; (.)/g, (_, first: string) => `. ${first.toUpperCase()}`)
+  return (
+    <span>
+      {capital(sentences(before))}
+      {command !== undefined && <code>{command}</code>}
+      {sentences(after)}
+      {(command === undefined || after !== '') && '.'}
+    </span>
   )
 }
 

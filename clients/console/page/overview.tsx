@@ -1,5 +1,5 @@
 // The overview: what needs attention, traffic, brokers with their disks, the largest topics, the groups furthest behind.
-import type { Broker, Overview } from '../contract/nodes.ts'
+import type { Broker, Overview } from '../contract/contract.ts'
 import { Chart } from './components/chart.tsx'
 import { type Column, Empty, Loading, Problem, Table, Title } from './components/ui.tsx'
 import { FindingNotice } from './outage.tsx'
@@ -211,13 +211,15 @@ function Disk({ broker }: { broker: Broker }) {
 
 function Largest({ overview }: { overview: Overview }) {
   const { largest } = overview
+  // A missing broker may have the only topics with records.
+  const lacksBroker = overview.brokers.some(each => each.state !== 'running')
+  if (largest.length === 0 && lacksBroker && !isOld(overview, 'largest')) return null
   return (
     <section>
       <h2>Largest topics, with all replicas</h2>
       <Age overview={overview} part="largest" />
       {largest.length === 0 ? (
-        !isOld(overview, 'largest') &&
-        overview.brokers.every(each => each.state === 'running') && (
+        !isOld(overview, 'largest') && (
           <Empty title="No topic has records yet.">
             <a href={linkTo(['topics'])}>Create a topic</a>
           </Empty>

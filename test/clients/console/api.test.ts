@@ -1,11 +1,13 @@
 // /api over HTTP: responses follow their schemas, errors have a status and a line that says what to do, and the console
 // is disabled on addresses that other machines can reach.
+
 import { test } from 'tap'
 import type { TSchema } from 'typebox'
 import { Value } from 'typebox/value'
 import { createEach } from '../../../clients/admin/topics.ts'
 import * as contract from '../../../clients/console/contract/contract.ts'
 import * as groupContract from '../../../clients/console/contract/groups.ts'
+import { NodeList } from '../../../clients/console/contract/nodes.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { shows } from '../../harness/shows.ts'
@@ -34,6 +36,7 @@ test('each response of /api follows its schema', async t => {
   await member.commit()
   const paths: readonly [string, TSchema][] = [
     ['overview', contract.Overview],
+    ['nodes', NodeList],
     ['topics?sort=bytes', contract.TopicList],
     ['topics/orders', contract.Topic],
     ['topics/orders/records?limit=3', contract.RecordPage],
