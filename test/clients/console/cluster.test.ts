@@ -80,7 +80,8 @@ async function threeNodes(t: Test) {
 test('the console shows and changes a cluster of three nodes', longOnly, async t => {
   const { cluster, address, remote, ask, read, create } = await threeNodes(t)
   await create('orders', [1, 1, 1])
-  for (const partition of [0, 1, 2]) {
+  // A throttle lets a whole fetch pass now and then, so each partition needs several fetches.
+  for (const partition of [0, 1, 2, 0, 1, 2, 0, 1, 2, 0, 1, 2]) {
     await ask('POST /api/topics/orders/records', { partition, value: 'x'.repeat(900_000) })
   }
 

@@ -5,6 +5,7 @@ import type { Topic, TopicList, TopicRow } from '../../../clients/console/contra
 import { pathOf } from '../../../clients/console/contract/paths.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
+import { longOnly } from '../../form.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
@@ -26,7 +27,7 @@ async function commitAs(remote: Remote, groups: readonly string[]): Promise<void
   }
 }
 
-test('/api serves every name, and describes topics and their settings', async t => {
+test('/api serves every name, and describes topics and their settings', longOnly, async t => {
   const { address, remote } = await startConsole(t, [...SETTINGS, 'log.segment.bytes=2097152'])
   await commitAs(remote, GROUPS)
   const ask = async (method: string, path: string, body?: object) => {

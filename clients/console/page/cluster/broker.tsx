@@ -66,7 +66,7 @@ export function BrokerPage(props: Props) {
 function Facts({ data, isOld }: { data: BrokerDetails; isOld: boolean }) {
   const facts = {
     State: isOld ? 'unknown; the figures are old' : <BrokerState broker={data} />,
-    Address: data.address,
+    'Inter-broker address': data.address,
     ...(data.rack !== null && { Rack: data.rack }),
     'Partitions led': data.leaders === null ? 'unknown' : count(data.leaders),
     Replicas: count(data.replicas),

@@ -7,6 +7,10 @@ import { linkTo } from '../state/router.ts'
 import { duration, time } from '../text/format.ts'
 
 const REFRESH_MS = 30_000
+const DAY_MS = 86_400_000
+
+/** Hours matter only in the last days. */
+const timeLeft = (ms: number): string => duration(ms < 10 * DAY_MS ? ms : ms - (ms % DAY_MS))
 
 type Certificate = CertificateList['certificates'][number]
 
@@ -18,7 +22,7 @@ const COLUMNS: readonly Column<Certificate>[] = [
   {
     name: 'Time left',
     cell: ({ level, notAfterMs }) => (
-      <span class={`state ${level}`}>{level === 'problem' ? 'expired' : duration(notAfterMs - Date.now())}</span>
+      <span class={`state ${level}`}>{level === 'problem' ? 'expired' : timeLeft(notAfterMs - Date.now())}</span>
     )
   }
 ]
