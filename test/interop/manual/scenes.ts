@@ -167,6 +167,7 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       await withOrders(terminal, directories.map(line => `--set ${withLocalPaths(line)}`).join(' '))
     }
   },
+  'docs/filters.md': { prepare: terminal => withOrders(terminal) },
   'docs/metrics.md': { prepare: startSecured },
   'docs/operating.md': {
     prepare: terminal => startSecured(terminal).then(() => terminal.run('cp moldau-secrets/admin.properties .'))
