@@ -1,5 +1,6 @@
 // Identifies the kind of server at an address that gave no valid Kafka response. The result is used in error messages.
 import { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
 import tls from 'node:tls'
 import { type Address, type ByteStream, type Network, nodeNetwork, systemCode } from '../../broker/net/network.ts'
 import { encodeRequest } from '../../protocol/frame.ts'

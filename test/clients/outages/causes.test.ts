@@ -202,3 +202,8 @@ test('a cause comes before worse consequences, and checks that were left out for
     ]
   )
 })
+
+test('a controller that still answers without its majority counts as none', async t => {
+  const { hasController, nodes } = nodesOf(surveyOf({ reach: TWO_REFUSED, unheard: { 2: 900, 3: 900 } }))
+  t.strictSame([hasController, nodes.some(each => each.isController)], [false, false])
+})
