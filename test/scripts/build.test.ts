@@ -17,6 +17,7 @@ function clone(t: Test): string {
     clients: {
       'cli.ts': "import { word } from './word.ts'\nprocess.stdout.write(word)\n",
       'word.ts': "export const word = 'one'\n",
+      'library.ts': 'export const loadLibrary = () => null\n',
       'moldau.cts': "void import('./cli.ts')\n",
       console: {
         'console-worker.ts': 'export {}\n',
