@@ -9,7 +9,7 @@ import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
 import { keepingAlive } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
-import { checkOptions, refuse, START_RULES } from './launch/in-process/arguments.ts'
+import { START_RULES, warnOfOptions } from './launch/in-process/arguments.ts'
 import { KafkaClients } from './launch/in-process/kafka-clients.ts'
 import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf } from './launch/in-process/records.ts'
@@ -61,8 +61,7 @@ const DEFAULTS = { 'group.initial.rebalance.delay.ms': 0, listeners: 'PLAINTEXT:
 
 /** Throws a MoldauError for invalid settings, an unusable directory or a port in use. */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
-  if (Object.hasOwn(options ?? {}, 'brokers')) refuse('startBroker', 'the option brokers belongs to startCluster()')
-  checkOptions('startBroker', options, START_RULES)
+  warnOfOptions('startBroker', options, START_RULES)
   const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
   const leaveNothing = () => {
     if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)

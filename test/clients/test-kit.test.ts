@@ -1,5 +1,6 @@
 // Uses startBroker() as the tests of a program would, with topics, records, groups, a clock that can be moved, and
 // errors.
+import { once } from 'node:events'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
@@ -147,11 +148,6 @@ test('a misspelt name or option is refused with the name that was probably meant
     [() => faults.fail('Produce', 'INVALID_RECORD', { times: -1 }), /times must be a whole number/],
     [() => faults.fail('Heartbeat', 'NOT_COORDINATOR', { topic: 'orders' }), /Heartbeat requests name no topic/],
     [() => faults.delay('Fetch', wrong('5s')), /must be a number of milliseconds, not '5s'/],
-    [() => startBroker(wrong({ topic: ['a:1'] })), /did you mean 'topics'/],
-    [() => startBroker(wrong({ brokers: 3 })), /startCluster/],
-    [() => startCluster(wrong({ nodes: 3 })), /no option 'nodes'; there are brokers, /],
-    [() => startBroker(wrong({ logLevel: 'loud' })), /one of silent/],
-    [() => broker.caughtUp('billing', wrong({ timeout: 5 })), /did you mean 'timeoutMs'/],
     [() => broker.kafka(wrong({ clientID: 'a' })), /did you mean 'clientId'/],
     [() => broker.produce('orders', wrong('one')), /must be a list/],
     [() => broker.produce('orders', ['one', wrong({ id: 7 })]), /record 1: it has no value/],
@@ -160,6 +156,12 @@ test('a misspelt name or option is refused with the name that was probably meant
   for (const [call, message] of cases) await t.rejects(async () => await call(), { code: 'ERR_USAGE', message })
   t.strictSame(await broker.records('orders'), [])
   t.strictSame(API_NAMES, HANDLERS.map(each => each.api.name).sort(), 'the type has every API of the broker')
+})
+
+test('an unknown option of startBroker() is a warning, because released versions have ignored it', async t => {
+  const warned = once(process, 'warning')
+  await brokerFor(t, { topic: ['orders:1'] } as object)
+  t.equal((await warned)[0].message, "startBroker: there is no option 'topic'; did you mean 'topics'?")
 })
 
 test('an injected error reaches the client also if the response has its errors only in its items', async t => {

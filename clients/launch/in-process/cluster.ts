@@ -9,7 +9,7 @@ import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
 import { freePorts } from '../processes/free-ports.ts'
 import { checkBrokers } from '../processes/layout.ts'
-import { checkOptions, START_RULES } from './arguments.ts'
+import { START_RULES, warnOfOptions } from './arguments.ts'
 import { KafkaClients } from './kafka-clients.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
@@ -69,7 +69,7 @@ const HOST = '127.0.0.1'
 /** Resolves when all brokers are ready. Rejects with a MoldauError for an invalid number of brokers, invalid settings
  *  or an unusable directory. */
 export async function startCluster(options: StartClusterOptions = {}): Promise<RunningCluster> {
-  checkOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
+  warnOfOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
   const brokers = options.brokers ?? 3
   checkBrokers('brokers', brokers)
   const ports = await freePorts(2 * brokers)

@@ -16,7 +16,7 @@ import { readSpans, type Span } from '../../remote/reader.ts'
 import { Remote, ResponseError } from '../../remote/remote.ts'
 import { partitionOf, topicsOf } from '../../remote/topics.ts'
 import { RecordWriter } from '../../remote/writer.ts'
-import { checkOptions, checkValue, MILLISECONDS, TEXT } from './arguments.ts'
+import { checkValue, MILLISECONDS, TEXT, warnOfOptions } from './arguments.ts'
 import { outgoingRecords, type RecordToProduce } from './given-records.ts'
 import { KIT_CLIENT_ID } from './request-faults.ts'
 
@@ -71,7 +71,7 @@ export function inspectionOf(access: Access): Inspection {
     },
     async caughtUp(group, options = {}) {
       checkValue('caughtUp', 'the group', group, TEXT)
-      checkOptions('caughtUp', options, { timeoutMs: MILLISECONDS })
+      warnOfOptions('caughtUp', options, { timeoutMs: MILLISECONDS })
       await withRemote(access, remote => waitFor(remote, group, options.timeoutMs ?? LIMIT_MS))
     }
   }

@@ -4,7 +4,14 @@ import { type Compile, type Context, comparisonOf } from './comparisons.ts'
 import { RecordFields } from './fields.ts'
 import { ConditionWatch, type Note } from './notes.ts'
 import { parseExpression } from './parser.ts'
-import { isClearlyPlain, isImplausible, type PlainForm, plainFormOf, readingsOf } from './plain-form.ts'
+import {
+  hasAlternatives,
+  isClearlyPlain,
+  isImplausible,
+  type PlainForm,
+  plainFormOf,
+  readingsOf
+} from './plain-form.ts'
 import { type Expression, FilterRefusal } from './syntax.ts'
 
 export const FILTERS_HELP = `A FILTER is one or more conditions, with and, or, not and brackets:
@@ -58,7 +65,9 @@ export class Filter {
 
   /** What the user should know about the records that were read so far. */
   notes(): readonly Note[] {
-    const notes = this.#parts.flatMap(part => part.watches.flatMap(each => each.note(this.#hasMatches) ?? []))
+    const notes = this.#parts.flatMap(
+      part => part.plainMatch ?? part.watches.flatMap(each => each.note(this.#hasMatches) ?? [])
+    )
     return [...new Map(notes.map(each => [`${each.kind} ${each.field}`, each])).values()]
   }
 
@@ -79,6 +88,9 @@ class TypedFilter {
   refusal: FilterRefusal | null = null
   watches: readonly ConditionWatch[]
   readonly isImplausible: boolean
+  /** Set once a record has matched only the plain reading of a filter such as `key~a|b and offset>5`. */
+  plainMatch: Note | null = null
+  readonly #noteOfPlainMatch: Note | null
   readonly #expression: Reading | null
   readonly #plain: Reading | null
   /** The mistake is in the name of the field, as in `value.first name=Ann`. A record with this field settles it. */
@@ -99,6 +111,8 @@ class TypedFilter {
     }
     const isPlainOnly = expression instanceof FilterRefusal || (used === 'plain' && this.#plain !== null)
     this.#expression = isPlainOnly ? null : expression
+    const isAmbiguous = form !== null && hasAlternatives(form) && 'kind' in parsed && parsed.kind !== 'condition'
+    this.#noteOfPlainMatch = isAmbiguous ? noteOfAlternatives(form) : null
     this.watches = (this.#expression ?? this.#plain)!.watches
   }
 
@@ -109,8 +123,15 @@ class TypedFilter {
     if (!this.#plain?.matches(fields)) return false
     this.refusal = null
     this.watches = []
+    this.plainMatch = this.#noteOfPlainMatch
     return true
   }
+}
+
+function noteOfAlternatives({ field }: PlainForm): Note {
+  const advice = `to combine it with other conditions, put its alternatives in brackets: ${field.typed}~(a|b)`
+  const text = `some records match only because everything after ~ is read as one regular expression; ${advice}`
+  return { kind: 'mismatch', field: field.typed, text }
 }
 
 function withAdvice(refusal: FilterRefusal, form: PlainForm): FilterRefusal {

@@ -41,8 +41,8 @@ export function isImplausible({ field }: PlainForm): boolean {
 /** Which readings count for a filter that has both. */
 export function readingsOf(plain: PlainForm, expression: Expression): 'plain' | 'expression' | 'both' {
   if (expression.kind !== 'condition') {
-    // As one regular expression, `key~a|b and offset>5` would match every key with an `a`, whatever its offset.
-    return plain.operator === '~' && hasAlternatives(plain.operand.text) ? 'expression' : 'both'
+    // As one regular expression, `key~a || key=b` has an empty alternative, and would match every record.
+    return hasAlternatives(plain) && plain.operand.text.includes('||') ? 'expression' : 'both'
   }
   if (expression.operator !== plain.operator || expression.field.typed !== plain.field.typed) return 'both'
   const isSameField = JSON.stringify(expression.field) === JSON.stringify(plain.field)
@@ -53,10 +53,11 @@ export function readingsOf(plain: PlainForm, expression: Expression): 'plain' | 
   return (plain.operator === '~' || text === '*') && text === plain.operand.text.trim() ? 'plain' : 'both'
 }
 
-/** Whether a regular expression has a `|` outside of all brackets. */
-function hasAlternatives(expression: string): boolean {
+/** Whether the filter is a regular expression with a `|` outside of all brackets. */
+export function hasAlternatives({ operator, operand }: PlainForm): boolean {
+  if (operator !== '~') return false
   let depth = 0
-  for (const one of expression.replace(/\\./gs, '')) {
+  for (const one of operand.text.replace(/\\./gs, '')) {
     if (one === '|' && depth === 0) return true
     if (one === '(' || one === '[') depth++
     else if (one === ')' || one === ']') depth--

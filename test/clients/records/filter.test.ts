@@ -103,7 +103,7 @@ const MATCHES: Readonly<Record<string, readonly string[]>> = {
     'headers.source=app',
     'value.at==2026-12-18T11:00Z',
     'value.status=failed AND NOT key=a',
-    'key~^a|^b and offset>0',
+    'key~(^a|^b) and offset>0',
     'value.items exists',
     'partition=1 and offset<3'
   ],
@@ -259,5 +259,16 @@ test('JSON that is nested too deeply has no fields, and does not end the search'
   const value = Buffer.from(`${'['.repeat(100_000)}${']'.repeat(100_000)}`)
   const filter = new Filter(['value.a.b=1 or value.0=1 or offset=0'])
   t.equal(filter.matches({ ...RECORDS[0]!, value }, 0), true)
+  t.end()
+})
+
+test('a regular expression with alternatives keeps its plain reading, and the search says so', t => {
+  const recordWith = (key: string) => ({ offset: 0, timestamp: 0, key: Buffer.from(key), value: null, headers: [] })
+  const filter = new Filter(['key~a|b and offset>5'])
+  t.equal(filter.matches(recordWith('b'), 0), false)
+  t.strictSame(filter.notes(), [])
+  t.equal(filter.matches(recordWith('a'), 0), true)
+  t.match(filter.notes()[0]?.text, /read as one regular expression; .* in brackets: key~\(a\|b\)$/)
+  t.equal(new Filter(['key~a || key=b']).matches(recordWith('c'), 0), false, '|| is not an empty alternative')
   t.end()
 })

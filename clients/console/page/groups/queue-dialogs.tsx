@@ -25,8 +25,8 @@ const FAILED_RECORDS = { keep: 'Keep them as dead letters', skip: 'Skip them' }
 
 const COLUMNS: readonly Column<Example>[] = [
   { name: 'Record', cell: each => `${each.topic}:${each.partition} at ${count(each.offset)}` },
-  { name: 'Reason', isMinor: true, cell: each => each.reason },
-  { name: 'Value', cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
+  { name: 'Reason', cell: each => each.reason },
+  { name: 'Value', isMinor: true, cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
 ]
 
 export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }: Props) {
