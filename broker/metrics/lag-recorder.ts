@@ -7,8 +7,10 @@ import type { TopicLag } from '../runtime/lag-history.ts'
 import type { GroupMetrics, GroupSources } from './groups.ts'
 
 const PAUSE_MS = 60_000
-/** With more groups, the measurements would take noticeable time and memory, so none is recorded. */
+/** Beyond one of these limits, the measurements would take noticeable time or memory, so none is recorded. */
 const GROUPS_MAX = 500
+const OFFSETS_MAX = 10_000
+const GROUP_TOPICS_MAX = 2000
 
 type Sources = GroupSources & Pick<Services, 'measures' | 'logger'>
 type Offsets = Awaited<ReturnType<GroupMetrics['read']>>[number]['offsets']
@@ -34,10 +36,12 @@ export function recordLags(sources: Sources): Timer {
 }
 
 export async function recordOnce(sources: Sources): Promise<void> {
-  const { length } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] }).groups
-  const isMeasured = length > 0 && length <= GROUPS_MAX
+  const { groups: listed } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
+  const offsetCount = (): number => listed.reduce((sum, each) => sum + sources.groups.offsetCountOf(each.groupId), 0)
+  const isMeasured = listed.length > 0 && listed.length <= GROUPS_MAX && offsetCount() <= OFFSETS_MAX
   const groups = isMeasured ? await new (await import('./groups.ts')).GroupMetrics().read(sources) : []
   const measured = new Map(groups.map(({ id, offsets }) => [id, byTopic(offsets)]))
+  if ([...measured.values()].flat().length > GROUP_TOPICS_MAX) measured.clear()
   sources.measures.lagHistory.add(measured, sources.clock.monotonicMs())
 }
 

@@ -53,7 +53,7 @@ test('the soak summary counts a run once, and only if it was complete, under loa
     /^build b: 1\.00 simulated hours$/m,
     /^BROKEN seed 5: one-leader$/m,
     /^4 runs do not count: not a whole line$/m,
-    /^ +wipe +0 /m
+    /^ +wipe +0$/m
   ]) {
     t.match(report, each)
   }

@@ -66,6 +66,7 @@ test('a new group gets its first offsets only on request, and forgets a topic th
   t.strictSame(await committed(), ['orders:0@2', 'orders:1@0', 'prices:0@0'])
   const member = await GroupMember.open(remote, 'reports', ['orders'])
   await member.join()
+  t.teardown(() => member.leave())
   const [read, absent] = await Promise.all([
     moldau('group delete-offsets reports orders'),
     moldau('group delete-offsets reports prices other')
