@@ -15,12 +15,12 @@ if (process.argv.some(each => each.endsWith('groups.spec.js'))) {
   }
 }
 
-// The tests in `both` are about the native loop, so it stays. They disconnect only to clean up, and a consumer that
-// blocks in rd_kafka_destroy is left behind.
+// The tests in `both` are about the native loop, so it stays. A consumer that blocks in rd_kafka_destroy is left
+// behind, so that the other tests still run.
 if (process.argv.some(each => each.endsWith('both.spec.js'))) {
   const { disconnect } = client.KafkaConsumer.prototype
   client.KafkaConsumer.prototype.disconnect = function (callback) {
-    new Promise(resolve => {
+    void new Promise(resolve => {
       setTimeout(resolve, 20_000).unref()
       disconnect.call(this, resolve)
     }).then(() => callback?.())
