@@ -4,7 +4,6 @@
 // The broker stops in the reverse order, after it has answered all accepted requests.
 
 import { MoldauError } from '../protocol/failure.ts'
-import { prepareCompression } from '../protocol/records/compression.ts'
 import { type OpenKeyStore, openLevelStore } from '../storage/catalog/directory/snapshot-cache.ts'
 import type { Files } from '../storage/files/files.ts'
 import { NodeFiles } from '../storage/files/files-node.ts'
@@ -125,7 +124,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const ports = await listenOn(listeners, parts, gates)
     const { bound } = ports
     parts.onListening(outsideOf(progress, listeners, bound, { memory, limits, security }))
-    const [running] = await Promise.all([startBehind(parts, ports, gates.controller, progress), prepareCompression()])
+    const running = await startBehind(parts, ports, gates.controller, progress)
     const broker = brokerOf(parts, listeners, bound, running, memory, progress)
     if (progress.stage !== 'entered') {
       await broker.stop()

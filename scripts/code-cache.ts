@@ -26,7 +26,6 @@ const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${pr
 const EXTERNAL = [
   ...[
     're2js',
-    '@bokuweb/zstd-wasm',
     '@node-rs/crc32',
     'fastify',
     '@fastify/swagger',

@@ -29,7 +29,13 @@ const ROOMS: Record<string, readonly string[]> = {
   'classic-level': ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
   msgpackr: ['storage/', 'clients/records/message-pack.ts'],
   kafkajs: ['clients/'],
-  'node:fs': ['storage/files/files-node.ts', 'storage/files/spare-descriptors.ts', 'clients/cli.ts', 'clients/'],
+  'node:fs': [
+    'storage/files/files-node.ts',
+    'storage/files/spare-descriptors.ts',
+    'protocol/records/zstd-engines.ts',
+    'clients/cli.ts',
+    'clients/'
+  ],
   'node:net': ['broker/net/', 'broker/net/peers.ts', 'clients/'],
   'node:tls': ['broker/net/', 'broker/net/peers.ts', 'clients/'],
   'node:child_process': ['clients/']

@@ -1,6 +1,5 @@
 // The program of the thread that validates client batches which take long to decompress (client-appends.ts).
 import { parentPort } from 'node:worker_threads'
-import { prepareCompression } from '../../protocol/records/compression.ts'
 import type { LogConfig } from '../../storage/log/segments/config.ts'
 import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/write/validate.ts'
 
@@ -12,8 +11,6 @@ export interface ToValidate {
 
 /** The results, sent in the order of the requests. Buffers arrive as plain Uint8Arrays. */
 export type Validated = Refusal | ValidBatch
-
-await prepareCompression()
 
 parentPort?.on('message', ({ records, config, nowMs }: ToValidate) => {
   const bytes = Buffer.from(records.buffer, records.byteOffset, records.byteLength)

@@ -2,7 +2,6 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
-import { prepareCompression } from '../../protocol/records/compression.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { unlessDenied } from '../remote/denied.ts'
@@ -105,7 +104,6 @@ export async function timesAt(
   remote: Remote,
   positions: readonly (TopicPartition & { readonly offset: Offset })[]
 ): Promise<readonly (TimestampMs | null)[]> {
-  await prepareCompression()
   // Deduplicates the partitions, because several groups may read the same partition, and a ListOffsets request may
   // contain each partition only once.
   const partitions = new Map(

@@ -2,7 +2,6 @@
 // fetch only while that loop or handler is ready for another job.
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { prepareCompression } from '../../protocol/records/compression.ts'
 import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
 import type { Job } from './job.ts'
@@ -162,7 +161,7 @@ export class Worker {
   }
 
   async #start(): Promise<void> {
-    const [connection] = await Promise.all([connectionOf(this.#o), prepareCompression()])
+    const connection = await connectionOf(this.#o)
     const remote = await Remote.connect({
       ...connection,
       signal: this.#closed.signal,

@@ -14,7 +14,6 @@ import {
   lastOffset,
   producerId
 } from '../../protocol/records/batch.ts'
-import { prepareCompression } from '../../protocol/records/compression.ts'
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../protocol/types.ts'
@@ -64,7 +63,6 @@ export async function* readSpans(
   spans: readonly Span[],
   options: ReadOptions = {}
 ): AsyncGenerator<ReadRecords, void, undefined> {
-  await prepareCompression()
   const { signal } = options
   const isAborted = (): boolean => signal?.aborted === true
   const left = new Set<Progress>()

@@ -7,7 +7,6 @@ import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import type { Codec } from '../../protocol/records/batch.ts'
 import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
-import { prepareCompression } from '../../protocol/records/compression.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { partitionOfKey } from './partitioner.ts'
 import { type Remote, ResponseError } from './remote.ts'
@@ -85,7 +84,6 @@ export class RecordWriter {
 
   static async open(remote: Remote, options: WriterOptions = {}): Promise<RecordWriter> {
     const writer = new RecordWriter(remote, options)
-    await prepareCompression()
     const response = await remote.persist(async () => {
       const given = await remote.any(initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, { upTo: 5 })
       // InitProducerId fails with this code if the user has the Write right on no topic. The error is reported as a

@@ -5,15 +5,15 @@ import { MoldauError } from '../failure.ts'
 import type { Codec } from './batch.ts'
 import { compressLz4, decompressLz4 } from './lz4.ts'
 import { compressSnappy, decompressSnappy } from './snappy.ts'
-import { compressZstd, decompressZstd, prepareZstd } from './zstd.ts'
+import { compressZstd, decompressZstd } from './zstd.ts'
 
 export type { Codec }
 
 const GZIP_CHUNK_BYTES_MAX = 1024 * 1024
 
-/** Resolves when all codecs are available. zstd may need a few milliseconds to load after the start. */
+/** Resolves when all codecs are available. Each is loaded on first use. */
 export function prepareCompression(): Promise<void> {
-  return prepareZstd()
+  return Promise.resolve()
 }
 
 /** `level` is used only by gzip and zstd (compression.gzip.level, compression.zstd.level). */
@@ -32,7 +32,8 @@ export function compress(codec: Codec, bytes: Buffer, level?: number): Buffer {
   }
 }
 
-export function decompress(codec: Codec, bytes: Buffer, maxBytes: number): Buffer {
+/** With `isBorrowed`, the result is valid only until the next compression or decompression. */
+export function decompress(codec: Codec, bytes: Buffer, maxBytes: number, isBorrowed = false): Buffer {
   switch (codec) {
     case 'none':
       return bytes
@@ -43,7 +44,7 @@ export function decompress(codec: Codec, bytes: Buffer, maxBytes: number): Buffe
     case 'lz4':
       return decompressLz4(bytes, maxBytes)
     case 'zstd':
-      return decompressZstd(bytes, maxBytes)
+      return decompressZstd(bytes, maxBytes, isBorrowed)
   }
 }
 

@@ -38,6 +38,8 @@ export interface DecodeLimits {
   readonly maxBytes?: number
   /** Records below this offset are skipped, which is much cheaper than decoding them. */
   readonly fromOffset?: Offset
+  /** True if the caller uses the records only until the next compression or decompression, which saves a copy. */
+  readonly isBorrowed?: boolean
 }
 
 /** Iterates over the records of a batch without creating objects. The fields describe the record reached by the last
@@ -76,7 +78,9 @@ export class RecordCursor {
     if (this.#count < 0) throw corrupt(`a batch cannot have ${this.#count} records`)
     // Kafka's cleaner writes batches without records. They have no payload, even if a codec is set.
     const isPlain = codec === 'none' || (this.#count === 0 && body.length === 0)
-    this.payload = isPlain ? body : decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES)
+    this.payload = isPlain
+      ? body
+      : decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES, limits.isBorrowed)
   }
 
   /** Moves to the next record. Returns false after the last record. Throws if extra bytes follow the last record. */

@@ -1,8 +1,7 @@
-// Zstandard. Uses node:zlib on Node.js 22.15 and later, where that module supports Zstandard. Otherwise uses a
-// WebAssembly package, which takes about 10 ms to load. The WebAssembly package allocates whatever size a frame
-// declares, so that size is checked first.
-import zlib from 'node:zlib'
+// Zstandard frames. The size of a frame's content is checked against the limit before an engine (zstd-engines.ts)
+// allocates memory for it.
 import { MoldauError } from '../failure.ts'
+import { type Decompress, decompressOfSystem, type Engine, engineInWasm, engineOfNode } from './zstd-engines.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE = 0x184d2a50
@@ -12,18 +11,6 @@ const FRAME_BYTES = 1024
 /** The default level of Kafka and of zstd. */
 const DEFAULT_LEVEL = 3
 
-interface Engine {
-  compress(bytes: Buffer, level: number): Buffer
-  decompress(bytes: Buffer, maxBytes: number): Buffer
-}
-
-/** Not yet in @types/node for Node.js 20. */
-interface ZlibWithZstd {
-  zstdCompressSync(bytes: Buffer, options: { params: Record<number, number> }): Buffer
-  zstdDecompressSync(bytes: Buffer, options: { maxOutputLength: number }): Buffer
-  constants: { ZSTD_c_compressionLevel: number }
-}
-
 function damaged(what: string, cause?: unknown): MoldauError {
   return new MoldauError('ERR_COMPRESSION', `zstd: ${what}`, { cause })
 }
@@ -32,52 +19,26 @@ function tooLarge(): MoldauError {
   return new MoldauError('ERR_TOO_LARGE', 'zstd: more bytes than the limit allows')
 }
 
-function engineOfNode(): Engine | undefined {
-  if (!('zstdDecompressSync' in zlib)) return undefined
-  const own = zlib as unknown as ZlibWithZstd
-  return {
-    compress: (bytes, level) =>
-      own.zstdCompressSync(bytes, { params: { [own.constants.ZSTD_c_compressionLevel]: level } }),
-    decompress: (bytes, maxBytes) => own.zstdDecompressSync(bytes, { maxOutputLength: Math.max(1, maxBytes) })
-  }
-}
-
-async function loadWasm(): Promise<Engine> {
-  const { init, compress, decompress } = await import('@bokuweb/zstd-wasm')
-  await init()
-  return {
-    compress: (bytes, level) => asBuffer(compress(bytes, level)),
-    // At least one byte, because the package cannot allocate zero bytes.
-    decompress: (bytes, maxBytes) => asBuffer(decompress(bytes, { defaultHeapSize: Math.max(1, maxBytes) }))
-  }
-}
-
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-
 let engine = engineOfNode()
-let loading: Promise<void> | undefined
+let fastest = engine?.decompress
 
-/** Resolves when zstd is available. Called at the broker's start. */
-export function prepareZstd(): Promise<void> {
-  if (engine !== undefined) return Promise.resolve()
-  loading ??= loadWasm().then(loaded => {
-    engine = loaded
-  })
-  return loading
-}
-
-function ready(): Engine {
-  if (engine === undefined) throw damaged('not loaded yet')
+function loaded(): Engine {
+  engine ??= engineInWasm()
   return engine
 }
 
 export function compressZstd(bytes: Buffer, level = DEFAULT_LEVEL): Buffer {
-  return ready().compress(bytes, level)
+  return loaded().compress(bytes, level)
+}
+
+export function decompressZstd(bytes: Buffer, maxBytes: number, isBorrowed: boolean): Buffer {
+  fastest ??= decompressOfSystem() ?? loaded().decompress
+  return decompressFrames(fastest, bytes, maxBytes, isBorrowed)
 }
 
 /** Decompresses consecutive frames as one stream, as Kafka does. Each frame after the first also counts as FRAME_BYTES
  *  toward `maxBytes`, so that many tiny frames cannot take a long time. */
-export function decompressZstd(bytes: Buffer, maxBytes: number): Buffer {
+export function decompressFrames(decompress: Decompress, bytes: Buffer, maxBytes: number, isBorrowed: boolean): Buffer {
   const parts: Buffer[] = []
   let left = maxBytes
   let at = 0
@@ -86,7 +47,13 @@ export function decompressZstd(bytes: Buffer, maxBytes: number): Buffer {
     if (left < 0) throw tooLarge()
     const frame = frameAt(bytes, at, left)
     if (!frame.isSkippable) {
-      const part = decompressFrame(bytes.subarray(at, frame.end), frame, left)
+      const part = decompressFrame(
+        decompress,
+        bytes.subarray(at, frame.end),
+        frame,
+        left,
+        isBorrowed && frame.end === bytes.length
+      )
       left -= part.length
       parts.push(part)
     }
@@ -95,11 +62,16 @@ export function decompressZstd(bytes: Buffer, maxBytes: number): Buffer {
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
-function decompressFrame(bytes: Buffer, { largestBytes }: Frame, maxBytes: number): Buffer {
+function decompressFrame(
+  decompress: Decompress,
+  bytes: Buffer,
+  { largestBytes }: Frame,
+  maxBytes: number,
+  isBorrowed: boolean
+): Buffer {
   try {
-    return ready().decompress(bytes, Math.min(largestBytes, maxBytes))
+    return decompress(bytes, Math.min(largestBytes, maxBytes), isBorrowed)
   } catch (error) {
-    if (error instanceof MoldauError) throw error
     // A frame without a declared size also fails when its output exceeds the limit. So if the frame could exceed the
     // limit, report it as too large rather than as damaged.
     throw largestBytes > maxBytes ? tooLarge() : damaged('the frame is damaged', error)

@@ -1,6 +1,6 @@
 // sendfile(2) of Linux, which passes pages of the page cache to a socket without copying them. Node.js does not expose
 // sendfile, so this module calls it through ffi-rs, which is loaded at the first large fetch.
-import { createRequire } from 'node:module'
+import { type CallC, openCLibrary } from '../../protocol/records/c-library.ts'
 
 export interface Sendfile {
   /** How many leading bytes of this range are in the page cache, and so can be sent without waiting for the disk. */
@@ -17,46 +17,19 @@ const MAP_SHARED = 1
 const IPPROTO_TCP = 6
 const TCP_CONGESTION = 13
 
-interface Binding {
-  readonly DataType: Readonly<Record<'I32' | 'I64' | 'U8Array', number>>
-  readonly FFITypeTag: { readonly Array: number }
-  open(library: { library: string; path: string }): void
-  load(call: object): number
-}
-
 let loaded: Sendfile | null | undefined
 
 /** Null on systems other than 64-bit Linux, and if the native part of ffi-rs is not installed. */
 export function sendfile(): Sendfile | null {
-  if (loaded === undefined) loaded = load('gnu') ?? load('musl')
+  if (loaded === undefined) {
+    const call = openCLibrary('')
+    loaded = call && sendfileOf(call)
+  }
   return loaded
 }
 
-function load(libc: 'gnu' | 'musl'): Sendfile | null {
-  if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch)) return null
-  try {
-    // Load the native binding directly, bypassing the main module of ffi-rs. The main module detects the C library with
-    // process.report, which blocks the event loop while it looks up the host name of every connected peer.
-    const besideEntry = createRequire(createRequire(import.meta.url).resolve('ffi-rs'))
-    return callerOf(besideEntry(`@yuuang/ffi-rs-linux-${process.arch}-${libc}`))
-  } catch {
-    return null
-  }
-}
-
-function callerOf(binding: Binding): Sendfile {
-  const { I32, I64, U8Array } = binding.DataType
-  const ffiTypeTag = binding.FFITypeTag.Array
-  // The empty path stands for the libraries that this process has already loaded.
-  binding.open({ library: 'libc', path: '' })
-  // On x64 and arm64, every integer or pointer argument is passed in a 64-bit register, so I64 fits all of them.
-  const call = (retType: number, funcName: string, ...paramsValue: (number | Buffer)[]): number => {
-    const paramsType = paramsValue.map(each =>
-      typeof each === 'number' ? I64 : { ffiTypeTag, type: U8Array, length: each.length }
-    )
-    return binding.load({ library: 'libc', funcName, retType, paramsType, paramsValue, freeResultMemory: false })
-  }
-  const pageBytes = call(I32, 'getpagesize')
+function sendfileOf(call: CallC): Sendfile {
+  const pageBytes = call('I32', 'getpagesize')
   const offset = Buffer.allocUnsafeSlow(8)
   return {
     // Maps the range only because mincore(2) takes an address. The mapped memory is never accessed.
@@ -64,20 +37,20 @@ function callerOf(binding: Binding): Sendfile {
       const before = position % pageBytes
       const bytes = before + length
       const pages = Buffer.allocUnsafe(Math.ceil(bytes / pageBytes))
-      const address = call(I64, 'mmap', 0, bytes, PROT_NONE, MAP_SHARED, fd, position - before)
+      const address = call('I64', 'mmap', 0, bytes, PROT_NONE, MAP_SHARED, fd, position - before)
       if (address === -1) return 0
-      const status = call(I32, 'mincore', address, bytes, pages)
-      call(I32, 'munmap', address, bytes)
+      const status = call('I32', 'mincore', address, bytes, pages)
+      call('I32', 'munmap', address, bytes)
       const missing = status === 0 ? pages.indexOf(0) : 0
       return missing < 0 ? length : Math.max(0, missing * pageBytes - before)
     },
     send(socket, fd, position, length) {
       offset.writeBigInt64LE(BigInt(position))
-      return call(I64, 'sendfile', socket, fd, offset, length)
+      return call('I64', 'sendfile', socket, fd, offset, length)
     },
     disablePacing(socket) {
       const name = Buffer.from('reno')
-      call(I32, 'setsockopt', socket, IPPROTO_TCP, TCP_CONGESTION, name, name.length)
+      call('I32', 'setsockopt', socket, IPPROTO_TCP, TCP_CONGESTION, name, name.length)
     }
   }
 }

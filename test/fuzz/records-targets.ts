@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import * as batch from '../../protocol/records/batch.ts'
-import { type Codec, compress, decompress, prepareCompression } from '../../protocol/records/compression.ts'
+import { type Codec, compress, decompress } from '../../protocol/records/compression.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { compactBatch } from '../../storage/cleaner/compaction.ts'
 import { OffsetMap } from '../../storage/cleaner/offset-map.ts'
@@ -12,8 +12,6 @@ import { ProducerStates } from '../../storage/log/producers/producers.ts'
 import { validateClientBatch } from '../../storage/log/write/validate.ts'
 import { sampleConfig } from '../storage/sample-config.ts'
 import type { Target } from './targets.ts'
-
-await prepareCompression()
 
 const NOW = 1700000000100
 /** Limit on the decompressed size of a sample. */

@@ -4,7 +4,6 @@ import { basename, dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { BATCH_HEADER_BYTES, MAGIC, magic, sizeInBytes } from '../../../protocol/records/batch.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import { unreadableFile } from '../../input-file.ts'
@@ -35,7 +34,6 @@ export function define(command: Command): void {
 
 async function dump(paths: readonly string[], { batches = false }: { batches?: boolean }): Promise<void> {
   const files = paths.flatMap(segmentsAt)
-  await prepareCompression()
   const output = new Output()
   const never = new AbortController().signal
   for (const file of files) {

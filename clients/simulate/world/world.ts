@@ -5,7 +5,6 @@ import type { Network } from '../../../broker/net/network.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { renewEncoder } from '../../../protocol/frame.ts'
 import { memoryPool } from '../../../protocol/memory-pool.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { Agenda } from './agenda.ts'
 import { BROKER_PORT, hostOf, type Layout, layoutOf } from './layout.ts'
 import type { Latency } from './links.ts'
@@ -127,8 +126,6 @@ export class SimulatedCluster {
   /** Starts every node that is down, and waits until all are in service. If a node fails to start, throws that node's
    *  error. */
   async start(): Promise<void> {
-    // Loading the compression codecs is the only step of a start that needs the real event loop.
-    await prepareCompression()
     const starting = this.nodes.filter(each => each.process === null).map(each => each.start())
     await this.until(Promise.all(starting), START_LIMIT_MS)
     for (const { failure } of this.nodes) if (failure !== null) throw failure

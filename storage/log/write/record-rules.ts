@@ -79,7 +79,7 @@ export function checkRecords(
     const target = targetCodec(batch, config)
     if (target !== codec && target !== 'none' && batch.length * COMPRESSION_COST > quickBytes) return 'long-work'
     const maxBytes = Math.min(quickBytes, limitBytes)
-    const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes })
+    const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes, isBorrowed: true })
     const summary = cursor
       ? summarizeRecords(cursor.payload, 0, count)
       : summarizeRecords(batch, BATCH_HEADER_BYTES, count)

@@ -6,12 +6,9 @@ import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { shows } from '../../harness/shows.ts'
 import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
-
-await prepareCompression()
 
 const MIB = 1024 * 1024
 

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import kafkajsModule, { CompressionTypes } from 'kafkajs'
 import type { Codec } from '../../../protocol/records/batch.ts'
-import { compress, decompress, prepareCompression } from '../../../protocol/records/compression.ts'
+import { compress, decompress } from '../../../protocol/records/compression.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
 import { createTopic, kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
@@ -20,7 +20,6 @@ export const compression: Suite = {
   name: 'compression',
   settings: javaSettings,
   async run(target, checks) {
-    await prepareCompression()
     register()
     for (const codec of Object.keys(codecs) as CodecName[]) {
       await checkItself(target, codec, checks)

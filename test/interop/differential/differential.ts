@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
 import { noTools } from '../java/tools.ts'
@@ -56,7 +55,6 @@ export const differential: Suite = {
   settings,
   async run(target, checks) {
     if (target.tools === undefined) return checks.skip('all', noTools)
-    await prepareCompression()
     const program = target.tools.program
     const kafka = await startBroker({ kind: 'kafka', program }, join(target.scratch, 'kafka'), settings)
     try {

@@ -7,7 +7,7 @@ import { test } from 'tap'
 import { isFailure } from '../../../protocol/failure.ts'
 import * as batch from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
-import { compress, decompress, prepareCompression } from '../../../protocol/records/compression.ts'
+import { compress, decompress } from '../../../protocol/records/compression.ts'
 import { crc32c, crc32cInJavaScript } from '../../../protocol/records/crc32c.ts'
 import * as lz4 from '../../../protocol/records/lz4.ts'
 import { decodeRecords, isBadBatch, type LogRecord } from '../../../protocol/records/records.ts'
@@ -134,7 +134,6 @@ function draftOf(of: GoldenBatch): BatchDraft {
 }
 
 const vectors = lines<GoldenBatches>('records')
-await prepareCompression()
 
 test('record batches of the Java client are decoded, and encoded to the same bytes', async t => {
   for (const { name, hex, batches } of vectors.filter(each => each.batches.every(one => one.magic === 2))) {

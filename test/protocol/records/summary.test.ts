@@ -5,12 +5,9 @@ import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { BATCH_HEADER_BYTES, recordCount, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { isBadBatch, RecordCursor } from '../../../protocol/records/records.ts'
 import { type RecordsSummary, summarizeRecords } from '../../../protocol/records/summary.ts'
 import { shows } from '../../harness/shows.ts'
-
-await prepareCompression()
 
 /** The result of the complete parser; null if it finds an error. */
 function expectedOf(batch: Buffer): RecordsSummary | null {

@@ -3,7 +3,6 @@
 import { type Test, test } from 'tap'
 import * as batch from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { cleanLog, viewOf } from '../../../storage/cleaner/clean-log.ts'
 import { cleanableOf } from '../../../storage/cleaner/compaction.ts'
 import { OffsetMap } from '../../../storage/cleaner/offset-map.ts'
@@ -28,8 +27,6 @@ import {
   settle,
   type Written
 } from './fixture.ts'
-
-await prepareCompression()
 
 test('after compaction the log has the records that a simple model expects, with every codec', async t => {
   for (const codec of batch.CODECS) {

@@ -2,14 +2,11 @@
 // cannot compact.
 import { test } from 'tap'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { Cleaner, type CleanerSettings } from '../../../storage/cleaner/cleaner.ts'
 import { Log } from '../../../storage/log/log.ts'
 import type { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 import { compacted, contents, DIRECTORY, fill, filled, model, START, settle } from './fixture.ts'
-
-await prepareCompression()
 
 const settings: CleanerSettings = {
   isEnabled: true,

@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import * as batch from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import {
   cleanableOf,
@@ -17,8 +16,6 @@ import { OffsetMap } from '../../../storage/cleaner/offset-map.ts'
 import { ProducerStates } from '../../../storage/log/producers/producers.ts'
 import { shows } from '../../harness/shows.ts'
 import { sampleConfig } from '../sample-config.ts'
-
-await prepareCompression()
 
 const NOW = 1700000000000
 const key = (n: number | string): Buffer => Buffer.from(`k${n}`)

@@ -2,15 +2,12 @@
 // there. Retention uses the timestamps of the records.
 import { test } from 'tap'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { checkAges } from '../../../storage/cleaner/trusted-timestamp.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { Log } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
 import { config, logFixture } from '../log/fixture.ts'
-
-await prepareCompression()
 
 const DAY_MS = 86_400_000
 const NOW = 1_700_000_000_000

@@ -5,7 +5,6 @@ import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import * as batch from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { type Refusal, usesZstd, type ValidBatch, validateClientBatch } from '../../../storage/log/write/validate.ts'
 import { shows } from '../../harness/shows.ts'
@@ -30,8 +29,6 @@ const answer = (result: ValidBatch | Refusal): string =>
 /** Test data in which only the compressed records are invalid. */
 const COMPRESSED = /^(gzip|snappy|lz4|zstd)-/
 const BETTER = ['CORRUPT_MESSAGE', 'INVALID_RECORD']
-
-await prepareCompression()
 
 function draft(changes: Partial<BatchDraft> = {}): Buffer {
   return buildBatch({

@@ -3,15 +3,12 @@
 import { test } from 'tap'
 import * as batch from '../../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
-import { prepareCompression } from '../../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../../protocol/records/records.ts'
 import type { Log } from '../../../../storage/log/log.ts'
 import { roll } from '../../../../storage/log/segment-life.ts'
 import { readForConsumer } from '../../../../storage/log/state/consumer-read.ts'
 import type { ReadResult } from '../../../../storage/log/state/read-result.ts'
 import { clean, contents, filled, START, settle } from '../../cleaner/fixture.ts'
-
-await prepareCompression()
 
 const DAY_MS = 86_400_000
 
