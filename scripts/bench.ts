@@ -1,11 +1,13 @@
 // `npm run bench`: compares the cost of several brokers. A separate process (bench/load/load.ts) sends the requests. This
 // process starts all other processes, decides which broker is measured next, and prints the results. `--help` lists the
-// options. `-- cluster` and `-- profile` run other benchmarks.
+// options. `-- goals`, `-- cluster` and `-- profile` run other benchmarks.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { benchCluster } from './bench/cluster.ts'
-import { failWith, listOf, progress, rowsOf, runRows } from './bench/command.ts'
+import { failWith, listOf, progress, rowsOf, runRows, WARM_OPTIONS, warmOptionsOf } from './bench/command.ts'
+import { restartWithReno } from './bench/congestion-control.ts'
+import { benchGoals } from './bench/goals.ts'
 import { profile } from './bench/profile.ts'
 import { reportOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows/index.ts'
@@ -13,8 +15,8 @@ import type { RunOptions } from './bench/run.ts'
 import { KAFKA_PROGRAM } from './bench/subjects/launch.ts'
 import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, runningAt, type Subject } from './bench/subjects/subject.ts'
 
-if (process.argv[2] === 'cluster') {
-  await benchCluster(process.argv.slice(3))
+if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
+  await (process.argv[2] === 'cluster' ? benchCluster : benchGoals)(process.argv.slice(3))
   process.exit(0)
 }
 
@@ -30,7 +32,7 @@ const { values, positionals } = parseArgs({
     floor: { type: 'boolean', default: false },
     seconds: { type: 'string' },
     rounds: { type: 'string' },
-    warm: { type: 'string' },
+    ...WARM_OPTIONS,
     'warm-memory': { type: 'string', default: '0' },
     quick: { type: 'boolean', default: false },
     only: { type: 'string' },
@@ -39,6 +41,7 @@ const { values, positionals } = parseArgs({
     'old-gb': { type: 'string' },
     'crash-gb': { type: 'string' },
     idle: { type: 'string' },
+    'system-network': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
     markdown: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false }
@@ -48,6 +51,7 @@ const { values, positionals } = parseArgs({
 const HELP = `npm run bench -- [options]             measure a single broker
 npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
+npm run bench -- goals [options]        measure moldau's goals beside Apache Kafka's defaults; see goals --help
 
   --only NAME,NAME      run only these rows or groups; "table" selects the rows with goals
   --against OTHER       also measure a second broker: kafka, HOST:PORT, or a directory with another build of moldau
@@ -56,8 +60,11 @@ npm run bench -- cluster [options]      measure three brokers; see cluster --hel
   --bootstrap HOST:PORT --pid N,N   measure a running broker instead; it keeps its own durability settings
   --kafka PROGRAM       the program that starts Apache Kafka (default: MOLDAU_KAFKA or ../shared/peers/kafka/kafka)
   --floor               also measure processes that only move the bytes, to show the limit of the machine
-  --seconds N --rounds N --warm N   seconds per round, rounds, and warm-up seconds for each row (3, 3, 1);
-                        brokers with a JIT compiler warm up longer
+  --seconds N --rounds N   seconds per round, and rounds (3, 3)
+  --warm N              warm up for N seconds before each row, and Apache Kafka for 3 to 9 times as long (default:
+                        each broker until its CPU cost has stopped falling)
+  --warm-limit N        the longest warm-up of a new broker, in seconds (240); a quarter of it for its later rows
+  --system-network      keep the system's congestion control, instead of Reno for all in a network namespace
   --warm-memory GB      before each round, write and delete a file of this size: for virtual machines on which
                         memory that was not used recently is slow
   --quick               1 round of 1 second, and less data
@@ -110,7 +117,7 @@ function second(): Subject[] {
 const options: RunOptions = {
   seconds: Number(values.seconds ?? (values.quick ? 1 : 3)),
   rounds: Number(values.rounds ?? (values.quick ? 1 : 3)),
-  warmSeconds: Number(values.warm ?? (values.quick ? 0.3 : 1)),
+  ...warmOptionsOf({ ...values, warm: values.warm ?? (values.quick ? '0.3' : undefined) }),
   oldBytes: Number(values['old-gb'] ?? (values.quick ? 0.25 : 2)) * 1e9,
   crashBytes: Number(values['crash-gb'] ?? (values.quick ? 0.5 : 10)) * 1e9,
   idleSeconds: Number(values.idle ?? (values.quick ? 2 : 10)),
@@ -121,6 +128,12 @@ const options: RunOptions = {
 
 if (!(options.warmMemoryBytes >= 0)) failWith(`--warm-memory takes a number of gigabytes, not ${values['warm-memory']}`)
 
+// A network namespace would not reach a broker that already runs.
+const hasRunningBroker = values.bootstrap !== undefined || /:\d+$/.test(values.against ?? '')
+if (!values['system-network'] && !hasRunningBroker) {
+  await restartWithReno(values.against === 'kafka' ? values.kafka : undefined)
+}
+
 if (positionals[0] === 'profile') {
   const [row, ...others] = rowsOf(ROWS, positionals[1] ?? failWith('profile takes the name of a row'), ALIASES)
   if (row === undefined || others.length > 0) failWith('profile takes one row')
@@ -129,7 +142,7 @@ if (positionals[0] === 'profile') {
 }
 if (positionals.length > 0) failWith(`unknown argument ${positionals[0]}; --help lists the commands`)
 const floors = values.floor
-  ? (['take', 'take-write', 'give', 'give-file'] as const).map(mode => floorOf(mode, place))
+  ? (['take', 'take-write', 'take-sync', 'give', 'give-file'] as const).map(mode => floorOf(mode, place))
   : []
 const rows = rowsOf(ROWS, values.only, ALIASES)
 const subjects = [first(), ...second(), ...floors]

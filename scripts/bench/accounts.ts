@@ -1,6 +1,6 @@
 // Reads how much CPU time and memory processes have used, and how many bytes they have read from and written to disks
 // (proc(5)). The values of several processes are added. Without process ids, every value is NaN.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 
 /** The kernel's USER_HZ, which is 100 on every Linux. */
 const TICKS_PER_SECOND = 100
@@ -21,6 +21,20 @@ export function cpuSecondsOf(pid: number): number {
   const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
+}
+
+/** CPU time of those threads that still run and whose names match. Unlike `cpuSecondsOf`, it has no steps of 10 ms. */
+export function threadSecondsOf(pids: readonly number[], names = /^/): number {
+  const threads = pids.flatMap(pid => readdirSync(`/proc/${pid}/task`).map(id => `/proc/${pid}/task/${id}`))
+  let nanos = 0
+  for (const thread of threads) {
+    try {
+      if (names.test(readFileSync(`${thread}/comm`, 'utf8'))) {
+        nanos += Number.parseInt(readFileSync(`${thread}/schedstat`, 'utf8'), 10)
+      }
+    } catch {} // The thread has ended meanwhile.
+  }
+  return nanos / 1e9
 }
 
 function numberIn(path: string, name: string): number {

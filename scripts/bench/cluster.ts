@@ -1,7 +1,8 @@
 // `npm run bench -- cluster`: the options and the subjects of the rows with three brokers (rows/cluster.ts).
 import { parseArgs } from 'node:util'
 import { findTools } from '../kafka/tools.ts'
-import { failWith, listOf, progress, rowsOf, runRows } from './command.ts'
+import { failWith, listOf, progress, rowsOf, runRows, WARM_OPTIONS, warmOptionsOf } from './command.ts'
+import { restartWithReno } from './congestion-control.ts'
 import { joined, type RowResult, reportOf } from './report.ts'
 import { clusterRows } from './rows/cluster.ts'
 import type { RunOptions } from './run.ts'
@@ -13,7 +14,7 @@ const OPTIONS = {
   rounds: { type: 'string', default: '10' },
   'against-rounds': { type: 'string', default: '3' },
   seconds: { type: 'string', default: '5' },
-  warm: { type: 'string', default: '10' },
+  ...WARM_OPTIONS,
   idle: { type: 'string', default: '20' },
   rate: { type: 'string', default: '10000' },
   partitions: { type: 'string', default: '12' },
@@ -22,6 +23,7 @@ const OPTIONS = {
   only: { type: 'string' },
   against: { type: 'string' },
   set: { type: 'string', multiple: true },
+  'system-network': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
   markdown: { type: 'boolean', default: false },
   help: { type: 'boolean', short: 'h', default: false }
@@ -32,7 +34,8 @@ const HELP = `npm run bench -- cluster [options]
   --only NAME,NAME      run only these rows or groups
   --rounds N            rounds for each kind of failure (10); a round takes a few seconds, or ten with sigstop
   --seconds N           duration of each load measurement (5)
-  --warm N              seconds of load before each measurement, so that the JIT compiler can warm up (10)
+  --warm N              seconds of load before each measurement (default: until the CPU cost has stopped falling)
+  --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for its later rows
   --idle N              duration of the idle measurement, in seconds (20)
   --rate N              records per second in the latency measurement (10000)
   --partitions N        partitions in the failure measurements (12)
@@ -41,6 +44,7 @@ const HELP = `npm run bench -- cluster [options]
   --set KEY=VALUE       a broker setting
   --against kafka       also measure Apache Kafka, once with its defaults and once with moldau's session timeouts
   --against-rounds N    rounds for Apache Kafka (3); each takes about a minute
+  --system-network      keep the system's congestion control, instead of Reno for all
   --json, --markdown    print JSON or Markdown instead of a table
 
 The times of a failure are the longest without a response, over all partitions and rounds. A note names each broker of
@@ -68,7 +72,9 @@ export async function benchCluster(args: string[]): Promise<void> {
   })
   if (values.help) return console.log(`${HELP}\n${listOf(all)}`)
   const rows = rowsOf(all, values.only)
-  const subjects = [moldauClusterOf(values.set ?? []), ...others(values.against)]
+  const warmOptions = warmOptionsOf(values)
+  const subjects = [moldauClusterOf('moldau', values.set ?? []), ...others(values.against)]
+  if (!values['system-network']) await restartWithReno(values.against && findTools())
   const results: RowResult[] = []
   // The subjects do not take turns, because an idle cluster would use a part of the cores that the other one needs.
   for (const subject of subjects) {
@@ -76,7 +82,7 @@ export async function benchCluster(args: string[]): Promise<void> {
     const optionsOf = (row: Row): RunOptions => ({
       seconds: Number(values.seconds),
       rounds: row.fault === undefined ? 1 : faultRounds,
-      warmSeconds: Number(values.warm),
+      ...warmOptions,
       idleSeconds: Number(values.idle),
       oldBytes: 0,
       crashBytes: 0,

@@ -13,6 +13,20 @@ export function failWith(text: string): never {
   process.exit(2)
 }
 
+export const WARM_OPTIONS = { warm: { type: 'string' }, 'warm-limit': { type: 'string', default: '240' } } as const
+
+export function warmOptionsOf(values: {
+  readonly warm?: string | undefined
+  readonly 'warm-limit': string
+}): Pick<RunOptions, 'warmSeconds' | 'warmLimitSeconds'> {
+  const secondsOf = (flag: string, text: string) =>
+    Number(text) >= 0 ? Number(text) : failWith(`--${flag} takes a number of seconds, not ${text}`)
+  return {
+    warmSeconds: values.warm === undefined ? null : secondsOf('warm', values.warm),
+    warmLimitSeconds: secondsOf('warm-limit', values['warm-limit'])
+  }
+}
+
 /** The rows by group, for `--help`. */
 export function listOf(rows: readonly Row[]): string {
   const groups = [...new Set(rows.map(each => each.group))]

@@ -154,5 +154,11 @@ export async function profile(row: Row, build: string, place: SubjectOptions, op
   const directory = mkdtempSync(join(place.directory, 'moldau-profile-'))
   const once = { ...options, rounds: 1 }
   await profiled(row, build, place, once, directory)
-  await traced(row, build, place, { ...once, seconds: Math.min(options.seconds, 3) }, directory)
+  await traced(
+    row,
+    build,
+    place,
+    { ...once, warmSeconds: options.warmSeconds ?? 1, seconds: Math.min(options.seconds, 3) },
+    directory
+  )
 }

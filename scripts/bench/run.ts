@@ -2,9 +2,13 @@
 // subject. Then the subjects are measured in turn for several rounds, in the order A B B A. So a slow phase of the
 // machine affects all subjects, and none of them always comes first. A row that fails is left out, and the reason is
 // printed.
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { threadSecondsOf } from './accounts.ts'
 import { Loader } from './load/loader.ts'
 import { measured, NOT_MEASURED } from './load/measure.ts'
 import { warmMemory } from './load/warm-memory.ts'
+import { describeWarmUp, warmUp } from './load/warm-up.ts'
 import type { RowResult } from './report.ts'
 import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
@@ -13,9 +17,11 @@ import { CannotRun, type Measured, NO_WORK, type Nodes, type Row, type Scene } f
 export interface RunOptions {
   readonly seconds: number
   readonly rounds: number
-  /** Warm-up time for each row and subject. A subject that runs on the JVM warms up 3 times as long, or 9 times as long
-   *  before its first row. */
-  readonly warmSeconds: number
+  /** A fixed warm-up time for each row and subject. A single broker on the JVM warms up 3 times as long, or 9 times as
+   *  long before its first row. If null, each subject warms up until its CPU cost has stopped falling. */
+  readonly warmSeconds: number | null
+  /** The limit of that for the first row of a process. */
+  readonly warmLimitSeconds: number
   readonly oldBytes: number
   readonly crashBytes: number
   readonly idleSeconds: number
@@ -28,6 +34,9 @@ export interface RunOptions {
 
 const VIRTUAL_MACHINE_FACTOR = 3
 const COLD_FACTOR = 3
+/** The part of the warm-up's limit that a process gets which has run another row. */
+const USED_SHARE = 0.25
+const JVM_COMPILERS = /^C[12] Compiler/
 const NOT_STARTED = 'cannot run: the benchmark has not started this broker'
 
 interface Runner {
@@ -39,7 +48,45 @@ interface Runner {
   readonly notes?: () => string[]
 }
 
-const warmed = new Set<Subject>()
+/** The processes that have run a row. */
+const used = new Set<string>()
+
+/** Returns the notes about the warm-up. */
+async function warm(
+  row: Row,
+  { subject, measure }: Pick<Runner, 'subject' | 'measure'>,
+  pids: readonly number[],
+  options: RunOptions
+): Promise<string[]> {
+  if (row.isWarm === true) return []
+  const key = `${subject.name} ${pids}`
+  const isCold = !subject.isFloor && !used.has(key)
+  used.add(key)
+  if (options.warmSeconds !== null) {
+    const factor = subject.isVirtualMachine ? VIRTUAL_MACHINE_FACTOR * (isCold ? COLD_FACTOR : 1) : 1
+    await measure(options.warmSeconds * factor)
+    return []
+  }
+  const next = async () => {
+    options.progress(`${row.name}: ${subject.name} warms up`)
+    const [startedMs, compilerBefore] = [performance.now(), threadSecondsOf(pids, JVM_COMPILERS)]
+    const result = await measure(1)
+    return {
+      seconds: (performance.now() - startedMs) / 1000,
+      cost: result.cpuSeconds / result[row.unit],
+      compilerShare: (threadSecondsOf(pids, JVM_COMPILERS) - compilerBefore) / result.cpuSeconds
+    }
+  }
+  const limitSeconds = options.warmLimitSeconds * (isCold ? 1 : USED_SHARE)
+  return [describeWarmUp(await warmUp(next, { isCold, limitSeconds }))]
+}
+
+/** Writes out what earlier rounds have left in the page cache. Otherwise a subject that syncs would wait for the writes
+ *  of one that does not. */
+async function prepareRound({ directory, warmMemoryBytes }: RunOptions): Promise<void> {
+  await promisify(execFile)('sync', ['--file-system', directory]).catch(() => {})
+  warmMemory(directory, warmMemoryBytes)
+}
 
 function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | string {
   const { launch } = subject
@@ -56,7 +103,7 @@ function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | stri
 
 /** The load of a cluster is sent from this process, because the faults need the processes of the brokers. */
 async function clusterRunnerOf(row: Row, subject: Subject, nodes: Nodes, options: RunOptions): Promise<Runner> {
-  const notes = () => nodes.takeUnexplained().map(each => `fenced without a fault: ${each}`)
+  const notes = () => subject.takeNotes?.() ?? []
   const { fault, onCluster } = row
   if (fault !== undefined) {
     const measure = async () => ({ ...NO_WORK, ...NOT_MEASURED, seconds: 0, extra: {}, gapsMs: await fault(nodes) })
@@ -64,18 +111,19 @@ async function clusterRunnerOf(row: Row, subject: Subject, nodes: Nodes, options
   }
   if (onCluster === undefined) throw new CannotRun('the row is for a single broker')
   const stage = await onCluster(nodes)
-  if (row.isWarm !== true) await stage.measure(options.warmSeconds)
+  const measure = (seconds: number) => measured(stage, { pids: nodes.pids() }, seconds)
+  const warmNotes = await warm(row, { subject, measure }, nodes.pids(), options)
   return {
     subject,
-    notes,
-    measure: seconds => measured(stage, { pids: nodes.pids() }, seconds),
+    notes: () => [...warmNotes, ...notes()],
+    measure: seconds => prepareRound(options).then(() => measure(seconds)),
     close: () => stage.close(),
     kill: () => {}
   }
 }
 
 async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promise<Runner | string> {
-  if (subject.nodes !== undefined) {
+  if (subject.nodes !== undefined && row.setUp === undefined) {
     return await subject
       .nodes()
       .then(nodes => clusterRunnerOf(row, subject, nodes, options))
@@ -89,17 +137,12 @@ async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promis
   const scene: Scene = { ...place, oldBytes: options.oldBytes }
   try {
     await loader.setUp(row.name, scene)
-    const isShared = row.secured === undefined
-    const again = isShared && warmed.has(subject) ? 1 : COLD_FACTOR
-    const factor = subject.isVirtualMachine ? VIRTUAL_MACHINE_FACTOR * again : 1
-    if (isShared) warmed.add(subject)
-    if (row.isWarm !== true) await loader.measure(options.warmSeconds * factor)
+    const measure = (seconds: number) => loader.measure(seconds)
+    const warmNotes = await warm(row, { subject, measure }, place.pids, options)
     return {
       subject,
-      measure: seconds => {
-        warmMemory(options.directory, options.warmMemoryBytes)
-        return loader.measure(seconds)
-      },
+      notes: () => [...warmNotes, ...(subject.takeNotes?.() ?? [])],
+      measure: seconds => prepareRound(options).then(() => measure(seconds)),
       close: () => loader.close(),
       kill: () => loader.kill()
     }

@@ -23,6 +23,10 @@ export interface Scene {
   readonly bootstrap: string
   readonly pids: readonly number[]
   readonly isFloor: boolean
+  /** True if the floor answers each request. */
+  readonly isAnswering?: boolean
+  /** The replication factor of the row's topics, if the subject is a cluster. */
+  readonly replicas?: number
   /** The brokers that `Row.secured` asks for. `bootstrap` and `pids` belong to the first one. */
   readonly secured?: readonly SecuredBroker[]
   /** The address of moldau's /metrics. */

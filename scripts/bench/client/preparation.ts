@@ -6,9 +6,11 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { Nodes } from '../workload.ts'
 import { Pipe } from './pipe.ts'
 
 const TIMEOUT_MS = 60_000
+const IN_SYNC_MS = 180_000
 export const COORDINATOR_ERRORS = new Set([14, 15, 16])
 
 export const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
@@ -37,6 +39,23 @@ export async function untilDone<T>(what: string, attempt: () => Promise<T | null
   }
 }
 
+/** Waits until all brokers know each other and every replica is in sync. */
+export async function untilInSync({ places, watch }: Nodes): Promise<void> {
+  const attempt = async () => {
+    const views = await Promise.all(places.map(place => watch.view(place)))
+    const isInSync = views.every(
+      view =>
+        view !== null &&
+        view.brokers.length === places.length &&
+        view.partitions.every(each => each.leaderId >= 0 && each.isr.length === each.replicas.length)
+    )
+    if (isInSync) return true
+    await pause(100)
+    return null
+  }
+  await untilDone('all replicas in sync', attempt, IN_SYNC_MS)
+}
+
 export interface Topic {
   readonly name: string
   /** The address (host:port) of each partition's leader. */
@@ -60,18 +79,27 @@ export class ClusterAdmin {
     this.pipe.close()
   }
 
-  async createTopic(numPartitions: number, configs: Readonly<Record<string, string>> = {}): Promise<Topic> {
+  async createTopic(
+    numPartitions: number,
+    configs: Readonly<Record<string, string>> = {},
+    replicas = 1
+  ): Promise<Topic> {
     const name = `bench-${process.pid}-${topics++}`
-    await this.createTopics([name], numPartitions, configs)
+    await this.createTopics([name], numPartitions, configs, replicas)
     return await this.topic(name, numPartitions)
   }
 
-  async createTopics(names: readonly string[], numPartitions: number, configs: Readonly<Record<string, string>> = {}) {
+  async createTopics(
+    names: readonly string[],
+    numPartitions: number,
+    configs: Readonly<Record<string, string>> = {},
+    replicas = 1
+  ) {
     const made = await ask(this.pipe, createTopics, 5, {
       topics: names.map(name => ({
         name,
         numPartitions,
-        replicationFactor: 1,
+        replicationFactor: replicas,
         // With a short delay, the files of this topic are deleted soon after the measurement.
         configs: Object.entries({ 'file.delete.delay.ms': '500', ...configs }).map(([key, value]) => ({
           name: key,

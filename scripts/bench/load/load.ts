@@ -2,7 +2,7 @@
 // benchmark row and the broker to measure.
 
 import { freePort } from '../../../clients/launch/processes/free-ports.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
+import { CLUSTER_LOADS } from '../rows/cluster.ts'
 import { ALIASES, ROWS } from '../rows/index.ts'
 import { freshDirectory, type Launch, livesOf } from '../subjects/launch.ts'
 import { CannotRun, type Measured, type Row, type Scene, type Stage } from '../workload.ts'
@@ -50,7 +50,7 @@ async function lived(name: string, order: LifeOrder): Promise<Measured> {
 }
 
 function rowOf(name: string): Row {
-  const row = ROWS.find(each => each.name === (ALIASES[name] ?? name))
+  const row = [...ROWS, ...CLUSTER_LOADS].find(each => each.name === (ALIASES[name] ?? name))
   if (row === undefined) throw new Error(`no row is called ${name}`)
   return row
 }
@@ -67,7 +67,6 @@ async function obey(order: Order): Promise<Answer> {
   }
   const { setUp } = rowOf(order.row)
   if (setUp === undefined) throw new Error(`${order.row} is a row that starts and ends brokers`)
-  await prepareCompression()
   current = { stage: await setUp(order.scene), scene: order.scene }
   return { answer: 'done' }
 }

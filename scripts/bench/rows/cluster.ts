@@ -4,10 +4,12 @@ import { accountsOf } from '../accounts.ts'
 import { coordinatorOf, dropTopic, gapsOf, makeTopic } from '../client/gap.ts'
 import { LanePool, paced, saturate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
-import { pause, untilDone } from '../client/preparation.ts'
+import { pause, untilDone, untilInSync } from '../client/preparation.ts'
 import { batchOf, produceFrame } from '../client/request.ts'
 import { NO_WORK, type Nodes, type Row, type Stage } from '../workload.ts'
+import { KAFKAJS } from './kafkajs.ts'
 import { in64k, large, ProduceLane, type ProduceShape, untilAccepted } from './produce.ts'
+import { setUpEndToEnd } from './tail.ts'
 
 export interface ClusterOptions {
   readonly faultPartitions: number
@@ -29,8 +31,27 @@ const FAULTS = {
 }
 type Fault = keyof typeof FAULTS
 
-const IN_SYNC_MS = 180_000
 let topics = 0
+
+/** The rows whose load comes from the load process. */
+export const CLUSTER_LOADS: readonly Row[] = [
+  ...KAFKAJS,
+  {
+    name: 'end-to-end',
+    group: 'loads',
+    what: '1,000 single records/s to 3 partitions, each with a consumer; the time until it has the record',
+    durability: 'default',
+    unit: 'records',
+    goal: { label: '1,000 single records/s, end to end', atMost: { p50: 1, p99: 0.5, cpu: 0.4 } },
+    shows: [
+      { name: 'p50Ms', unit: 'ms p50' },
+      { name: 'p99Ms', unit: 'ms p99' },
+      { name: 'cpuMicrosPerRecord', unit: 'us' }
+    ],
+    ratios: { rate: 'p99Ms', cpu: 'cpuMicrosPerRecord' },
+    setUp: scene => setUpEndToEnd(scene, { partitions: 3, perSecond: 1000 })
+  }
+]
 
 export function clusterRows(options: ClusterOptions): Row[] {
   const row = (name: string, group: string, what: string) =>
@@ -43,6 +64,7 @@ export function clusterRows(options: ClusterOptions): Row[] {
       ratios: { rate: '', cpu: 'cpuPercent' },
       onCluster: nodes => setUpIdle(nodes, options.idleSeconds)
     },
+    ...CLUSTER_LOADS,
     {
       ...row('throughput', 'loads', '64 KiB batches, five in flight for each partition'),
       onCluster: nodes => setUpLoad(nodes, in64k, options)
@@ -76,23 +98,6 @@ export function clusterRows(options: ClusterOptions): Row[] {
 
 const inTurn = (ids: readonly number[], length: number): number[] =>
   Array.from({ length }, (_, index) => ids[index % ids.length]!)
-
-/** Waits until all brokers know each other and every replica is in sync. */
-async function untilInSync({ places, watch }: Nodes): Promise<void> {
-  const attempt = async () => {
-    const views = await Promise.all(places.map(place => watch.view(place)))
-    const isInSync = views.every(
-      view =>
-        view !== null &&
-        view.brokers.length === places.length &&
-        view.partitions.every(each => each.leaderId >= 0 && each.isr.length === each.replicas.length)
-    )
-    if (isInSync) return true
-    await pause(100)
-    return null
-  }
-  await untilDone('all replicas in sync', attempt, IN_SYNC_MS)
-}
 
 async function setUpIdle(nodes: Nodes, seconds: number): Promise<Stage> {
   await untilInSync(nodes)

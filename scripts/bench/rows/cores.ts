@@ -3,7 +3,6 @@
 import { join } from 'node:path'
 import { usableCores } from '../../../clients/launch/machine/host.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
-import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { Pipe } from '../client/pipe.ts'
 import { ask, untilDone } from '../client/preparation.ts'
 import type { LifeScene, Outcome, Row } from '../workload.ts'
@@ -65,7 +64,6 @@ async function medianPair(one: () => Promise<Slice>, all: () => Promise<Slice>) 
 }
 
 async function compare(scene: LifeScene, shape: ProduceShape): Promise<Outcome> {
-  await prepareCompression()
   const cores = usableCores()
   const spread = { ...shape, partitions: 2 * cores }
   // The brokers with ports in a row start first, so that the single broker cannot take one of those ports.

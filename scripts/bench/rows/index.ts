@@ -5,13 +5,13 @@ import { CONSUMER_GROUPS } from './consumer-groups.ts'
 import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
-import { liveCrash, livePartitions, liveStart } from './lives.ts'
+import { liveCrash, liveLightTraffic, livePartitions, liveStart } from './lives.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
 import { QUEUES } from './queues.ts'
 import { REAL_CLIENTS } from './real-clients.ts'
 import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
-import { setUpCatchUp, setUpFanOut } from './tail.ts'
+import { setUpCatchUp, setUpFanOut, setUpOneBusy } from './tail.ts'
 import { TENFOLD } from './tenfold.ts'
 import { TRANSACTIONS } from './transactions.ts'
 
@@ -49,14 +49,14 @@ const goal = (label: string, rate: number, cpu: number, more: Partial<Goal> = {}
 
 const PRODUCE: readonly Row[] = [
   produceRow('produce-1p', '1 KiB records, 64 KiB batches, 1 partition, acks=all', in64k, {
-    goal: goal('produce, 1 partition, 64 KiB batches', 2, 0.35)
+    goal: goal('produce, 1 partition, 64 KiB batches', 1, 1)
   }),
   produceRow(
     'produce-100p',
     '16 KiB batches, 100 partitions, acks=all',
     { ...in16k, partitions: 100 },
     {
-      goal: goal('produce, 100 partitions, 16 KiB batches', 2, 0.35)
+      goal: goal('produce, 100 partitions, 16 KiB batches', 1, 1)
     }
   ),
   produceRow(
@@ -64,7 +64,7 @@ const PRODUCE: readonly Row[] = [
     '16 KiB batches, 1,000 partitions, acks=all',
     { ...in16k, partitions: 1000 },
     {
-      goal: goal('produce, 1,000 partitions, 16 KiB batches', 2, 0.35)
+      goal: goal('produce, 1,000 partitions, 16 KiB batches', 1, 1)
     }
   ),
   produceRow(
@@ -259,6 +259,23 @@ const TAIL: readonly Row[] = [
     setUp: scene => setUpFanOut(scene, { readers: 20, perSecond: 2000 })
   },
   {
+    name: 'one-busy',
+    group: 'tail',
+    durability: 'default',
+    unit: 'records',
+    what: '1,000 records/s; CPU with a consumer of 1,000 partitions of which one is busy, and with one of only that',
+    goal: {
+      label: 'CPU for a consumer of 1,000 partitions, divided by that for the busy one',
+      within: { manyByOne: 1.2 }
+    },
+    shows: [
+      { name: 'manyByOne', unit: 'x' },
+      { name: 'manyMicros', unit: 'us' }
+    ],
+    ratios: { rate: '', cpu: 'manyMicros' },
+    setUp: scene => setUpOneBusy(scene, { partitions: 1000, perSecond: 1000 })
+  },
+  {
     name: 'catch-up',
     group: 'tail',
     durability: 'default',
@@ -340,6 +357,16 @@ const LIVES: readonly Row[] = [
     ratios: { rate: 'startMs', cpu: 'startCpuSeconds' }
   }),
   liveRow(
+    'light-traffic',
+    'memory of a new broker in 30 s of 100 records/s with kafkajs and a group',
+    liveLightTraffic,
+    {
+      mostRounds: 1,
+      goal: { label: 'memory under light traffic', within: { lightPeakMegabytes: 100 } },
+      shows: [{ name: 'lightPeakMegabytes', unit: 'MB' }]
+    }
+  ),
+  liveRow(
     'partitions-1k',
     '1,000 partitions: time to create them, idle CPU, memory, and time from a restart to the first accepted produce',
     scene => livePartitions(scene, 1000),
@@ -348,7 +375,7 @@ const LIVES: readonly Row[] = [
   liveRow('partitions-10k', 'as partitions-1k, with 10,000 partitions', scene => livePartitions(scene, 10_000), {
     goal: {
       label: '10,000 partitions',
-      within: { createMs: 2000, idlePercent: 1, kilobytesEach: 3, restartMs: 2000 }
+      within: { createMs: 2000, idlePercent: 1, kilobytesEach: 3, restartMs: 1000 }
     },
     mostRounds: 1,
     shows: manyShown,

@@ -1,4 +1,4 @@
-// Benchmark rows that start and end brokers: a first start, a start with thousands of partitions, and a start after a
+// Benchmark rows that start and end brokers: a first start, light traffic, a start with thousands of partitions, and a start after a
 // crash with a large log. The measured time begins when the process is started, and ends when the broker has accepted
 // the first record. Each measurement uses a new directory.
 import { rmSync, statfsSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { Pipe } from '../client/pipe.ts'
 import { ClusterAdmin, pause, untilDone } from '../client/preparation.ts'
 import { batchOf, PRODUCE_VERSION, produceFrame } from '../client/request.ts'
 import { CannotRun, type Life, type LifeScene, type Outcome } from '../workload.ts'
+import { setUpKafkajs } from './kafkajs.ts'
 import { checkProduced, in64k, ProduceLane, untilAccepted } from './produce.ts'
 
 const PARTITIONS_A_TOPIC = 100
@@ -91,6 +92,27 @@ export function liveStart(scene: LifeScene): Promise<Outcome> {
         startCpuSeconds: cpuSeconds,
         startMegabytes: residentMegabytes
       })
+    })
+  })
+}
+
+const LIGHT_SECONDS = 30
+
+/** The memory of a new broker under about 100 records a second. Its HTTP listener is open, and gets no request. */
+export function liveLightTraffic(scene: LifeScene): Promise<Outcome> {
+  return withHome(scene, async ({ directory, port }) => {
+    const startedMs = performance.now()
+    const life = await scene.lives.launch(directory, port, ['moldau.http.listener=127.0.0.1:0'])
+    return await during(life, async () => {
+      const cluster = await connected(port, life)
+      cluster.close()
+      const place = { bootstrap: `127.0.0.1:${port}`, pids: [life.pid], configs: {}, isFloor: false, oldBytes: 0 }
+      const stage = await setUpKafkajs(place, { loops: 1, recordsPerSend: 1, pauseMs: 8 })
+      await stage.measure(LIGHT_SECONDS)
+      const { residentMegabytes, peakMegabytes } = accountsOf([life.pid])
+      await stage.close()
+      await life.end('SIGTERM')
+      return outcomeOf(startedMs, { lightMegabytes: residentMegabytes, lightPeakMegabytes: peakMegabytes })
     })
   })
 }

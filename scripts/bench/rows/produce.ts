@@ -120,7 +120,8 @@ export async function setUpProduce(scene: Scene, shape: ProduceShape): Promise<S
   const batch = batchOf(shape)
   if (scene.isFloor) {
     const pipes = await Promise.all(Array.from({ length: shape.connections }, () => Pipe.open(scene.bootstrap)))
-    return firehose(pipes, produceFrame('floor', [0], 0, batch), shape, async () => {})
+    const frame = produceFrame('floor', [0], 0, batch)
+    return scene.isAnswering ? answeredByFloor(pipes, frame, shape) : firehose(pipes, frame, shape, async () => {})
   }
   const cluster = await ClusterAdmin.open(scene.bootstrap)
   const topic = await cluster.createTopic(shape.partitions, scene.configs)
@@ -157,6 +158,20 @@ export async function setUpProduce(scene: Scene, shape: ProduceShape): Promise<S
     pipes.flatMap(pipe => Array.from({ length: shape.depth }, () => new ProduceLane(pipe, frames, shape, turn)))
   )
   return { measure: seconds => saturate(lanes, seconds), close }
+}
+
+/** Keeps as many requests in flight as a broker gets. */
+function answeredByFloor(pipes: readonly Pipe[], frame: Buffer, shape: ProduceShape): Stage {
+  const laneOn = (pipe: Pipe): Lane => {
+    const slot = new Slot()
+    const check = (_frame: Buffer, _size: number, tally: Tally) => {
+      tally.records += shape.recordsPerBatch
+      tally.bytes += shape.recordsPerBatch * shape.recordBytes
+    }
+    return { pipe, next: () => slot.of(frame), check }
+  }
+  const lanes = pipes.flatMap(pipe => Array.from({ length: shape.depth }, () => laneOn(pipe)))
+  return { measure: seconds => saturate(lanes, seconds), close: async () => {} }
 }
 
 /** Measures acks=0. Sends as fast as the operating system accepts the bytes. */

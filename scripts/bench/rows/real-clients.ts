@@ -29,7 +29,9 @@ async function franz(): Promise<Command> {
   try {
     execFileSync('go', ['build', '-o', program, '.'], { cwd: SOURCES, stdio: 'pipe' })
   } catch (error) {
-    throw new CannotRun(`the program with franz-go was not built: ${(error as Error).message}`)
+    throw new CannotRun(
+      `the program with franz-go was not built (its download needs --system-network): ${(error as Error).message}`
+    )
   }
   return [program]
 }

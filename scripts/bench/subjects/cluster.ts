@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { Watch } from '../../../clients/launch/processes/watch.ts'
+import { untilInSync } from '../client/preparation.ts'
 import type { Nodes } from '../workload.ts'
 import { atWorst, freshDirectory, KafkaHome } from './launch.ts'
 import { DEFAULT_DIRECTORY, type Subject } from './subject.ts'
@@ -34,29 +35,37 @@ export class FencingCount {
 function subjectOf(name: string, start: (directory: string) => Promise<Nodes>): Subject {
   let running: Promise<Nodes> | undefined
   let directory: string | undefined
+  let started: Nodes | undefined
+  const nodes = async () => {
+    directory ??= freshDirectory(DEFAULT_DIRECTORY)
+    running ??= start(directory)
+    started = await running
+    return started
+  }
   return {
     name,
     // `--warm` is the same for all clusters.
     isVirtualMachine: false,
     isFloor: false,
     launch: null,
-    place: async () => null,
-    nodes: () => {
-      directory ??= freshDirectory(DEFAULT_DIRECTORY)
-      running ??= start(directory)
-      return running
+    place: async () => {
+      const all = await nodes()
+      await untilInSync(all)
+      const { host, port } = all.places[0]!
+      return { bootstrap: `${host}:${port}`, pids: all.pids(), configs: {}, isFloor: false, replicas: COUNT }
     },
+    nodes,
+    takeNotes: () => started?.takeUnexplained().map(each => `fenced without a fault: ${each}`) ?? [],
     end: async () => {
       // The rows have reported a failed start.
-      const nodes = await running?.catch(() => undefined)
-      await nodes?.end()
+      await (await running?.catch(() => undefined))?.end()
       if (directory !== undefined) rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
     }
   }
 }
 
-export function moldauClusterOf(settings: readonly string[]): Subject {
-  return subjectOf('moldau', directory => startMoldau(directory, settings))
+export function moldauClusterOf(name: string, settings: readonly string[]): Subject {
+  return subjectOf(name, directory => startMoldau(directory, settings))
 }
 
 export function kafkaClusterOf(name: string, program: string, settings: readonly string[]): Subject {

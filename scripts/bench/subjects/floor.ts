@@ -1,12 +1,13 @@
 // Measures the floor, the minimum cost for any broker on this machine: receiving bytes from a socket (and computing
 // their checksum and writing them to one file for each partition), or sending bytes from memory or from a file. Received
-// bytes are neither parsed nor answered. Runs as a separate process: node floor.js take|take-write|give|give-file FILE
-// BYTES-OF-A-BATCH-OR-RESPONSE FILE-COUNT
+// bytes are neither parsed nor answered, except by take-sync (syncing-floor.ts). Runs as a separate process:
+// node floor.js take|take-write|take-sync|give|give-file FILE BYTES-OF-A-BATCH-OR-RESPONSE FILE-COUNT
 import { ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
 import { type ByteStream, nodeNetwork } from '../../../broker/net/network.ts'
 import { encodeResponse } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
+import { SyncingFloor } from './syncing-floor.ts'
 
 const [mode = 'take', path = '', pieceBytes = '0', fileCount = '1'] = process.argv.slice(2)
 const FETCH_VERSION = 11
@@ -15,7 +16,7 @@ const FILE_BYTES = 64 << 20
 const TRUNCATE_AT = 4 * 2 ** 30
 
 const records = Number(pieceBytes)
-const files = Array.from({ length: mode === 'take-write' ? Number(fileCount) : 0 }, (_, n) =>
+const files = Array.from({ length: mode.startsWith('take-') ? Number(fileCount) : 0 }, (_, n) =>
   openSync(`${path}-${n}`, 'a')
 )
 let written = 0
@@ -87,9 +88,12 @@ if (mode.startsWith('give')) {
     for (let at = 0; at < FILE_BYTES; at += 1 << 20) writeSync(file, Buffer.alloc(1 << 20, 1))
   }
 }
+const syncedFile = () => (files.length === 1 ? files[0]! : openSync(`${path}-journal`, 'a'))
+const syncing = mode === 'take-sync' ? new SyncingFloor(files, syncedFile(), TRUNCATE_AT) : null
 const accept = (socket: ByteStream): void => {
   socket.on('error', () => {})
   if (mode.startsWith('give')) give(socket)
+  else if (syncing !== null) syncing.accept(socket)
   else socket.on('data', mode === 'take' ? () => {} : take)
 }
 const { port } = await nodeNetwork.listen({ host: '127.0.0.1', port: 0, backlog: 511 }, accept, () => {})

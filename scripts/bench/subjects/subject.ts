@@ -9,7 +9,10 @@ import type { Durability, Nodes, Row, Scene } from '../workload.ts'
 import { atWorst, ended, freshDirectory, KafkaHome, type Launch, readyOn, said, spawnMoldau } from './launch.ts'
 import { SecuredBrokers } from './secured-brokers.ts'
 
-export type Place = Pick<Scene, 'bootstrap' | 'pids' | 'configs' | 'isFloor' | 'metricsUrl' | 'secured'>
+export type Place = Pick<
+  Scene,
+  'bootstrap' | 'pids' | 'configs' | 'isFloor' | 'isAnswering' | 'replicas' | 'metricsUrl' | 'secured'
+>
 
 export interface Subject {
   readonly name: string
@@ -22,6 +25,8 @@ export interface Subject {
   readonly launch: Launch | null
   /** Returns the running brokers. Only present if the subject is a cluster. */
   nodes?(): Promise<Nodes>
+  /** What has happened to the brokers since the last call that the reader of the results should know. */
+  takeNotes?(): string[]
   end(): Promise<void>
 }
 
@@ -144,12 +149,16 @@ export function runningAt(bootstrap: string, pids: readonly number[]): Subject {
 }
 
 /** A process that only moves bytes. Each `mode` has its own process, so that its CPU time is measured separately:
- *  take-write, take, give (from memory), give-file. */
-export function floorOf(mode: 'take-write' | 'take' | 'give' | 'give-file', options: SubjectOptions): Subject {
-  let running: { child: ChildProcess; place: Place } | undefined
+ *  take-write, take-sync, take, give (from memory), give-file. */
+export function floorOf(
+  mode: 'take-write' | 'take-sync' | 'take' | 'give' | 'give-file',
+  options: SubjectOptions
+): Subject {
+  let running: { child: ChildProcess; directory: string; place: Place } | undefined
   let startedWith = ''
   const start = async (sizes: readonly string[]) => {
-    const file = join(freshDirectory(options.directory), 'floor')
+    const directory = freshDirectory(options.directory)
+    const file = join(directory, 'floor')
     const child = fork(join(import.meta.dirname, 'floor.js'), [mode, file, ...sizes], {
       stdio: ['ignore', 'pipe', 'inherit', 'ipc']
     })
@@ -158,11 +167,20 @@ export function floorOf(mode: 'take-write' | 'take' | 'give' | 'give-file', opti
     startedWith = sizes.join()
     return {
       child,
-      place: { bootstrap: await readyOn(child), pids: [child.pid as number], configs: {}, isFloor: true }
+      directory,
+      place: {
+        bootstrap: await readyOn(child),
+        pids: [child.pid as number],
+        configs: {},
+        isFloor: true,
+        isAnswering: mode === 'take-sync'
+      }
     }
   }
   const end = async () => {
-    if (running !== undefined) await ended(running.child, 'SIGTERM')
+    if (running === undefined) return
+    await ended(running.child, 'SIGTERM')
+    rmSync(running.directory, { recursive: true, force: true })
     running = undefined
   }
   return {

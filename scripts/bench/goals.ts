@@ -1,0 +1,136 @@
+// `npm run bench -- goals`: measures the rows that moldau's goals are about (goals-report.ts). moldau runs with its
+// defaults and with `page-cache`, Apache Kafka with its defaults. The rows with three brokers share one cluster of each
+// subject, and the other rows one broker, so that most of the warm-up is needed only once.
+import { resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { findTools } from '../kafka/tools.ts'
+import { failWith, listOf, progress, rowsOf, WARM_OPTIONS, warmOptionsOf } from './command.ts'
+import { congestionControl, restartWithReno } from './congestion-control.ts'
+import { comparisonTableOf, KAFKA, LIMITS, limitsTableOf, MOLDAU, PAGE_CACHE } from './goals-report.ts'
+import { jsonOf, notesOf, type RowResult, tableOf } from './report.ts'
+import { clusterRows } from './rows/cluster.ts'
+import { ROWS } from './rows/index.ts'
+import { type RunOptions, runRow } from './run.ts'
+import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
+import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, type Subject } from './subjects/subject.ts'
+import type { Durability, Row } from './workload.ts'
+
+const OPTIONS = {
+  only: { type: 'string' },
+  seconds: { type: 'string', default: '2' },
+  rounds: { type: 'string', default: '3' },
+  ...WARM_OPTIONS,
+  'warm-memory': { type: 'string', default: '2' },
+  set: { type: 'string', multiple: true },
+  'without-kafka': { type: 'boolean', default: false },
+  'system-network': { type: 'boolean', default: false },
+  json: { type: 'boolean', default: false },
+  help: { type: 'boolean', short: 'h', default: false }
+} as const
+
+const HELP = `npm run bench -- goals [options]
+
+  --only NAME,NAME      run only these rows or groups
+  --seconds N --rounds N   seconds per round, and rounds (2, 3); a round with large batches takes half as long
+  --warm N              warm up for a fixed time, instead of until the CPU cost has stopped falling
+  --warm-limit N        the longest warm-up of a new process, in seconds (240); a quarter of it for its later rows
+  --warm-memory GB      before each round with large batches, write and delete a file of this size (2)
+  --set KEY=VALUE       a setting of moldau; may be repeated
+  --without-kafka       measure only moldau and the floors
+  --system-network      keep the system's congestion control, instead of Reno for all
+  --json                print all figures as JSON instead of the tables in Markdown
+`
+
+/** In the order of the limits, which replace the rows' own goals. Single records come first, because they warm up the code for requests soonest. */
+function rowsWithGoals(): Row[] {
+  const onCluster = clusterRows({
+    faultPartitions: 0,
+    loadPartitions: 3,
+    idlePartitions: 0,
+    idleSeconds: 0,
+    perSecond: 0
+  })
+  return [...new Set(LIMITS.map(each => each.row))].map(name => {
+    const { goal: _, ...row } = [...onCluster, ...ROWS].find(each => each.name === name)!
+    const group = onCluster.some(each => each.name === name) ? 'three-nodes' : 'one-node'
+    return { ...row, group, durability: 'default' }
+  })
+}
+
+function clustersOf(set: readonly string[], kafka: string | undefined): Subject[] {
+  return [
+    moldauClusterOf(MOLDAU, set),
+    ...(kafka === undefined ? [] : [kafkaClusterOf(KAFKA, kafka, [])]),
+    moldauClusterOf(PAGE_CACHE, [...set, 'moldau.log.flush.policy=page-cache'])
+  ]
+}
+
+function brokersOf(set: readonly string[], kafka: string | undefined): Subject[] {
+  const options = { set, kafka: kafka ?? '', directory: DEFAULT_DIRECTORY }
+  const moldau = (name: string, durability: Durability): Subject => {
+    const subject = moldauOf(name, resolve(import.meta.dirname, '../..'), options)
+    return { ...subject, place: row => subject.place({ ...row, durability }) }
+  }
+  return [
+    moldau(MOLDAU, 'default'),
+    ...(kafka === undefined ? [] : [kafkaOf(options)!]),
+    moldau(PAGE_CACHE, 'page-cache'),
+    floorOf('take-sync', options),
+    floorOf('take-write', options)
+  ]
+}
+
+/** A floor runs only where a limit names it, and a row whose limits compare with nothing runs only on moldau. */
+function isNeeded({ name, isFloor }: Subject, row: Row): boolean {
+  const others = LIMITS.flatMap(each => (each.row === row.name ? (each.against ?? []) : []))
+  return name === MOLDAU || (isFloor ? others.includes(name) : others.length > 0)
+}
+
+/** Prints each row when it is done, and ends the subjects after the last one. */
+async function runAll(rows: readonly Row[], subjects: readonly Subject[], options: RunOptions): Promise<RowResult[]> {
+  const results: RowResult[] = []
+  try {
+    for (const row of rows) {
+      // A second of large batches writes up to a gigabyte.
+      const own = row.name.startsWith('produce-') ? { seconds: options.seconds / 2 } : { warmMemoryBytes: 0 }
+      const needed = subjects.filter(each => isNeeded(each, row))
+      const result = await runRow(row, needed, { ...options, ...own })
+      results.push(result)
+      console.error(`\n${tableOf([result])}\n${notesOf([result])}\n${Math.round(process.uptime())} s have passed`)
+    }
+  } finally {
+    await Promise.all(subjects.map(each => each.end()))
+  }
+  return results
+}
+
+export async function benchGoals(args: string[]): Promise<void> {
+  const { values } = parseArgs({ args, options: OPTIONS })
+  if (values.help) return console.log(`${HELP}\n${listOf(rowsWithGoals())}`)
+  const rows = rowsOf(rowsWithGoals(), values.only)
+  const options: RunOptions = {
+    seconds: Number(values.seconds),
+    rounds: Number(values.rounds),
+    ...warmOptionsOf(values),
+    warmMemoryBytes: Number(values['warm-memory']) * 1e9,
+    idleSeconds: 2,
+    oldBytes: 0,
+    crashBytes: 0,
+    directory: DEFAULT_DIRECTORY,
+    progress
+  }
+  const kafka = values['without-kafka']
+    ? undefined
+    : (findTools() ?? failWith('Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it'))
+  if (!values['system-network']) await restartWithReno(kafka)
+  const { set = [] } = values
+  const inGroup = (group: string) => rows.filter(each => each.group === group)
+  const results = [
+    ...(await runAll(inGroup('three-nodes'), clustersOf(set, kafka), options)),
+    ...(await runAll(inGroup('one-node'), brokersOf(set, kafka), options))
+  ]
+  if (values.json) return console.log(jsonOf(results, [...new Set(results.flatMap(each => [...each.figures.keys()]))]))
+  const versions = [`Node ${process.version}`, ...(kafka === undefined ? [] : [`Kafka ${process.env.KAFKA_VERSION}`])]
+  const setting = `${versions.join(', ')}, congestion control ${congestionControl()}`
+  console.log([setting, comparisonTableOf(results), limitsTableOf(results), notesOf(results)].join('\n\n'))
+}

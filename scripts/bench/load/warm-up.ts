@@ -1,0 +1,60 @@
+// Warms a subject up until its CPU time for a unit of work has stopped falling. Both brokers compile their code while
+// they run, and a broker that is measured meanwhile seems slower than it is.
+import { figureOf } from '../summary.ts'
+
+/** One second of load. */
+export interface Sample {
+  /** CPU time for a unit of work. NaN if the processes of the subject are not known. */
+  readonly cost: number
+  /** The part of this CPU time that the compiler threads of a JVM took, from 0 to 1. */
+  readonly compilerShare: number
+}
+
+/** The fewest samples in each of the two spans that are compared. A new process gets more, because its cost can stay
+ *  level for some seconds before it falls again. */
+const LEAST_SPAN = { cold: 7, used: 2 }
+const FALLING_BELOW = 0.95
+/** A JVM with a long queue of methods to compile has a high cost that hardly falls. */
+const COMPILING_ABOVE = 0.05
+
+/** Compares the last third of the samples with the third before it. The spans grow with the time, so that a slow fall
+ *  is seen too. */
+export function isWarm(samples: readonly Sample[], isCold: boolean): boolean {
+  const span = Math.max(isCold ? LEAST_SPAN.cold : LEAST_SPAN.used, Math.floor(samples.length / 3))
+  if (samples.length < 2 * span) return false
+  const medianOf = (some: readonly Sample[], name: keyof Sample) => figureOf(some.map(each => each[name])).median
+  const [before, last] = [samples.slice(-2 * span, -span), samples.slice(-span)]
+  const isFalling = medianOf(last, 'cost') < medianOf(before, 'cost') * FALLING_BELOW
+  return !isFalling && !(medianOf(last, 'compilerShare') > COMPILING_ABOVE)
+}
+
+export interface WarmUp {
+  readonly seconds: number
+  /** False if the time limit has ended the warm-up. */
+  readonly isComplete: boolean
+  readonly samples: readonly Sample[]
+}
+
+export async function warmUp(
+  next: () => Promise<Sample & { readonly seconds: number }>,
+  { isCold, limitSeconds }: { readonly isCold: boolean; readonly limitSeconds: number }
+): Promise<WarmUp> {
+  const samples: Sample[] = []
+  let seconds = 0
+  while (seconds < limitSeconds && !isWarm(samples, isCold)) {
+    const sample = await next()
+    samples.push(sample)
+    seconds += sample.seconds
+  }
+  return { seconds, isComplete: isWarm(samples, isCold), samples }
+}
+
+export function describeWarmUp({ seconds, isComplete, samples }: WarmUp): string {
+  const [first, last] = [samples[0], samples.at(-1)]
+  const text = `warmed up for ${Math.round(seconds)} s`
+  if (first === undefined || last === undefined || !Number.isFinite(last.cost / first.cost)) return text
+  const fall = `${text}, to ${(last.cost / first.cost).toFixed(2)} of its first CPU cost`
+  if (isComplete) return fall
+  const compiler = last.compilerShare > 0 ? `, while its compiler took ${Math.round(last.compilerShare * 100)} %` : ''
+  return `${fall}; the time limit ended that${compiler}`
+}
