@@ -1,15 +1,16 @@
-// Lets the fetches of a follower skip the partitions in which nothing happens. Without this, each replicated batch
-// would cost time for every partition in the follower's session. A partition is skipped only after a response has told
-// the follower that it has all records and that they are committed. The partition is read again after any event that
-// wakes waiting followers, after a request that names it, and at the latest after a short time. Retention wakes no
-// follower, so a log start offset that retention has moved can reach the follower that much later.
+// Lets the fetches of a session skip the partitions in which nothing happens. Without this, each batch would cost time
+// for every partition in the session. A partition is skipped only after a response has told the follower or consumer
+// that it has all records and that they are committed. The partition is read again after any event that would wake a
+// waiting fetch, after a request that names it, and at the latest after a limited time. Retention wakes no fetch, so a
+// log start offset that retention has moved can reach the client that much later.
 import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
 import { Waiters, type Waiting } from '../runtime/waiters.ts'
 
 const IDLE_PART_OF_LAG = 1 / 100
 const IDLE_MS_MAX = 300
+const CONSUMER_IDLE_MS = 10_000
 
 /** The time for which a follower's fetches skip an idle partition: a part of replica.lag.time.max.ms, with a cap. */
 export function idleMsOf(lagMaxMs: number): number {
@@ -19,6 +20,9 @@ export function idleMsOf(lagMaxMs: number): number {
 interface Target {
   readonly fetchOffset: Offset
   readonly partitionMaxBytes: number
+  readonly toldHighWatermark: Offset
+  readonly toldLastStableOffset: Offset
+  readonly toldLogStartOffset: Offset
   isIdle: boolean
 }
 
@@ -34,10 +38,17 @@ interface Reported {
 export class IdleTargets<T extends Target> {
   /** The fetch that is waiting. It is woken when a partition stops being idle. */
   readonly waiters = new Waiters()
-  /** For each idle partition, the function that unregisters its watcher. */
-  readonly #unwatch = new Map<T, () => void>()
+  /** The partitions of the session that are not idle. The session adds and removes its partitions. */
+  readonly active = new Set<T>()
+  readonly #watchers = new Map<T, Watcher<T>>()
   #woken: T[] = []
-  #hasTimer = false
+  #timer: Timer | null = null
+  #metadataOffset: Offset = -1
+
+  /** The number of idle partitions. */
+  get size(): number {
+    return this.#watchers.size
+  }
 
   /** True if a partition has stopped being idle since the last call of `takeWoken`. */
   get hasWoken(): boolean {
@@ -60,31 +71,104 @@ export class IdleTargets<T extends Target> {
       if (target.isIdle || result.partition === null || !isIdle(target, result, result.partition, replicaId)) continue
       this.#watch(target, result.partition.followers)
     }
-    if (this.#hasTimer || this.#unwatch.size === 0) return
-    this.#hasTimer = true
-    // The timer also unregisters the watchers of a session that has been closed.
-    clock.after(leftMs, () => {
-      this.#hasTimer = false
-      for (const target of this.#unwatch.keys()) this.wake(target)
-    })
+    this.#wakeAllAfter(leftMs, clock)
   }
 
-  #watch(target: T, followers: Waiters): void {
-    const wake = (): void => this.wake(target)
-    const watcher: Waiting = { wake, endWait: wake, look: wake }
-    followers.add(watcher)
+  /** Marks the idle partitions of a consumer, after the session has recorded what the response contains. */
+  markForConsumer(targets: readonly T[], results: readonly Reported[], clock: Clock): void {
+    if (this.active.size + this.size < 2) return
+    for (let index = 0; index < targets.length; index++) {
+      const target = targets[index]!
+      const result = results[index]!
+      if (result.partition === null || !isIdleForConsumer(target, result, result.partition)) continue
+      this.#watch(target, result.partition.consumers)
+    }
+    this.#wakeAllAfter(CONSUMER_IDLE_MS, clock)
+  }
+
+  /** Reads all partitions again if the metadata has changed, because it may have taken a right from the consumer. */
+  noteMetadata(endOffset: Offset): void {
+    if (endOffset === this.#metadataOffset) return
+    this.#metadataOffset = endOffset
+    this.wakeAll()
+  }
+
+  #wakeAllAfter(ms: number, clock: Clock): void {
+    if (this.size > 0) this.#timer ??= clock.after(ms, () => this.wakeAll())
+  }
+
+  #watch(target: T, among: Waiters): void {
+    // The partition is idle already, or has left the session while the fetch waited.
+    if (!this.active.delete(target)) return
+    const watcher = new Watcher(this, target, among)
+    among.add(watcher)
     target.isIdle = true
-    this.#unwatch.set(target, () => followers.delete(watcher))
+    this.#watchers.set(target, watcher)
   }
 
   wake(target: T): void {
     if (!target.isIdle) return
     target.isIdle = false
-    this.#unwatch.get(target)?.()
-    this.#unwatch.delete(target)
+    const watcher = this.#watchers.get(target)
+    watcher?.among.delete(watcher)
+    this.#watchers.delete(target)
+    this.active.add(target)
     this.#woken.push(target)
     this.waiters.wake()
   }
+
+  wakeAll(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+    for (const target of this.#watchers.keys()) this.wake(target)
+  }
+
+  /** Called when the session has ended, so that no partition keeps it in memory. */
+  close(): void {
+    this.wakeAll()
+    this.active.clear()
+  }
+}
+
+/** Waits in a partition in the place of a fetch. */
+class Watcher<T extends Target> implements Waiting {
+  readonly among: Waiters
+  readonly #idle: IdleTargets<T>
+  readonly #target: T
+
+  constructor(idle: IdleTargets<T>, target: T, among: Waiters) {
+    this.#idle = idle
+    this.#target = target
+    this.among = among
+  }
+
+  wake(): void {
+    this.#idle.wake(this.#target)
+  }
+
+  endWait(): void {
+    this.#idle.waiters.endWaits()
+    this.wake()
+  }
+
+  look(): void {
+    this.wake()
+  }
+}
+
+function isIdleForConsumer(target: Target, result: Reported, partition: Partition): boolean {
+  const { fetchOffset } = target
+  return (
+    fetchOffset === partition.highWatermark &&
+    fetchOffset === partition.lastStableOffset &&
+    fetchOffset === target.toldHighWatermark &&
+    fetchOffset === target.toldLastStableOffset &&
+    target.toldLogStartOffset === partition.logStartOffset &&
+    result.divergingEpoch === null &&
+    result.leaderEpoch === partition.leaderEpoch &&
+    partition.isLeader &&
+    !partition.log.isOffline
+  )
 }
 
 /** The result is compared with the partition, because the partition may have changed during a read from the disk. */

@@ -40,7 +40,8 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
   }
 
   #rest(consumers: PacedWaiters): void {
-    this.#park([waitersFor(this.#plan.context.signal)])
+    const { context, idle } = this.#plan
+    this.#park(idle ? [waitersFor(context.signal), idle.waiters] : [waitersFor(context.signal)])
     consumers.addResting(this)
     this.#among?.push(consumers)
   }
@@ -170,7 +171,7 @@ function hasMinBytes({ plan, results, leftBytes }: Pass): boolean {
   if (bytes >= minBytes) return true
   if (bytes === 0 && results.every(({ readEnd, readableEnd }) => readEnd >= readableEnd)) return false
   let available = 0
-  let isFull = true
+  let isFull = (plan.idle?.size ?? 0) === 0
   for (let index = 0; index < results.length; index++) {
     const { partition, sizeInBytes, readEnd, readableEnd } = results[index]!
     const { fetchOffset, partitionMaxBytes } = targets[index]!

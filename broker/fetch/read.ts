@@ -115,7 +115,7 @@ export interface FetchPlan {
   readonly context: RequestContext
   readonly services: FetchServices
   readonly targets: FetchTarget[]
-  /** The partitions of a follower's session that are not in `targets`. */
+  /** The partitions of the session that are not in `targets`. */
   readonly idle: IdleTargets<FetchTarget> | undefined
   /** Undefined if the client may read all topics. */
   readonly topicRefusal: TopicRefusal | undefined

@@ -35,6 +35,9 @@ export interface FetchTarget {
   toldLogStartOffset: number
   /** True while fetches skip this partition (idle-targets.ts). */
   isIdle: boolean
+  /** Partitions are served in ascending order of this number. A partition that has returned records gets the highest
+   *  one, so that the other partitions are served next. */
+  place: number
 }
 
 export interface FetchedPartition {
@@ -62,11 +65,10 @@ interface Session {
   epoch: number
   /** The memory of `targets`. */
   bytes: number
-  /** The partitions in the order in which they are served. A partition that has returned records moves to the end, so
-   *  that the other partitions are served next. */
   readonly targets: Map<string, FetchTarget>
-  /** Only the sessions of followers have this. */
-  readonly idle: IdleTargets<FetchTarget> | undefined
+  /** The highest `place` among `targets`. */
+  lastPlace: number
+  readonly idle: IdleTargets<FetchTarget>
 }
 
 export interface SessionRequest {
@@ -76,6 +78,8 @@ export interface SessionRequest {
   readonly isFollower: boolean
   readonly principal: string
   readonly targets: FetchTarget[]
+  /** The end offset of the broker's metadata. */
+  readonly metadataOffset?: number
   readonly forgotten: readonly { topic: string | null; topicId: Uuid; partition: number }[]
 }
 
@@ -149,10 +153,11 @@ export class FetchSessions {
       epoch: 1,
       bytes: 0,
       targets: new Map(request.targets.map(target => [target.key, target])),
-      idle: request.isFollower ? new IdleTargets() : undefined
+      lastPlace: 0,
+      idle: new IdleTargets()
     }
     this.#sessions.set(id, session)
-    for (const target of session.targets.values()) this.#count(session, bytesOf(target))
+    for (const target of session.targets.values()) this.#count(session, add(session, target))
     return id
   }
 
@@ -166,6 +171,7 @@ export class FetchSessions {
       return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
     }
     this.#count(session, growth)
+    if (!session.isFollower) session.idle.noteMetadata(request.metadataOffset ?? -1)
     const targets = activeTargets(session)
     if (targets.length === 0) return sessionless(targets)
     session.lastUsedMs = nowMs
@@ -189,6 +195,7 @@ export class FetchSessions {
   #remove(session: Session): true {
     this.#sessions.delete(session.id)
     this.#count(session, -session.bytes)
+    session.idle.close()
     return true
   }
 
@@ -253,7 +260,8 @@ export function newTarget(
     toldHighWatermark: -1,
     toldLastStableOffset: -1,
     toldLogStartOffset: -1,
-    isIdle: false
+    isIdle: false,
+    place: 0
   }
 }
 
@@ -268,15 +276,10 @@ function sessionless(targets: FetchTarget[]): FetchContext {
 
 /** The partitions that a fetch reads. The result is empty only if the session is empty. */
 function activeTargets({ targets, idle }: Session): FetchTarget[] {
-  const active: FetchTarget[] = []
-  for (const target of targets.values()) if (!target.isIdle) active.push(target)
-  const first = targets.values().next().value
-  if (active.length === 0 && first !== undefined) {
-    idle?.wake(first)
-    active.push(first)
-  }
-  idle?.takeWoken()
-  return active
+  if (idle.active.size === 0 && targets.size > 0) idle.wake(targets.values().next().value as FetchTarget)
+  idle.takeWoken()
+  const active = [...idle.active]
+  return active.length > 1 ? active.sort((a, b) => a.place - b.place) : active
 }
 
 /** The key contains the topic's name or id. */
@@ -288,19 +291,25 @@ function bytesOf({ key }: FetchTarget): number {
 function forget({ targets, idle }: Session, key: string): number {
   const target = targets.get(key)
   if (target === undefined) return 0
-  idle?.wake(target)
+  idle.wake(target)
+  idle.active.delete(target)
   targets.delete(key)
+  return bytesOf(target)
+}
+
+/** Returns the bytes by which the session has grown. */
+function add(session: Session, target: FetchTarget): number {
+  target.place = ++session.lastPlace
+  session.targets.set(target.key, target)
+  session.idle.active.add(target)
   return bytesOf(target)
 }
 
 /** Returns the bytes by which the session has grown. */
 function update(session: Session, wanted: FetchTarget): number {
   const known = session.targets.get(wanted.key)
-  if (known === undefined) {
-    session.targets.set(wanted.key, wanted)
-    return bytesOf(wanted)
-  }
-  session.idle?.wake(known)
+  if (known === undefined) return add(session, wanted)
+  session.idle.wake(known)
   known.topic = wanted.topic ?? known.topic
   known.fetchOffset = wanted.fetchOffset
   known.partitionMaxBytes = wanted.partitionMaxBytes
@@ -328,10 +337,7 @@ function remember(target: FetchTarget, result: FetchedPartition): boolean {
 /** Stores a result in the session, and returns whether the response must include the partition. */
 function report(session: Session, target: FetchTarget, result: FetchedPartition): boolean {
   const changed = remember(target, result)
-  if (result.sizeInBytes > 0 && session.targets.size > 1) {
-    session.targets.delete(target.key)
-    session.targets.set(target.key, target)
-  }
+  if (result.sizeInBytes > 0) target.place = ++session.lastPlace
   const { errorCode, records = [], sizeInBytes, divergingEpoch = null, preferredReadReplica = -1 } = result
   if (preferredReadReplica >= 0) return true
   return changed || sizeInBytes > 0 || records.length > 0 || errorCode !== ErrorCode.NONE || divergingEpoch !== null

@@ -107,8 +107,12 @@ function answer(
   const reportedCount = session.targets.length
   const respondWith = (results: readonly Result[]): Response<typeof fetch> => {
     const response = respond(request, context, session, results, services)
-    // An empty response follows a timeout or an exceeded quota. In the second case the follower lacks the results.
-    if (session.idle && response.responses.length > 0) {
+    if (plan.replicaId < 0) {
+      // Whether a consumer is sent to its rack also depends on the followers, whose progress wakes no consumer.
+      const mayBeSentAway = plan.selectsReplicas && request.rackId !== ''
+      if (!mayBeSentAway) session.idle?.markForConsumer(session.targets, results, services.clock)
+    } else if (session.idle && response.responses.length > 0) {
+      // An empty response follows a timeout or an exceeded quota. In the second case the follower lacks the results.
       const untilMs = nowMs + idleMsOf(services.config.get('replica.lag.time.max.ms'))
       session.idle.mark(session.targets.slice(0, reportedCount), results, plan.replicaId, services.clock, untilMs)
     }
@@ -145,6 +149,7 @@ function openSession(
     usesTopicIds: byId,
     isFollower,
     principal: context.principal,
+    metadataOffset: services.metadata.endOffset,
     targets,
     forgotten
   }
