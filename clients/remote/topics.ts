@@ -126,13 +126,9 @@ export async function listedOffsets(
     const infos = new Map(topics.map(each => [each.name, each]))
     const byLeader = groupedBy(queries, query => leaderOf(infos, query))
     const answers = await Promise.all(
-      [...byLeader].map(async ([leader, asked]) => {
-        const found: ListedOffset[] = []
-        for (let from = 0; from < asked.length; from += ASKED_MAX) {
-          found.push(...(await askLeader(remote, leader, asked.slice(from, from + ASKED_MAX), fields)))
-        }
-        return found
-      })
+      [...byLeader].map(([leader, asked]) =>
+        askInParts(asked, topics => askLeader(remote, leader, { ...fields, topics }))
+      )
     )
     return answers.flat()
   })
@@ -156,23 +152,30 @@ export function leaderOf(topics: ReadonlyMap<string, TopicInfo>, { topic, partit
   return leader
 }
 
+export type AskedTopics = NonNullable<RequestDraft<typeof listOffsets>['topics']>
+
+/** Divides the queries for one leader into ListOffsets requests, which `ask` sends one after another. */
+export async function askInParts<T>(
+  queries: readonly OffsetQuery[],
+  ask: (topics: AskedTopics) => Promise<readonly T[]>
+): Promise<T[]> {
+  const found: T[] = []
+  for (let from = 0; from < queries.length; from += ASKED_MAX) {
+    const topics = [...groupedBy(queries.slice(from, from + ASKED_MAX), each => each.topic)].map(([name, asked]) => ({
+      name,
+      partitions: asked.map(({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }))
+    }))
+    found.push(...(await ask(topics)))
+  }
+  return found
+}
+
 async function askLeader(
   remote: Remote,
   leader: BrokerId,
-  queries: readonly OffsetQuery[],
-  fields: RequestFields
+  fields: RequestFields & { readonly topics: AskedTopics }
 ): Promise<readonly ListedOffset[]> {
-  const byTopic = groupedBy(queries, each => each.topic)
-  const request = {
-    replicaId: -1,
-    ...fields,
-    topics: [...byTopic].map(([name, asked]) => ({
-      name,
-      partitions: asked.map(({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }))
-    })),
-    timeoutMs: 30_000
-  }
-  const { topics } = await remote.to(leader, listOffsets, request)
+  const { topics } = await remote.to(leader, listOffsets, { replicaId: -1, ...fields, timeoutMs: 30_000 })
   return topics.flatMap(({ name, partitions }) =>
     partitions.map(entry => {
       const { partitionIndex, errorCode } = entry

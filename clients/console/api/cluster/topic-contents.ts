@@ -7,7 +7,7 @@ import type { BrokerId, Offset, TopicPartition } from '../../../../protocol/type
 import { RESOURCE_TYPES } from '../../../remote/configs.ts'
 import { groupedBy } from '../../../remote/grouped.ts'
 import type { Remote } from '../../../remote/remote.ts'
-import { END, keyOf, START, type TopicInfo } from '../../../remote/topics.ts'
+import { askInParts, END, keyOf, START, type TopicInfo } from '../../../remote/topics.ts'
 import type { TopicRow } from '../../contract/contract.ts'
 import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
 
@@ -43,16 +43,16 @@ async function offsetsOn(
   partitions: readonly TopicPartition[],
   timestamp: number
 ): Promise<(readonly [key: string, Offset])[]> {
-  const topics = [...groupedBy(partitions, each => each.topic)].map(([name, list]) => ({
-    name,
-    partitions: list.map(each => ({ partitionIndex: each.partition, timestamp }))
-  }))
-  const response = await remote.to(leader, listOffsets, { replicaId: -1, topics }, OF_ONE_BROKER).catch(nullIfFailed)
-  return (response?.topics ?? []).flatMap(({ name: topic, partitions: found }) =>
-    found
-      .filter(each => each.errorCode === ErrorCode.NONE)
-      .map(each => [keyOf({ topic, partition: each.partitionIndex }), each.offset] as const)
-  )
+  const queries = partitions.map(each => ({ ...each, timestamp }))
+  const found = await askInParts(queries, async topics => {
+    const response = await remote.to(leader, listOffsets, { replicaId: -1, topics }, OF_ONE_BROKER)
+    return response.topics.flatMap(({ name: topic, partitions: entries }) =>
+      entries
+        .filter(each => each.errorCode === ErrorCode.NONE)
+        .map(each => [keyOf({ topic, partition: each.partitionIndex }), each.offset] as const)
+    )
+  }).catch(nullIfFailed)
+  return found ?? []
 }
 
 /** Leaves out the topics whose settings the caller may not read. */
