@@ -134,16 +134,25 @@ export class Listeners {
   async check(endpoint: Endpoint): Promise<void> {
     const opened: Listening[] = []
     try {
-      await this.#bind(endpoint, stream => stream.destroy(), opened)
+      for (const host of addressesOf(endpoint.host)) {
+        // Listening would accept and then reset a client that connects in this moment, so it is the last resort.
+        if (await this.#options.network.isFree?.({ host, port: endpoint.port })) continue
+        await this.#bind(endpoint, stream => stream.destroy(), opened, [host])
+      }
     } finally {
       for (const each of opened) each.close()
     }
   }
 
-  async #bind(endpoint: Endpoint, onStream: (stream: ByteStream) => void, opened: Listening[]): Promise<number> {
+  async #bind(
+    endpoint: Endpoint,
+    onStream: (stream: ByteStream) => void,
+    opened: Listening[],
+    hosts = addressesOf(endpoint.host)
+  ): Promise<number> {
     const { network, logger } = this.#options
     let port = endpoint.port
-    for (const host of addressesOf(endpoint.host)) {
+    for (const host of hosts) {
       try {
         const listening = await network.listen(
           { host, port, backlog: BACKLOG, ...(host === '::' ? { ipv6Only: false } : {}) },

@@ -77,6 +77,8 @@ export interface Login {
 }
 
 export interface Network {
+  /** Whether `listen` would succeed, found out without accepting a connection. False if that is not certain. */
+  isFree?(address: Address): Promise<boolean>
   /** Rejects with the system's error (`code`: EADDRINUSE, EACCES, ...). `onError` is called if one connection could not
    *  be accepted; the listener stays open. */
   listen(
@@ -137,7 +139,32 @@ function adopt(accepted: net.Socket): net.Socket {
   return receiving({ handle, allowHalfOpen: true, readable: true, writable: true })
 }
 
+/** Node.js has no documented way to bind a socket without listening. Its cluster module uses this function, which
+ *  returns a number for an error. The handle reports a port in use only when it is asked for its address. */
+interface WithServerHandle {
+  _createServerHandle?(
+    host: string,
+    port: number,
+    family: number
+  ): number | { getsockname(into: object): number; close(done: () => void): void }
+}
+
+async function isFree({ host, port }: Address): Promise<boolean> {
+  try {
+    const address =
+      net.isIP(host) === 0 ? (await process.getBuiltinModule('node:dns').promises.lookup(host)).address : host
+    const handle = (net as WithServerHandle)._createServerHandle?.(address, port, net.isIP(address))
+    if (typeof handle !== 'object') return false
+    const isBound = handle.getsockname({}) === 0
+    await new Promise<void>(resolve => handle.close(resolve))
+    return isBound
+  } catch {
+    return false
+  }
+}
+
 export const nodeNetwork: Network = {
+  isFree,
   listen(options, onStream, onError) {
     // Half-open connections are allowed: a client that has ended its side still gets the responses.
     const server = net.createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, accepted =>

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { type Network, nodeNetwork } from '../../../broker/net/network.ts'
 import { probe } from '../../../broker/net/peers.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/world/layout.ts'
@@ -46,4 +47,27 @@ test('a busy port is reported before the data directory is made', async t => {
   const starting = startBroker({ config, logger: createLogger({ level: 'silent' }), onFatal() {} })
   await t.rejects(starting, { code: 'ERR_LISTEN', message: /the port is in use/ })
   t.notOk(existsSync(directory))
+})
+
+test('the port for clients listens only once, so that the check at the start resets no connection', async t => {
+  const reserved = createServer().listen(0, '127.0.0.1')
+  await once(reserved, 'listening')
+  const { port } = reserved.address() as AddressInfo
+  await once(reserved.close(), 'close')
+  const ports: number[] = []
+  const network: Network = {
+    ...nodeNetwork,
+    listen(options, ...listeners) {
+      ports.push(options.port)
+      return nodeNetwork.listen(options, ...listeners)
+    }
+  }
+  const set = [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${join(t.testdir(), 'data')}`]
+  const { config } = loadConfig({ set })
+  const broker = await startBroker({ config, network, logger: createLogger({ level: 'silent' }), onFatal() {} })
+  await broker.stop()
+  t.strictSame(
+    ports.filter(each => each === port),
+    [port]
+  )
 })
