@@ -14,7 +14,7 @@ import type { AddRoutes } from './http/server.ts'
 import { recordLags } from './metrics/lag-recorder.ts'
 import { hostGateway } from './net/host-gateway.ts'
 import { keepingAlive, systemClock } from './runtime/clock.ts'
-import { keepHeapHeadroom } from './runtime/heap-headroom.ts'
+import { keepHeapHeadroom, keepQuietHeapSmall } from './runtime/heap-headroom.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
 import { onEndSignals } from './runtime/signals.ts'
@@ -121,6 +121,7 @@ async function runBroker(
       const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
       process.stdout.write(`${http.hasMore ? `  console ${address}\n` : ''}  http    ${address}/readyz\n`)
     }
+    keepQuietHeapSmall()
     const lags = recordLags(broker.services)
     const why = await ended
     lags.cancel()

@@ -1,5 +1,6 @@
 // The HTTP server of a broker: /livez, /readyz and /metrics. The server is loaded after the Kafka port is open, and a
 // failure of the server never stops the broker.
+import assert from 'node:assert/strict'
 import type { RequestListener, Server } from 'node:http'
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { BoundListener } from '../config/broker-settings.ts'
@@ -95,6 +96,8 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
   }
 }
 
+const withoutSchemas = () => (): never => assert.fail('the routes of this server have no schemas')
+
 function routes(
   { broker, measured, limits, access = null, https, parent }: HttpOptions,
   bodies: Bodies
@@ -104,6 +107,8 @@ function routes(
     forceCloseConnections: true,
     // Only /api takes large bodies, and it reads them itself.
     bodyLimit: SMALL_BODY_BYTES,
+    // No route has a schema, and fastify's own compilers would take 2 MB.
+    schemaController: { compilersFactory: { buildValidator: withoutSchemas, buildSerializer: withoutSchemas } },
     ...(https && { serverFactory: (handler: RequestListener): Server => https.createServer(handler) })
   })
   const connections = new HttpConnections(limits['http-connections'])

@@ -11,11 +11,6 @@ export type { Codec }
 
 const GZIP_CHUNK_BYTES_MAX = 1024 * 1024
 
-/** Resolves when all codecs are available. Each is loaded on first use. */
-export function prepareCompression(): Promise<void> {
-  return Promise.resolve()
-}
-
 /** `level` is used only by gzip and zstd (compression.gzip.level, compression.zstd.level). */
 export function compress(codec: Codec, bytes: Buffer, level?: number): Buffer {
   switch (codec) {

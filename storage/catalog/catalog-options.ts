@@ -110,7 +110,7 @@ export function cachesOf(o: CatalogOptions): Caches {
   const limit = openFilesMax ?? shareDescriptors(files.descriptorsMax ?? Number.POSITIVE_INFINITY).logFiles
   return {
     openFiles: new OpenFiles(files, limit),
-    tailCache: new TailCache(tailCacheBytes),
+    tailCache: new TailCache(tailCacheBytes, clock),
     producerMemory: new ProducerMemory(clock, producerLimits),
     segmentLimit
   }

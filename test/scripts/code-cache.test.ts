@@ -1,7 +1,9 @@
 // A start silently falls back to the separate modules if V8 rejects the compiled code, and then takes twice as long.
 
+import { isAscii } from 'node:buffer'
 import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { UNHOOKED } from '../harness/processes.ts'
@@ -17,4 +19,5 @@ test('a new process accepts the compiled code that the build writes', async t =>
     execFileSync(UNHOOKED[0], [...UNHOOKED.slice(1), ...args], { encoding: 'utf8' })
   node(fileURLToPath(new URL('../../scripts/code-cache.js', import.meta.url)), file)
   t.equal(node('--print', READER, file).trim(), 'false')
+  t.ok(isAscii(readFileSync(join(dirname(file), 'whole.cjs'))), 'one other character doubles the memory of the script')
 })

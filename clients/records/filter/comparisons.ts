@@ -141,7 +141,7 @@ function ordering(field: Field, operand: Operand, context: Context): (content: C
     }
   }
   if (/^\d{4}-\d\d?-\d|^\d\d?[./]\d\d?[./]\d{4}/.test(text)) refuse(`is not a time; ${TIMES}`)
-  if (!isQuoted && /^[-+$€]?\d|^now\b|\s/i.test(text)) {
+  if (!isQuoted && /^[-+$\u20ac]?\d|^now\b|\s/i.test(text)) {
     refuse('is neither a number nor a time; to compare texts, put it in quotes')
   }
   return content => (content.type === 'number' ? null : compareTexts(content.text, text))

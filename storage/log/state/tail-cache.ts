@@ -2,10 +2,12 @@
 // A cached batch is part of a larger block of memory, such as its request frame or a pool slab. The whole block stays in
 // memory until its last batch is dropped, so the limit counts blocks, and the oldest block is evicted first. A batch
 // that is much smaller than its block is copied, unless the block is from the pool. Only appends add batches, so reads
-// of older data never evict the newest batches.
+// of older data never evict the newest batches. Appends also evict blocks that are a few seconds old, so that light
+// traffic does not fill the cache with batches that everyone has read.
 import { memoryPool, type Slab } from '../../../protocol/memory-pool.ts'
 import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import type { StorageClock } from '../../files/storage-clock.ts'
 import { allowsOversize, type ReadOptions, type ReadResult } from './read-result.ts'
 
 // The cached batches of one log, oldest first. They are stored as numbers in a ring, without an object for each batch.
@@ -110,6 +112,10 @@ const COPIES_BYTES = 64 * 1024
 const COPY_BYTES_MAX = 4096
 /** A small batch is copied if its frame is at least this many times larger than the batch. */
 const COPY_RATIO = 8
+/** A block is evicted when it has received no batch for this long. */
+const KEPT_MS = 3000
+/** The age of blocks is checked at each new block, and after this many batches. */
+const BATCHES_PER_CHECK = 64
 
 /** Memory that holds one or more cached batches. */
 interface Block {
@@ -118,6 +124,8 @@ interface Block {
   readonly bytes: Buffer
   readonly slab: Slab | null
   batches: number
+  /** The last check of ages at which this was the newest block. */
+  usedMs: number
   /** The logs that have added batches. An entry is appended whenever a log changes to this block from another one. */
   readonly tails: LogTail[]
   /** For each entry of `tails`, the base offset of the log's first batch after that change. */
@@ -133,9 +141,13 @@ export class TailCache {
   /** The memory into which small batches are copied. */
   #copies: Buffer = Buffer.alloc(0)
   #copiesUsed = 0
+  readonly #clock: Pick<StorageClock, 'monotonicMs'> | undefined
+  #unchecked = 0
 
-  constructor(limitBytes: number) {
+  /** Without a clock, only the limit evicts blocks. */
+  constructor(limitBytes: number, clock?: Pick<StorageClock, 'monotonicMs'>) {
     this.#limitBytes = limitBytes
+    this.#clock = clock
   }
 
   /** Bytes of memory that the cache keeps in use. */
@@ -145,7 +157,8 @@ export class TailCache {
 
   add(tail: LogTail, batch: Buffer, baseOffset: Offset, lastOffset: Offset): void {
     const memory = batch.buffer
-    let block = this.#newest
+    const previous = this.#newest
+    let block = previous
     let kept = batch
     // A slab of the pool consists mostly of batches, so copying a batch from it would save little memory.
     if (block?.memory !== memory || block.slab === null) {
@@ -156,6 +169,18 @@ export class TailCache {
     block.batches++
     tail.push(baseOffset, lastOffset, block, kept)
     if (this.#sizeInBytes > this.#limitBytes) this.#evict()
+    if (block !== previous || ++this.#unchecked >= BATCHES_PER_CHECK) this.#evictOld(previous ?? block, block)
+  }
+
+  #evictOld(previous: Block, newest: Block): void {
+    this.#unchecked = 0
+    if (this.#clock === undefined) return
+    const nowMs = this.#clock.monotonicMs()
+    previous.usedMs = newest.usedMs = nowMs
+    for (const block of this.#blocks.values()) {
+      if (nowMs - block.usedMs < KEPT_MS) return
+      evict(block)
+    }
   }
 
   /** Called for each batch that a log drops. */
@@ -181,7 +206,15 @@ export class TailCache {
   #blockOf(memory: ArrayBufferLike, slab: Slab | null): Block {
     const known = this.#blocks.get(memory)
     if (known !== undefined) return known
-    const block = { memory, bytes: slab?.bytes ?? Buffer.from(memory), slab, batches: 0, tails: [], offsets: [] }
+    const block = {
+      memory,
+      bytes: slab?.bytes ?? Buffer.from(memory),
+      slab,
+      batches: 0,
+      usedMs: 0,
+      tails: [],
+      offsets: []
+    }
     this.#blocks.set(memory, block)
     this.#sizeInBytes += block.bytes.length
     slab?.hold()
@@ -190,10 +223,14 @@ export class TailCache {
 
   #evict(): void {
     for (const block of this.#blocks.values()) {
-      for (const [index, tail] of block.tails.entries()) tail.evict(block, block.offsets[index]!)
+      evict(block)
       if (this.#sizeInBytes <= this.#limitBytes) return
     }
   }
+}
+
+function evict(block: Block): void {
+  for (const [index, tail] of block.tails.entries()) tail.evict(block, block.offsets[index]!)
 }
 
 function isWasteful(batch: Buffer): boolean {

@@ -1,7 +1,7 @@
 // The growth that is chosen for a heap, and its effect on V8's full collections in a separate process.
 import { execFileSync } from 'node:child_process'
 import { test } from 'tap'
-import { growthPercent } from '../../../broker/runtime/heap-headroom.ts'
+import { growthPercent, HeapPressure } from '../../../broker/runtime/heap-headroom.ts'
 
 const MIB = 1024 * 1024
 
@@ -43,4 +43,41 @@ test('growth within the headroom causes no full collection, unless the command l
   t.ok(fullCollections('') > 0)
   t.equal(fullCollections('keepHeapHeadroom()'), 0)
   t.ok(fullCollections('keepHeapHeadroom()', ['--heap-growing-percent=10']) > 0)
+})
+
+test('the heap needs room while collections are frequent, and for a minute after that', async t => {
+  const pressure = new HeapPressure()
+  let nowMs = 0
+  const after = (seconds: number, perSecond: number, isFull = false): boolean => {
+    for (let n = 0; n < seconds * perSecond; n++) {
+      nowMs += 1000 / perSecond
+      pressure.collected(isFull, nowMs)
+    }
+    return pressure.needsRoom
+  }
+  t.strictSame(
+    [after(600, 10), after(1, 100), after(600, 1), after(50, 0.2), after(20, 0.2)],
+    [false, true, true, true, false]
+  )
+  t.strictSame([after(600, 0.2, true), after(2, 2, true)], [false, true])
+})
+
+test('the young generation stays small while collections are rare, and grows when they are frequent', async t => {
+  const source = `
+    import { getHeapSpaceStatistics } from 'node:v8'
+    import * as heap from '${new URL('../../../broker/runtime/heap-headroom.js', import.meta.url)}'
+    const young = () => getHeapSpaceStatistics().find(each => each.space_name === 'new_space').space_size
+    const kept = []
+    const allocate = () => { for (let n = 0; n < 2000; n++) kept[n % 500] = new Array(500).fill(0) }
+    heap.keepHeapHeadroom()
+    heap.keepQuietHeapSmall()
+    const before = young()
+    // Collections are reported only between turns of the event loop.
+    for (let n = 0; n < 10; n++) allocate()
+    const quiet = young()
+    for (let n = 0; n < 2000 && young() <= 2 * before; n++) allocate(), await new Promise(setImmediate)
+    console.log(quiet <= 2 * before, young() > 2 * before)`
+  const env = { ...process.env, NODE_OPTIONS: '', FORCE_COLOR: '0' }
+  const output = execFileSync(process.execPath, ['--input-type=module', '--eval', source], { env, encoding: 'utf8' })
+  t.equal(output.trim(), 'true true')
 })

@@ -61,3 +61,17 @@ test('a small batch in the tail cache does not keep its large request buffer in 
   const [copy] = tail.read(0, { maxBytes: 1000, upto: 1, minOneMessage: true })?.records ?? []
   t.equal(copy?.toString('latin1', 0, 5), 'batch')
 })
+
+test('an append evicts the blocks that have received no batch for some seconds', async t => {
+  let nowMs = 0
+  const cache = new TailCache(1000 * 64 * KIB, { monotonicMs: () => nowMs })
+  const [tail, quiet] = [new LogTail(cache), new LogTail(cache)]
+  const all = { maxBytes: 1e9, upto: 100, minOneMessage: true }
+  fill(quiet, 0, 1)
+  for (let offset = 0; offset < 20; offset++) {
+    nowMs += 1000
+    fill(tail, offset, 1)
+  }
+  t.equal(cache.sizeInBytes, 4 * 64 * KIB)
+  t.strictSame([quiet.read(0, all), tail.read(15, all), tail.read(16, all)?.records.length], [null, null, 4])
+})
