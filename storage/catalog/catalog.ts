@@ -58,6 +58,8 @@ export class Catalog {
   readonly #turns = new Turns()
   readonly #slots: Slots
   #isClosing = false
+  /** The topic ids that were read from directories whose logs are not open yet. A start asks for each twice. */
+  readonly #topicIds = new Map<string, Uuid>()
   readonly snapshots: SnapshotCache
   readonly diskSpace: DiskSpace
   /** The broker epoch of the previous process if that process was shut down cleanly (KIP-966), otherwise null. */
@@ -384,6 +386,7 @@ export class Catalog {
         : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, isNew)
       this.parts.logs.set(name, log)
       this.#unclaimed.delete(name)
+      this.#topicIds.delete(name)
       this.#wanted.delete(name)
       this.#shortLogs.forget(name)
       await this.parts.suspects.clear(name)
@@ -405,7 +408,10 @@ export class Catalog {
   /** The topic id of the partition's log, or null if the partition has no partition.metadata with a topic id. */
   async topicIdOf(name: string): Promise<Uuid | null> {
     const open = this.parts.logs.get(name)
-    return open ? open.state.options.topicId : await readTopicId(this.#o.files, path.join(this.directory, name))
+    if (open) return open.state.options.topicId
+    const topicId = this.#topicIds.get(name) ?? (await readTopicId(this.#o.files, path.join(this.directory, name)))
+    if (topicId !== null && this.#unclaimed.has(name)) this.#topicIds.set(name, topicId)
+    return topicId
   }
 
   /** A unique path for an out-of-service directory of the partition (`-delete`, `-stray` or `-future`). */
@@ -424,6 +430,7 @@ export class Catalog {
     const renamed = this.pathFor(topicPartition, fate)
     this.parts.logs.delete(name)
     this.#unclaimed.delete(name)
+    this.#topicIds.delete(name)
     this.#refused.delete(name)
     this.parts.unreadable.forget(name)
     this.#shortLogs.forget(name)

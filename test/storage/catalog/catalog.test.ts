@@ -386,3 +386,20 @@ test('a failed start releases the lock of the log directory', async t => {
   await t.rejects(life.begin(), { code: 'ERR_LOCKED' })
   await catalog.close({ brokerEpoch: 1 })
 })
+
+test('a start reads the topic id of a log once, and forgets it with the log', async t => {
+  const life = new Life(t)
+  const first = await life.begin()
+  for (const index of [0, 1]) await append(await first.getOrCreate(orders(index), topicId(1), config))
+  await first.close({ brokerEpoch: 1 })
+  const second = await life.begin()
+  life.files.log.length = 0
+  t.equal(await second.topicIdOf('orders-0'), topicId(1))
+  await second.getOrCreate(orders(0), topicId(1), config)
+  const reads = life.files.log.filter(each => each.operation === 'readFile' && each.path.endsWith('partition.metadata'))
+  t.equal(reads.length, 1)
+  t.equal(await second.topicIdOf('orders-1'), topicId(1))
+  await second.remove(orders(1), 'stray')
+  t.equal(await second.topicIdOf('orders-1'), null)
+  await second.close({ brokerEpoch: 2 })
+})
