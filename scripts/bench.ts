@@ -13,7 +13,15 @@ import { reportOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows/index.ts'
 import type { RunOptions } from './bench/run.ts'
 import { KAFKA_PROGRAM } from './bench/subjects/launch.ts'
-import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, runningAt, type Subject } from './bench/subjects/subject.ts'
+import {
+  DEFAULT_DIRECTORY,
+  FLOOR_MODES,
+  floorOf,
+  kafkaOf,
+  moldauOf,
+  runningAt,
+  type Subject
+} from './bench/subjects/subject.ts'
 
 if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
   await (process.argv[2] === 'cluster' ? benchCluster : benchGoals)(process.argv.slice(3))
@@ -141,9 +149,7 @@ if (positionals[0] === 'profile') {
   process.exit(0)
 }
 if (positionals.length > 0) failWith(`unknown argument ${positionals[0]}; --help lists the commands`)
-const floors = values.floor
-  ? (['take', 'take-write', 'take-sync', 'give', 'give-file'] as const).map(mode => floorOf(mode, place))
-  : []
+const floors = values.floor ? FLOOR_MODES.map(mode => floorOf(mode, place)) : []
 const rows = rowsOf(ROWS, values.only, ALIASES)
 const subjects = [first(), ...second(), ...floors]
 const results = await runRows(rows, subjects, () => options)

@@ -23,18 +23,24 @@ export function cpuSecondsOf(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
 }
 
-/** CPU time of those threads that still run and whose names match. Unlike `cpuSecondsOf`, it has no steps of 10 ms. */
-export function threadSecondsOf(pids: readonly number[], names = /^/): number {
-  const threads = pids.flatMap(pid => readdirSync(`/proc/${pid}/task`).map(id => `/proc/${pid}/task/${id}`))
-  let nanos = 0
-  for (const thread of threads) {
-    try {
-      if (names.test(readFileSync(`${thread}/comm`, 'utf8'))) {
-        nanos += Number.parseInt(readFileSync(`${thread}/schedstat`, 'utf8'), 10)
-      }
-    } catch {} // The thread has ended meanwhile.
+/** The ids of the processes' threads whose names match. */
+export function threadsOf(pids: readonly number[], names = /^/): number[] {
+  const all = pids.flatMap(pid => readdirSync(`/proc/${pid}/task`).map(Number))
+  return all.filter(id => names.test(ofThread(id, 'comm')))
+}
+
+/** CPU time of those threads that still run. Unlike `cpuSecondsOf`, it has no steps of 10 ms. */
+export function threadSecondsOf(threads: readonly number[]): number {
+  return threads.reduce((sum, id) => sum + Number(ofThread(id, 'schedstat').split(' ')[0]) / 1e9, 0)
+}
+
+/** Empty if the thread has ended. */
+function ofThread(id: number, file: string): string {
+  try {
+    return readFileSync(`/proc/${id}/task/${id}/${file}`, 'utf8')
+  } catch {
+    return ''
   }
-  return nanos / 1e9
 }
 
 function numberIn(path: string, name: string): number {

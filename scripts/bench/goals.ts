@@ -20,7 +20,7 @@ const OPTIONS = {
   seconds: { type: 'string', default: '2' },
   rounds: { type: 'string', default: '3' },
   ...WARM_OPTIONS,
-  'warm-memory': { type: 'string', default: '2' },
+  'warm-memory': { type: 'string', default: '0.7' },
   set: { type: 'string', multiple: true },
   'without-kafka': { type: 'boolean', default: false },
   'system-network': { type: 'boolean', default: false },
@@ -31,10 +31,10 @@ const OPTIONS = {
 const HELP = `npm run bench -- goals [options]
 
   --only NAME,NAME      run only these rows or groups
-  --seconds N --rounds N   seconds per round, and rounds (2, 3); a round with large batches takes half as long
+  --seconds N --rounds N   seconds per round, and rounds (2, 3); large batches get twice the rounds, a quarter as long
   --warm N              warm up for a fixed time, instead of until the CPU cost has stopped falling
   --warm-limit N        the longest warm-up of a new process, in seconds (240); a quarter of it for its later rows
-  --warm-memory GB      before each round with large batches, write and delete a file of this size (2)
+  --warm-memory GB      before each round with large batches, write and delete a file of this size (0.7)
   --set KEY=VALUE       a setting of moldau; may be repeated
   --without-kafka       measure only moldau and the floors
   --system-network      keep the system's congestion control, instead of Reno for all
@@ -69,7 +69,12 @@ function brokersOf(set: readonly string[], kafka: string | undefined): Subject[]
   const options = { set, kafka: kafka ?? '', directory: DEFAULT_DIRECTORY }
   const moldau = (name: string, durability: Durability): Subject => {
     const subject = moldauOf(name, resolve(import.meta.dirname, '../..'), options)
-    return { ...subject, place: row => subject.place({ ...row, durability }) }
+    // Requests for /metrics would be a load that Apache Kafka does not get.
+    const place: Subject['place'] = async row => {
+      const { metricsUrl: _, ...found } = (await subject.place({ ...row, durability }))!
+      return found
+    }
+    return { ...subject, place }
   }
   return [
     moldau(MOLDAU, 'default'),
@@ -91,8 +96,10 @@ async function runAll(rows: readonly Row[], subjects: readonly Subject[], option
   const results: RowResult[] = []
   try {
     for (const row of rows) {
-      // A second of large batches writes up to a gigabyte.
-      const own = row.name.startsWith('produce-') ? { seconds: options.seconds / 2 } : { warmMemoryBytes: 0 }
+      // The speed of large batches changes from one second to the next, so they get more rounds, and shorter ones.
+      const own = row.name.startsWith('produce-')
+        ? { seconds: options.seconds / 4, rounds: options.rounds * 2 }
+        : { warmMemoryBytes: 0 }
       const needed = subjects.filter(each => isNeeded(each, row))
       const result = await runRow(row, needed, { ...options, ...own })
       results.push(result)

@@ -3,8 +3,9 @@
 // machine affects all subjects, and none of them always comes first. A row that fails is left out, and the reason is
 // printed.
 import { execFile } from 'node:child_process'
+import { constants, setPriority } from 'node:os'
 import { promisify } from 'node:util'
-import { threadSecondsOf } from './accounts.ts'
+import { threadSecondsOf, threadsOf } from './accounts.ts'
 import { Loader } from './load/loader.ts'
 import { measured, NOT_MEASURED } from './load/measure.ts'
 import { warmMemory } from './load/warm-memory.ts'
@@ -51,6 +52,19 @@ interface Runner {
 /** The processes that have run a row. */
 const used = new Set<string>()
 
+/** On busy cores, a JVM warms up several times sooner if its compilers run before its other threads. */
+async function withPriority<T>(threads: readonly number[], work: () => Promise<T>): Promise<T> {
+  const setAll = (priority: number) => {
+    for (const id of threads) {
+      try {
+        setPriority(id, priority)
+      } catch {} // Only root may raise a priority, and the thread may have ended.
+    }
+  }
+  setAll(constants.priority.PRIORITY_HIGH)
+  return await work().finally(() => setAll(constants.priority.PRIORITY_NORMAL))
+}
+
 /** Returns the notes about the warm-up. */
 async function warm(
   row: Row,
@@ -69,12 +83,13 @@ async function warm(
   }
   const next = async () => {
     options.progress(`${row.name}: ${subject.name} warms up`)
-    const [startedMs, compilerBefore] = [performance.now(), threadSecondsOf(pids, JVM_COMPILERS)]
-    const result = await measure(1)
+    const compilers = threadsOf(pids, JVM_COMPILERS)
+    const [startedMs, compilerBefore] = [performance.now(), threadSecondsOf(compilers)]
+    const result = await withPriority(compilers, () => measure(1))
     return {
       seconds: (performance.now() - startedMs) / 1000,
       cost: result.cpuSeconds / result[row.unit],
-      compilerShare: (threadSecondsOf(pids, JVM_COMPILERS) - compilerBefore) / result.cpuSeconds
+      compilerShare: (threadSecondsOf(compilers) - compilerBefore) / result.cpuSeconds
     }
   }
   const limitSeconds = options.warmLimitSeconds * (isCold ? 1 : USED_SHARE)

@@ -25,7 +25,7 @@ test('a warm-up lasts until the CPU cost has stopped falling', async t => {
 })
 
 test('a warm-up goes on while a JVM compiles, although its cost is level', async t => {
-  t.equal((await warmed(() => 5, { compilerShare: second => (second < 50 ? 0.4 : 0.01) })).seconds, 61)
+  t.equal((await warmed(() => 5, { compilerShare: second => (second < 50 ? 0.4 : 0.01) })).seconds, 58)
 })
 
 test('a warm-up ends at its time limit, and says so', async t => {

@@ -13,14 +13,18 @@ export interface Sample {
 /** The fewest samples in each of the two spans that are compared. A new process gets more, because its cost can stay
  *  level for some seconds before it falls again. */
 const LEAST_SPAN = { cold: 7, used: 2 }
+const LONGEST_SPAN = 15
 const FALLING_BELOW = 0.95
 /** A JVM with a long queue of methods to compile has a high cost that hardly falls. */
 const COMPILING_ABOVE = 0.05
 
-/** Compares the last third of the samples with the third before it. The spans grow with the time, so that a slow fall
- *  is seen too. */
+/** Compares the last third of the samples with the third before it. The spans grow with the time, up to a limit, so that
+ *  a slow fall is seen too. */
 export function isWarm(samples: readonly Sample[], isCold: boolean): boolean {
-  const span = Math.max(isCold ? LEAST_SPAN.cold : LEAST_SPAN.used, Math.floor(samples.length / 3))
+  const span = Math.max(
+    isCold ? LEAST_SPAN.cold : LEAST_SPAN.used,
+    Math.min(LONGEST_SPAN, Math.floor(samples.length / 3))
+  )
   if (samples.length < 2 * span) return false
   const medianOf = (some: readonly Sample[], name: keyof Sample) => figureOf(some.map(each => each[name])).median
   const [before, last] = [samples.slice(-2 * span, -span), samples.slice(-span)]

@@ -4,7 +4,7 @@
 import { decodeResponse } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { baseOffset, lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
-import { threadSecondsOf } from '../accounts.ts'
+import { threadSecondsOf, threadsOf } from '../accounts.ts'
 import { atRate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
 import { ask, ClusterAdmin, type Topic, tearDown, untilDone } from '../client/preparation.ts'
@@ -237,9 +237,10 @@ export async function setUpOneBusy(scene: Scene, shape: { partitions: number; pe
     const [one, many] = lines.map(line => ({ line, cpuSeconds: 0, records: 0 }))
     const startedMs = performance.now()
     for (const side of [one!, many!, many!, one!]) {
-      const before = threadSecondsOf(scene.pids)
+      const threads = threadsOf(scene.pids)
+      const before = threadSecondsOf(threads)
       side.records += (await flow([side.line], shape.perSecond, wantedSeconds / 4)).records
-      side.cpuSeconds += threadSecondsOf(scene.pids) - before
+      side.cpuSeconds += threadSecondsOf(threads) - before
     }
     const [oneMicros, manyMicros] = [one!, many!].map(side => (side.cpuSeconds / side.records) * 1e6) as [
       number,

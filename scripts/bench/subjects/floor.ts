@@ -1,13 +1,13 @@
 // Measures the floor, the minimum cost for any broker on this machine: receiving bytes from a socket (and computing
 // their checksum and writing them to one file for each partition), or sending bytes from memory or from a file. Received
-// bytes are neither parsed nor answered, except by take-sync (syncing-floor.ts). Runs as a separate process:
-// node floor.js take|take-write|take-sync|give|give-file FILE BYTES-OF-A-BATCH-OR-RESPONSE FILE-COUNT
+// bytes are neither parsed nor answered, except in the modes of answering-floor.ts. Runs as a separate process:
+// node floor.js MODE FILE BYTES-OF-A-BATCH-OR-RESPONSE FILE-COUNT. FLOOR_MODES in subject.ts lists the modes.
 import { ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
 import { type ByteStream, nodeNetwork } from '../../../broker/net/network.ts'
 import { encodeResponse } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
-import { SyncingFloor } from './syncing-floor.ts'
+import { answeringFloor } from './answering-floor.ts'
 
 const [mode = 'take', path = '', pieceBytes = '0', fileCount = '1'] = process.argv.slice(2)
 const FETCH_VERSION = 11
@@ -88,12 +88,20 @@ if (mode.startsWith('give')) {
     for (let at = 0; at < FILE_BYTES; at += 1 << 20) writeSync(file, Buffer.alloc(1 << 20, 1))
   }
 }
-const syncedFile = () => (files.length === 1 ? files[0]! : openSync(`${path}-journal`, 'a'))
-const syncing = mode === 'take-sync' ? new SyncingFloor(files, syncedFile(), TRUNCATE_AT) : null
+
+function answeringIn(mode: string): ((socket: ByteStream) => void) | null {
+  const options = { files, truncateAt: TRUNCATE_AT }
+  if (mode === 'take-answer') return answeringFloor({ ...options, syncs: 'nothing' })
+  if (mode === 'take-sync') return answeringFloor({ ...options, syncs: 'files' })
+  if (mode !== 'take-journal') return null
+  return answeringFloor({ ...options, syncs: { journal: openSync(`${path}-journal`, 'a') } })
+}
+
+const answering = answeringIn(mode)
 const accept = (socket: ByteStream): void => {
   socket.on('error', () => {})
   if (mode.startsWith('give')) give(socket)
-  else if (syncing !== null) syncing.accept(socket)
+  else if (answering !== null) answering(socket)
   else socket.on('data', mode === 'take' ? () => {} : take)
 }
 const { port } = await nodeNetwork.listen({ host: '127.0.0.1', port: 0, backlog: 511 }, accept, () => {})

@@ -148,19 +148,22 @@ export function runningAt(bootstrap: string, pids: readonly number[]): Subject {
   }
 }
 
-/** A process that only moves bytes. Each `mode` has its own process, so that its CPU time is measured separately:
- *  take-write, take-sync, take, give (from memory), give-file. */
-export function floorOf(
-  mode: 'take-write' | 'take-sync' | 'take' | 'give' | 'give-file',
-  options: SubjectOptions
-): Subject {
+const ANSWERING_MODES = ['take-answer', 'take-sync', 'take-journal'] as const
+/** ../README.md says what each one does. */
+export const FLOOR_MODES = ['take', 'take-write', ...ANSWERING_MODES, 'give', 'give-file'] as const
+
+/** A process that only moves bytes. Each `mode` has its own process, so that its CPU time is measured separately. */
+export function floorOf(mode: (typeof FLOOR_MODES)[number], options: SubjectOptions): Subject {
+  const isAnswering = ANSWERING_MODES.some(each => each === mode)
   let running: { child: ChildProcess; directory: string; place: Place } | undefined
   let startedWith = ''
   const start = async (sizes: readonly string[]) => {
     const directory = freshDirectory(options.directory)
     const file = join(directory, 'floor')
     const child = fork(join(import.meta.dirname, 'floor.js'), [mode, file, ...sizes], {
-      stdio: ['ignore', 'pipe', 'inherit', 'ipc']
+      stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+      // As many syncs at a time as a broker has.
+      env: { UV_THREADPOOL_SIZE: '16', ...process.env }
     })
     const done = atWorst(() => child.kill('SIGKILL'))
     child.once('exit', done)
@@ -173,7 +176,7 @@ export function floorOf(
         pids: [child.pid as number],
         configs: {},
         isFloor: true,
-        isAnswering: mode === 'take-sync'
+        isAnswering
       }
     }
   }
