@@ -13,10 +13,8 @@ import {
   EMPTY_BYTES,
   type Fields,
   INT64_MAX,
-  isDefault,
   isKnownVersion,
-  type Message,
-  type Source
+  type Message
 } from './schema.ts'
 import { closeTag, FULL, putBytes, putText, putUuid, putUvarint, type Sink } from './sink.ts'
 import { writerSource } from './writer-source.ts'
@@ -66,15 +64,10 @@ function refuseNull(name: string): never {
 }
 
 const readerScope = { malformed, textAt, uuidAt, EMPTY_BYTES }
-const writerScope = { closeTag, FULL, INT64_MAX, isDefault, putBytes, putText, putUuid, putUvarint, refuseNull }
+const writerScope = { closeTag, FULL, INT64_MAX, putBytes, putText, putUuid, putUvarint, refuseNull }
 
-function generate({ code, fields }: Source, scope: object): unknown {
-  const make = new Function(
-    'scope',
-    'fields',
-    `'use strict'\nconst { ${Object.keys(scope).join(', ')} } = scope\n${code}`
-  )
-  return make(scope, fields)
+function generate(code: string, scope: object): unknown {
+  return new Function('scope', `'use strict'\nconst { ${Object.keys(scope).join(', ')} } = scope\n${code}`)(scope)
 }
 
 function tryGenerate(): boolean {

@@ -14,6 +14,11 @@ const ANY_ELEMENTS = 2 ** 30 - 1
 const KNOWN_TEXTS = 1024
 const KNOWN_BYTES_MAX = 64
 const known: string[] = new Array(KNOWN_TEXTS).fill('')
+/** Number of cached uuids. A cached string also has its hash already, for the look-ups of topics by id. */
+const KNOWN_UUIDS = 256
+const knownUuids: Uuid[] = new Array(KNOWN_UUIDS).fill(ZERO_UUID)
+/** The bytes of each cached uuid, as four numbers. */
+const knownUuidWords = new Int32Array(4 * KNOWN_UUIDS)
 
 export function malformed(what: string, position: number): MoldauError {
   return new MoldauError('ERR_MALFORMED', `${what} at byte ${position}`)
@@ -49,11 +54,27 @@ function isTextAt(text: string, bytes: Buffer, position: number, n: number): boo
 
 /** Decodes a uuid. The caller has checked that 16 bytes remain. */
 export function uuidAt(bytes: Buffer, position: number): Uuid {
-  // The zero uuid (no topic id) is common, so it is returned as a constant instead of a new string.
-  if (bytes.readInt32BE(position) === 0 && bytes.readInt32BE(position + 12) === 0) {
-    if (bytes.readInt32BE(position + 4) === 0 && bytes.readInt32BE(position + 8) === 0) return ZERO_UUID
+  const first = wordAt(bytes, position)
+  const second = wordAt(bytes, position + 4)
+  const third = wordAt(bytes, position + 8)
+  const fourth = wordAt(bytes, position + 12)
+  const slot = (first ^ fourth) & (KNOWN_UUIDS - 1)
+  const words = knownUuidWords
+  const at = 4 * slot
+  if (words[at] === first && words[at + 1] === second && words[at + 2] === third && words[at + 3] === fourth) {
+    return knownUuids[slot]!
   }
-  return bytes.toString('base64url', position, position + 16)
+  const uuid = bytes.toString('base64url', position, position + 16)
+  words[at] = first
+  words[at + 1] = second
+  words[at + 2] = third
+  words[at + 3] = fourth
+  knownUuids[slot] = uuid
+  return uuid
+}
+
+function wordAt(bytes: Buffer, at: number): number {
+  return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!
 }
 
 export class Cursor {

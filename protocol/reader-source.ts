@@ -12,7 +12,6 @@ import {
   type Kind,
   leastBytes,
   type Message,
-  type Source,
   TAGGED_FIELDS_MAX
 } from './schema.ts'
 
@@ -30,18 +29,17 @@ const NUMBERS: { readonly [K in Kind]?: readonly [string, number] } = {
  *  are read. */
 const SIZED_AT_ONCE = 64
 
-export function readerSource(of: Message, version: number): Source {
+export function readerSource(of: Message, version: number): string {
   const writer = new ReaderWriter(version, isFlexible(of, version))
   const result = writer.struct(of.fields)
   const body = writer.lines.join('\n')
-  const code = `return function read(c) {
+  return `return function read(c) {
 const b = c.bytes, end = c.end
 let p = c.position, n = 0
 ${body}
 c.position = p
 return ${result}
 }`
-  return { code, fields: [] }
 }
 
 class ReaderWriter {

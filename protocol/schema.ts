@@ -149,13 +149,6 @@ export interface Codec<T = unknown, D = T> {
   write(sink: Sink, draft: D): void
 }
 
-/** The generated source code of a codec. `fields` holds the schemas of the tagged structs, which an encoder needs at
- *  run time to omit a struct that equals its default. */
-export interface Source {
-  readonly code: string
-  readonly fields: readonly Field[]
-}
-
 /** The schema of a request, response, header or record, with its range of versions. */
 export interface Message<F extends Fields = Fields> {
   readonly name: string

@@ -1,34 +1,23 @@
 // Generates the source code of encoders. In the generated code, consecutive values of fixed size share one check of the
 // free space, and omitted fields get their default values.
 
-import {
-  type Field,
-  type Fields,
-  fixedBytes,
-  isFlexible,
-  isNullable,
-  isPresent,
-  type Message,
-  type Source
-} from './schema.ts'
+import { type Field, type Fields, fixedBytes, isFlexible, isNullable, isPresent, type Message } from './schema.ts'
 
-export function writerSource(of: Message, version: number): Source {
+export function writerSource(of: Message, version: number): string {
   const writer = new WriterWriter(version, isFlexible(of, version))
   writer.struct('d', of.fields)
   writer.flush()
-  const code = `const NONE = Object.freeze([]), BARE = Object.freeze({})
+  return `const NONE = Object.freeze([]), BARE = Object.freeze({})
 return function write(s, d) {
 const b = s.bytes, dv = s.view, limit = s.limit
 let p = s.position, n = 0
 ${writer.lines.join('\n')}
 s.position = p
 }`
-  return { code, fields: writer.fields }
 }
 
 class WriterWriter {
   readonly lines: string[] = []
-  readonly fields: Field[] = []
   readonly #version: number
   readonly #flexible: boolean
   #names = 0
@@ -103,7 +92,11 @@ class WriterWriter {
     if (fallback === null) return `${local} !== undefined && ${local} !== null`
     if (kind === 'array' || kind === 'bytes')
       return `${local} !== undefined && (${local} === null || ${local}.length > 0)`
-    if (kind === 'struct') return `!isDefault(fields[${this.fields.push(field) - 1}], ${local})`
+    if (kind === 'struct') {
+      const parts = Object.entries(field.shape.fields as Fields)
+      const inner = parts.map(([name, part]) => `(${this.#differs(`${local}.${name}`, part)})`)
+      return `${local} !== undefined && (${[`${local} === null`, ...inner].join(' || ')})`
+    }
     return `${local} !== undefined && ${local} !== ${this.#fallback(field)}`
   }
 
