@@ -17,8 +17,8 @@ export interface Clock {
   /** Calls `fn` at the end of the current turn of the event loop, when everything that was received in this turn has
    *  been handled. */
   endOfTurn(fn: () => void): void
-  /** Called at the end of a turn: calls `fn` at the end of the next one, after the sockets were read again. A clock
-   *  whose `endOfTurn` does this anyway needs no such method. */
+  /** Called at the end of a turn: calls `fn` at the end of the next one, after the sockets were read again and the
+   *  callbacks of `endOfTurn` have run. A clock whose `endOfTurn` does this anyway needs no such method. */
   nextTurn?(fn: () => void): void
 }
 
@@ -46,7 +46,7 @@ export const systemClock: Clock = {
     return { cancel: () => clearTimeout(timer) }
   },
   endOfTurn,
-  nextTurn: fn => void setImmediate(fn)
+  nextTurn
 }
 
 /** Maximum rounds of end-of-turn callbacks per turn; further rounds run in the next turn. Several rounds are needed
@@ -54,18 +54,44 @@ export const systemClock: Clock = {
  *  writes. */
 const ROUNDS = 4
 let due: (() => void)[] = []
-let isRunning = false
+const dueNextTurn: (() => void)[] = []
+/** True from the call of setImmediate until its callback has ended. */
+let isScheduled = false
 
 /** Runs all callbacks in a single setImmediate. With one setImmediate for each partition, responses would be sent one
  *  turn later. */
 function endOfTurn(fn: () => void): void {
-  if (due.push(fn) === 1 && !isRunning) setImmediate(runDue)
+  due.push(fn)
+  schedule()
+}
+
+function nextTurn(fn: () => void): void {
+  dueNextTurn.push(fn)
+  schedule()
+}
+
+function schedule(): void {
+  if (isScheduled) return
+  isScheduled = true
+  setImmediate(runDue)
 }
 
 function runDue(): void {
-  isRunning = true
-  let running: (() => void)[] = []
-  let at = 0
+  const lateCount = dueNextTurn.length
+  try {
+    runRounds()
+    if (lateCount === 0) return
+    due = due.length === 0 ? dueNextTurn.splice(0, lateCount) : due.concat(dueNextTurn.splice(0, lateCount))
+    runRounds()
+  } finally {
+    isScheduled = false
+    if (due.length > 0 || dueNextTurn.length > 0) schedule()
+  }
+}
+
+function runRounds(): void {
+  let running = due
+  let at = running.length
   try {
     for (let round = 0; round < ROUNDS && due.length > 0; round++) {
       running = due
@@ -73,10 +99,8 @@ function runDue(): void {
       for (at = 0; at < running.length; ) (running[at++] as () => void)()
     }
   } finally {
-    isRunning = false
     // If a callback has thrown, the other callbacks still run.
     if (at < running.length) due = [...running.slice(at), ...due]
-    if (due.length > 0) setImmediate(runDue)
   }
 }
 

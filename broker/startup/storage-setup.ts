@@ -57,6 +57,7 @@ export async function openCatalog({
     producerLimits: { heap: limits.producers, packed: limits['packed-producers'] },
     segmentLimit: limits.segments,
     journalBytes: config.get('moldau.log.journal.bytes'),
+    mayBlockOnSync: config.get('moldau.log.blocking.syncs'),
     // After a failed sync, storage writes a file that marks the failure. The failing disk may not accept this file. So
     // the file is also written to the parent directory, which may be on another disk, and to the temporary directory.
     markPlaces: [path.dirname(path.resolve(config.dataDirectory)), tmpdir()],

@@ -82,6 +82,8 @@ export interface CatalogOptions {
   readonly segmentLimit?: MemoryLimit
   /** moldau.log.journal.bytes; 0 or absent: no journal is written. */
   readonly journalBytes?: number
+  /** Whether the journal's syncs may block the event loop while the disk is quick. */
+  readonly mayBlockOnSync?: boolean
   readonly openFilesMax?: number
   /** Set if several catalogs share the limits on open files and cached bytes. */
   readonly caches?: Caches

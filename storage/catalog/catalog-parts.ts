@@ -54,8 +54,9 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   const diskSpace = watchedDisk(o, directory, reserveFile)
   const bytes = policy === 'group-commit' ? (o.journalBytes ?? 0) : 0
   const onFailed = (error: unknown): void => void failure.lose(asFailure(error))
-  const journal =
-    bytes > 0 ? new Journal({ files, directory, directoryId, clock, random, bytes, diskSpace, onFailed }) : undefined
+  const blockingSyncs = o.mayBlockOnSync ? files.blockingSyncs : undefined
+  const ofJournal = { files, directory, directoryId, clock, random, bytes, diskSpace, blockingSyncs, onFailed }
+  const journal = bytes > 0 ? new Journal(ofJournal) : undefined
   const caches = o.caches ?? cachesOf(o)
   const housekeeping = new Housekeeping({
     openFiles: caches.openFiles,

@@ -29,7 +29,9 @@ export class Catalogs {
   static async open(given: CatalogsOptions): Promise<Catalogs> {
     const others = otherDirectories(given)
     const clusterId = await checkDirectories(given)
-    const o = { ...given, clusterId, caches: cachesOf(given) }
+    // A disk that hangs in a blocking sync would stop the work of the other directories too.
+    const mayBlockOnSync = given.mayBlockOnSync === true && others.length === 0
+    const o = { ...given, clusterId, caches: cachesOf(given), mayBlockOnSync }
     const first = await Catalog.open({ ...o, onOffline: error => catalogs.#reportOffline(error) })
     const catalogs: Catalogs = new Catalogs(o, first)
     try {

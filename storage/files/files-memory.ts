@@ -5,7 +5,15 @@
 import path from 'node:path'
 import { isDeviceName } from '../../protocol/file-names.ts'
 import { DiskFaults, type FailingOperation, type Fault } from './disk-faults.ts'
-import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure, writeAtomically } from './files.ts'
+import {
+  type BlockingSyncs,
+  type DiskUsage,
+  type FileStat,
+  type Files,
+  type OpenMode,
+  storageFailure,
+  writeAtomically
+} from './files.ts'
 import { type CrashKind, type Dice, MemoryDirectory, MemoryFile, type Node } from './memory-disk.ts'
 
 /** Whose rules a disk follows. macOS and Windows ignore case in names. Windows also reserves the names of devices, and
@@ -18,6 +26,8 @@ export interface MemoryFilesOptions {
   readonly system?: System
   /** Schedules the completion of asynchronous operations (reads, syncs). By default they complete in a microtask. */
   readonly later?: (complete: () => void, operation: FailingOperation) => void
+  /** Whether a sync may block now. By default none may. */
+  readonly maySyncBlock?: () => boolean
   readonly totalBytes?: number
   readonly nowMs?: () => number
 }
@@ -273,9 +283,25 @@ export class MemoryFiles implements Files {
   }
 
   fdatasync(fd: number): Promise<void> {
+    return this.#later('sync', this.#beginSync(fd))
+  }
+
+  get blockingSyncs(): BlockingSyncs | undefined {
+    const { maySyncBlock } = this.#o
+    if (maySyncBlock === undefined) return undefined
+    return {
+      get isAllowed() {
+        return maySyncBlock()
+      },
+      fdatasync: fd => this.#beginSync(fd)()
+    }
+  }
+
+  /** Returns the function that ends the sync. */
+  #beginSync(fd: number): () => void {
     const { file, path: name } = this.#descriptor(fd)
     const sync = file.beginSync()
-    return this.#later('sync', () => {
+    return () => {
       try {
         this.#check('sync', name)
       } catch (error) {
@@ -284,7 +310,7 @@ export class MemoryFiles implements Files {
       }
       file.endSync(sync)
       this.#report('sync', name, sync.sizeInBytes)
-    })
+    }
   }
 
   rename(from: string, to: string): void {

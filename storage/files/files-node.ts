@@ -7,12 +7,22 @@
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { performance } from 'node:perf_hooks'
 import { promisify } from 'node:util'
 import { FEW_DESCRIPTORS } from './descriptors.ts'
-import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure, writeAtomically } from './files.ts'
+import {
+  type BlockingSyncs,
+  type DiskUsage,
+  type FileStat,
+  type Files,
+  type OpenMode,
+  storageFailure,
+  writeAtomically
+} from './files.ts'
 import { Lane } from './lane.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
+import { SyncCredit } from './sync-credit.ts'
 
 const fsync = promisify(fs.fsync)
 
@@ -37,6 +47,29 @@ interface WaitingSync {
   readonly reject: (error: Error) => void
 }
 
+class MeasuredSyncs implements BlockingSyncs {
+  readonly credit = new SyncCredit()
+  readonly #failure: (fd: number, cause: unknown) => Error
+
+  constructor(failure: (fd: number, cause: unknown) => Error) {
+    this.#failure = failure
+  }
+
+  get isAllowed(): boolean {
+    return this.credit.mayBlock
+  }
+
+  fdatasync(fd: number): void {
+    const fromMs = performance.now()
+    try {
+      fs.fdatasyncSync(fd)
+    } catch (error) {
+      throw this.#failure(fd, error)
+    }
+    this.credit.blocked(performance.now() - fromMs)
+  }
+}
+
 export class NodeFiles implements Files {
   readonly #syncsMax: number
   #syncs = 0
@@ -55,6 +88,7 @@ export class NodeFiles implements Files {
   #relieve: () => boolean = () => false
   /** Number of descriptors whose close is pending in the thread pool. */
   #closing = 0
+  readonly blockingSyncs = new MeasuredSyncs((fd, error) => this.#failure('sync', fd, error))
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
@@ -185,7 +219,12 @@ export class NodeFiles implements Files {
   fdatasync(fd: number, urgent = false): Promise<void> {
     return new Promise((resolve, reject) => {
       if (urgent) {
-        fs.fdatasync(fd, error => (error ? reject(this.#failure('sync', fd, error)) : resolve()))
+        const fromMs = performance.now()
+        fs.fdatasync(fd, error => {
+          if (error) return reject(this.#failure('sync', fd, error))
+          this.blockingSyncs.credit.ranInPool(performance.now() - fromMs)
+          resolve()
+        })
       } else if (this.#syncs < this.#syncsMax) this.#startSync({ fd, resolve, reject })
       else this.#waiting.push({ fd, resolve, reject })
     })

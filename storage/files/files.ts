@@ -23,6 +23,14 @@ export interface DiskUsage {
   readonly device?: string
 }
 
+/** Syncs that block the event loop. */
+export interface BlockingSyncs {
+  /** Whether the disk has been quick enough for that. */
+  readonly isAllowed: boolean
+  /** Like `Files.fdatasync`. */
+  fdatasync(fd: number): void
+}
+
 export interface Files {
   /** Number of files and sockets that this process may open; absent if there is no limit. */
   readonly descriptorsMax?: number
@@ -47,6 +55,8 @@ export interface Files {
    *  file again: the kernel may have lost the unsynced data, and the next sync would still succeed. `urgent` syncs
    *  (metadata log, quorum state) run before others. */
   fdatasync(fd: number, urgent?: boolean): Promise<void>
+  /** Absent if no sync may block. */
+  readonly blockingSyncs?: BlockingSyncs | undefined
 
   /** Renames atomically. The new name is durable only after `syncDirectory` of the parent directory. The same is true
    *  for created and removed entries. */

@@ -16,11 +16,13 @@ const REBUILDABLE = /[\\/]\d{20}\.(?!log(:|$))/
 export class ReservingFiles implements Files {
   readonly descriptorsMax: number
   readonly reservesDeviceNames: boolean
+  readonly blockingSyncs: Files['blockingSyncs']
   readonly #files: Files
   readonly #reserves = new Map<string, ReserveFile>()
 
   constructor(files: Files) {
     this.#files = files
+    this.blockingSyncs = files.blockingSyncs
     this.descriptorsMax = files.descriptorsMax ?? Number.POSITIVE_INFINITY
     this.reservesDeviceNames = files.reservesDeviceNames ?? false
   }

@@ -6,5 +6,7 @@ export interface StorageClock {
   monotonicMs(): number
   /** Runs `fn` after the event loop has handled all events that are already waiting. */
   endOfTurn(fn: () => void): void
+  /** Called at the end of a turn: runs `fn` in the next turn, after its events and what they have passed to `endOfTurn`. */
+  nextTurn?(fn: () => void): void
   after(ms: number, fn: () => void): { cancel(): void }
 }

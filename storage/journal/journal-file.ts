@@ -1,6 +1,6 @@
 // One of the two files of a journal. The file is filled from the start, retired, and then overwritten.
 import path from 'node:path'
-import type { Files } from '../files/files.ts'
+import type { BlockingSyncs, Files } from '../files/files.ts'
 import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
 
 /** A file grows in steps of zeros. A sync within the written part of a file takes less than half as long as one that
@@ -77,6 +77,10 @@ export class JournalFile {
   /** The sync is urgent, because the appends of all logs wait for it. */
   sync(): Promise<void> {
     return this.#files.fdatasync(this.#fd, true)
+  }
+
+  syncBlocking(syncs: BlockingSyncs): void {
+    syncs.fdatasync(this.#fd)
   }
 
   /** Durably erases the header. This must precede the next use: if a crash left the old header in a partly overwritten

@@ -5,7 +5,7 @@
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
-import { type Files, isOutOfSpace } from '../files/files.ts'
+import { type BlockingSyncs, type Files, isOutOfSpace } from '../files/files.ts'
 import { Lane } from '../files/lane.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import { CommitEncoder, SALT_BYTES } from './format.ts'
@@ -14,6 +14,8 @@ import { JournalFile } from './journal-file.ts'
 
 /** A commit takes no further logs once it has this size. */
 const COMMIT_BYTES = 1024 * 1024
+/** The sync of a larger commit takes long enough to be worth a thread. */
+const BLOCKING_BYTES_MAX = 96 * 1024
 /** The journal uses at most this share of its disk, because retention cannot reclaim the space. */
 const DISK_SHARE = 0.01
 /** A log with this many bytes in the journal syncs its segments without waiting for the file to be full. A commit waits
@@ -47,6 +49,8 @@ export interface JournalOptions {
   /** moldau.log.journal.bytes: the size of both files together. */
   readonly bytes: number
   readonly diskSpace: Pick<DiskSpace, 'isLow' | 'note' | 'usage'>
+  /** Absent if no sync may block the event loop. */
+  readonly blockingSyncs?: BlockingSyncs | undefined
   /** Called once if a write or a sync has failed, after the affected logs were informed. */
   readonly onFailed: (error: unknown) => void
 }
@@ -78,6 +82,8 @@ export class Journal {
   #background: Promise<void> | null = null
   #failure: { readonly error: unknown } | null = null
   #isSyncingEarly = false
+  /** Whether the scheduled commit may block. */
+  #mayBlock = false
   #isClosed = false
   /** The size of the batches that logs have copied for coming commits. */
   copiedBytes = 0
@@ -157,10 +163,15 @@ export class Journal {
     this.#background = null
   }
 
+  /** Before a sync blocks, followers get the new batches, so that their syncs run at the same time. The sockets are
+   *  read once more, so that the sync covers what has arrived in the meantime. */
   #schedule(): void {
     if (this.#isBusy) return
     this.#isBusy = true
-    this.#o.clock.endOfTurn(this.#commit)
+    const { clock, blockingSyncs } = this.#o
+    this.#mayBlock = blockingSyncs?.isAllowed === true
+    if (this.#mayBlock && clock.nextTurn) clock.nextTurn(this.#commit)
+    else clock.endOfTurn(this.#commit)
   }
 
   readonly #commit = (): void => {
@@ -173,25 +184,35 @@ export class Journal {
       this.#next()
       return
     }
+    const blocks = this.#mayBlock && this.#encoder.sizeInBytes <= BLOCKING_BYTES_MAX
     try {
       this.#o.diskSpace.note(file.write(this.#encoder, this.#fileBytes))
+      if (blocks) file.syncBlocking(this.#o.blockingSyncs as BlockingSyncs)
     } catch (error) {
-      this.#fail(error, taken, releases)
-      this.#next()
+      this.#commitFailed(error, taken, releases)
       return
     }
+    if (blocks) this.#committed(taken, releases)
+    else this.#syncInPool(file, taken, releases)
+  }
+
+  #syncInPool(file: JournalFile, taken: readonly Source[], releases: readonly Release[]): void {
     file.sync().then(
-      () => {
-        for (const { resolve } of releases) resolve()
-        this.#syncEarly(taken)
-        for (const source of taken) source.committed()
-        this.#next()
-      },
-      error => {
-        this.#fail(error, taken, releases)
-        this.#next()
-      }
+      () => this.#committed(taken, releases),
+      error => this.#commitFailed(error, taken, releases)
     )
+  }
+
+  #committed(taken: readonly Source[], releases: readonly Release[]): void {
+    for (const { resolve } of releases) resolve()
+    this.#syncEarly(taken)
+    for (const source of taken) source.committed()
+    this.#next()
+  }
+
+  #commitFailed(error: unknown, taken: readonly Source[], releases: readonly Release[]): void {
+    this.#fail(error, taken, releases)
+    this.#next()
   }
 
   /** One log at a time, because logs with the same rate reach the limit together. */

@@ -12,7 +12,7 @@ export interface Fault {
 
 function inject(faultFile: string): void {
   const names = new Map<number, string>()
-  const { openSync, writeSync, writevSync, fdatasync, read, readSync, existsSync, readFileSync } = fs
+  const { openSync, writeSync, writevSync, fdatasync, fdatasyncSync, read, readSync, existsSync, readFileSync } = fs
   const failureOf = (operation: Fault['operation'], fd: number): Error | null => {
     if (!existsSync(faultFile)) return null
     const fault = JSON.parse(readFileSync(faultFile, 'utf8')) as Fault | null
@@ -36,6 +36,7 @@ function inject(faultFile: string): void {
   fs.writeSync = guard('write', writeSync)
   fs.writevSync = guard('write', writevSync)
   fs.fdatasync = guard('fdatasync', fdatasync)
+  fs.fdatasyncSync = guard('fdatasync', fdatasyncSync)
   fs.read = guard('read', read)
   fs.readSync = guard('read', readSync)
 }

@@ -17,7 +17,7 @@ export type Recorded =
   | { readonly kind: 'journal-write'; readonly file: string; readonly base64: string }
   | { readonly kind: 'sync-begin'; readonly file: string; readonly sync: number }
   | { readonly kind: 'sync-end'; readonly file: string; readonly sync: number; readonly ok: boolean }
-  | { readonly kind: 'response'; readonly peer: number; readonly correlationId: number }
+  | { readonly kind: 'response'; readonly correlationId: number }
 
 /** Returns the name of a journal file, or that of a log file with the directory of its partition; otherwise null. */
 function nameOf(path: string): string | null {
@@ -37,7 +37,7 @@ function record(target: string): void {
 }
 
 function recordFiles(events: Recorded[], names: Map<number, string>): void {
-  const { openSync, writeSync, writevSync, fdatasync } = fs
+  const { openSync, writeSync, writevSync, fdatasync, fdatasyncSync } = fs
   fs.openSync = (path, ...rest) => {
     const fd = openSync(path, ...rest)
     const name = nameOf(String(path))
@@ -62,7 +62,7 @@ function recordFiles(events: Recorded[], names: Map<number, string>): void {
   }
   fs.writeSync = ((fd: number, buffer: Buffer, ...rest: number[]) => {
     const count = (writeSync as (...args: unknown[]) => number)(fd, buffer, ...rest)
-    if (Buffer.isBuffer(buffer)) written(fd, buffer)
+    if (Buffer.isBuffer(buffer) && rest[2] !== null) written(fd, buffer)
     return count
   }) as typeof fs.writeSync
   let syncs = 0
@@ -76,18 +76,19 @@ function recordFiles(events: Recorded[], names: Map<number, string>): void {
       done(error)
     })
   }) as typeof fs.fdatasync
+  fs.fdatasyncSync = fd => {
+    const file = names.get(fd)
+    fdatasyncSync(fd)
+    if (file === undefined) return
+    events.push({ kind: 'sync-begin', file, sync: ++syncs }, { kind: 'sync-end', file, sync: syncs, ok: true })
+  }
 }
 
 /** Finds the responses in the bytes written to one socket. One write may contain several responses, or a part of
  *  one. */
 class Responses {
-  readonly #peer: number
   #head: Buffer = Buffer.alloc(0)
   #remaining = 0
-
-  constructor(peer: number) {
-    this.#peer = peer
-  }
 
   push(chunk: Buffer, events: Recorded[]): void {
     let bytes = chunk
@@ -102,7 +103,7 @@ class Responses {
       this.#head = Buffer.concat([this.#head, bytes.subarray(0, missing)])
       bytes = bytes.subarray(missing)
       if (this.#head.length < HEAD_BYTES) return
-      events.push({ kind: 'response', peer: this.#peer, correlationId: this.#head.readInt32BE(4) })
+      events.push({ kind: 'response', correlationId: this.#head.readInt32BE(4) })
       this.#remaining = this.#head.readInt32BE(0) - 4
       this.#head = Buffer.alloc(0)
     }
@@ -111,15 +112,27 @@ class Responses {
 
 function recordSockets(events: Recorded[]): void {
   const { write } = net.Socket.prototype
-  const responses = new WeakMap<net.Socket, Responses>()
-  net.Socket.prototype.write = function (this: net.Socket, chunk: unknown, ...others: unknown[]) {
-    if (Buffer.isBuffer(chunk) && this.remotePort !== undefined) {
-      const cutter = responses.get(this) ?? new Responses(this.remotePort)
-      responses.set(this, cutter)
-      cutter.push(chunk, events)
-    }
+  const { writeSync } = fs
+  const responses = new Map<number, Responses>()
+  const sent = (fd: number, bytes: Buffer): void => {
+    const cutter = responses.get(fd) ?? new Responses()
+    responses.set(fd, cutter)
+    cutter.push(bytes, events)
+  }
+  net.Socket.prototype.write = function (
+    this: net.Socket & { descriptor?: number },
+    chunk: unknown,
+    ...others: unknown[]
+  ) {
+    if (Buffer.isBuffer(chunk) && this.descriptor !== undefined) sent(this.descriptor, chunk)
     return (write as (...args: unknown[]) => boolean).call(this, chunk, ...others)
   } as typeof write
+  // Small writes bypass the stream (broker/net/plain-socket.ts). Only they have the position null.
+  fs.writeSync = ((fd: number, buffer: Buffer, ...rest: unknown[]) => {
+    const count = (writeSync as (...args: unknown[]) => number)(fd, buffer, ...rest)
+    if (rest[2] === null) sent(fd, buffer.subarray(0, count))
+    return count
+  }) as typeof fs.writeSync
 }
 
 if (process.env.MOLDAU_RECORD) record(process.env.MOLDAU_RECORD)

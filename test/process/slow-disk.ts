@@ -14,12 +14,16 @@ function slowDown(bytesPerSecond: number): void {
   fs.writeSync = ((fd: number, ...rest: unknown[]) =>
     note(fd, (writeSync as (...args: unknown[]) => number)(fd, ...rest))) as typeof fs.writeSync
   fs.writevSync = (fd, ...rest) => note(fd, writevSync(fd, ...rest))
-  fs.fdatasync = ((fd: number, done: (error: Error | null) => void) => {
+  const syncMs = (fd: number): number => {
     const now = performance.now()
     isFreeAtMs = Math.max(now, isFreeAtMs) + ((written.get(fd) ?? 0) / bytesPerSecond) * 1000
     written.delete(fd)
-    setTimeout(done, isFreeAtMs - now, null)
+    return isFreeAtMs - now
+  }
+  fs.fdatasync = ((fd: number, done: (error: Error | null) => void) => {
+    setTimeout(done, syncMs(fd), null)
   }) as typeof fs.fdatasync
+  fs.fdatasyncSync = fd => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, syncMs(fd))
 }
 
 const speed = Number(process.env.MOLDAU_DISK_BYTES_PER_SECOND)

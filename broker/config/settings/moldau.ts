@@ -18,6 +18,10 @@ export const ownSettings = {
     'The size of the journal in each log directory, at most one hundredth of the disk. With group-commit, one sync of the journal makes the small appends of all partitions durable. 0: each partition syncs its own file.',
     { min: 0, max: 1073741824 }
   ),
+  'moldau.log.blocking.syncs': boolean(
+    true,
+    'Whether a node with one directory syncs its journal without a thread while the syncs take less than a millisecond. This saves processor time, but if the disk hangs in such a sync, the node answers nothing until the sync has ended.'
+  ),
   'moldau.check.compressed.batches': boolean(
     true,
     'Whether compressed batches of clients are decompressed and checked. Without this check, the broker needs less processor time, but it accepts damaged batches that consumers cannot read.',

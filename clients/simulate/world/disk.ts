@@ -58,6 +58,7 @@ export class SimDisk {
     const files = new MemoryFiles({
       system: system ?? 'linux',
       later: (complete, operation) => this.#later(complete, operation),
+      maySyncBlock: () => this.#maySyncBlock(),
       nowMs: () => Math.floor(this.#o.agenda.nowUs / 1000)
     })
     this.#listen(files)
@@ -73,6 +74,12 @@ export class SimDisk {
       trace.addText(file)
       trace.add(bytes)
     }
+  }
+
+  /** A blocking sync takes no simulated time, so no fault can fall between it and its write. Most syncs do not block. */
+  #maySyncBlock(): boolean {
+    const { agenda, dice } = this.#o
+    return this.slowness === 1 && this.#stuckUntilUs <= agenda.nowUs && dice.below(3) === 0
   }
 
   #later(complete: () => void, operation: FailingOperation): void {

@@ -37,3 +37,19 @@ test('end-of-turn callbacks that schedule further callbacks do not block the eve
   await new Promise<void>(resolve => systemClock.endOfTurn(resolve))
   t.ok(count <= last + 1)
 })
+
+test("a callback for the next turn runs after that turn's end-of-turn callbacks, and may add more", async t => {
+  const order: string[] = []
+  await new Promise<void>(resolve => {
+    systemClock.endOfTurn(() => {
+      setImmediate(() => systemClock.endOfTurn(() => systemClock.endOfTurn(() => order.push('second turn'))))
+      systemClock.nextTurn?.(() => {
+        order.push('sync')
+        systemClock.endOfTurn(() => order.push('answer'))
+        systemClock.nextTurn?.(resolve)
+      })
+      systemClock.endOfTurn(() => order.push('first turn'))
+    })
+  })
+  t.strictSame(order, ['first turn', 'second turn', 'sync', 'answer'])
+})

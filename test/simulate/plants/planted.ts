@@ -78,6 +78,11 @@ export const PLANTS: readonly Plant[] = [
     changes: one('storage/journal/journal.js', 'file.sync().then(', 'Promise.resolve().then(')
   },
   {
+    name: 'a blocking commit of the journal is not synced',
+    expected: ['enough-copies'],
+    changes: one('storage/journal/journal-file.js', 'syncs.fdatasync(this.#fd);', '')
+  },
+  {
     name: 'a file of the journal is reused before its logs have synced their segments',
     expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
     changes: one('storage/journal/journal.js', 'source.syncSegments())));', 'Promise.resolve())));'),

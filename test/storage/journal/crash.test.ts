@@ -29,7 +29,7 @@ class Story {
   #serial = 0
 
   constructor(seed: number) {
-    this.#machine = new Machine({ journalBytes: 1000 + 1000 * (seed % 7) }, seed)
+    this.#machine = new Machine({ journalBytes: 1000 + 1000 * (seed % 7), mayBlockOnSync: seed % 3 === 0 }, seed)
     this.#all = [0, 1, 2].map(partition => ({
       partition,
       log: null,

@@ -23,6 +23,8 @@ export class Machine {
   readonly offline: MoldauError[] = []
   /** The files and directories that were synced, in the order of completion. */
   readonly synced: string[] = []
+  /** Whether the disk allows a sync to block. The catalog needs the option `mayBlockOnSync` too. */
+  maySyncBlock = (): boolean => this.dice.below(2) === 0
   files: MemoryFiles
   catalog!: Catalog
   readonly #stores = new MemoryKeyStores()
@@ -33,7 +35,10 @@ export class Machine {
     this.#options = options
     this.dice = seededRandom(seed)
     this.agenda = new Agenda(this.dice)
-    this.files = new MemoryFiles({ later: complete => this.agenda.add(complete) })
+    this.files = new MemoryFiles({
+      later: complete => this.agenda.add(complete),
+      maySyncBlock: () => this.maySyncBlock()
+    })
     this.clock.endOfTurn = fn => this.agenda.add(fn)
   }
 
@@ -53,7 +58,12 @@ export class Machine {
     this.files.onOperation = (operation, file) => {
       if (operation === 'sync') this.synced.push(file)
     }
-    this.catalog = await Catalog.open({
+    this.catalog = await Catalog.open({ ...this.options, ...options })
+    return this.catalog
+  }
+
+  get options(): CatalogOptions {
+    return {
       files: this.files,
       directory: '/data',
       nodeId: 1,
@@ -68,10 +78,8 @@ export class Machine {
       openKeyStore: this.#stores.open,
       onEvent: (_level, event, data) => this.events.push({ event, data }),
       onOffline: error => this.offline.push(error),
-      ...this.#options,
-      ...options
-    })
-    return this.catalog
+      ...this.#options
+    }
   }
 
   start(options: Partial<CatalogOptions> = {}): Promise<Catalog> {

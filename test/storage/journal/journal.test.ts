@@ -1,11 +1,13 @@
 // Tests which appends go to the journal, how its files are reused, and what happens when the disk fails.
 import { test } from 'tap'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
 import { generationOf, HEADER_BYTES } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
-import { settings } from '../catalog/fixture.ts'
+import { settings, topicId } from '../catalog/fixture.ts'
+import { config } from '../log/fixture.ts'
 import { Machine, put, segmentOf } from './fixture.ts'
 
 const JOURNAL = '/data/unreplayed-journal/journal-a'
@@ -27,6 +29,40 @@ test('an append is published only after the sync of the journal', async t => {
   log.onSynced(() => seen.push([...machine.synced]))
   await machine.append([log], 'third')
   t.strictSame(seen, [[JOURNAL]])
+})
+
+test('a commit blocks only if it is small, and the catalog and the disk allow it', async t => {
+  const blocks = async (mayBlockOnSync: boolean, isQuick: boolean, valueBytes: number): Promise<boolean> => {
+    const [machine, ...logs] = await Machine.withLogs(5, { mayBlockOnSync })
+    machine.maySyncBlock = () => isQuick
+    const inPool = t.capture(machine.files, 'fdatasync', machine.files.fdatasync)
+    await machine.append(logs, 'x'.repeat(valueBytes))
+    t.strictSame(machine.synced, [JOURNAL])
+    const poolSyncs = inPool().length
+    t.equal((await machine.valuesAfter('drop', 4)).length, 3)
+    return poolSyncs === 0
+  }
+  t.equal(await blocks(true, true, 10), true)
+  t.equal(await blocks(false, true, 10), false)
+  t.equal(await blocks(true, false, 10), false)
+  t.equal(await blocks(true, true, 30_000), false)
+})
+
+test('a node with several directories never blocks', async t => {
+  const asksDisk = async (logDirectories: string[]): Promise<boolean> => {
+    const machine = new Machine({ mayBlockOnSync: true })
+    let isAsked = false
+    machine.maySyncBlock = () => {
+      isAsked = true
+      return true
+    }
+    const { ofMetadata } = await machine.agenda.settled(Catalogs.open({ ...machine.options, logDirectories }))
+    const log = await machine.agenda.settled(ofMetadata.getOrCreate({ topic: 't', partition: 0 }, topicId(1), config))
+    for (const value of ['first', 'second', 'third']) await machine.append([log], value)
+    t.equal(log.syncedEndOffset, 3)
+    return isAsked
+  }
+  t.strictSame([await asksDisk(['/data']), await asksDisk(['/data', '/other'])], [true, false])
 })
 
 test('a large append syncs its segment, and the next small one uses the journal again', async t => {
@@ -128,11 +164,17 @@ test('a replica that is removed and created again gets no records of the old one
   t.strictSame(await machine.valuesAfter('drop'), ['first', 'second'])
 })
 
-for (const operation of ['write', 'sync'] as const) {
+for (const operation of ['write', 'sync', 'blocking sync'] as const) {
   test(`a failed ${operation} of the journal takes the directory offline, and is not repeated`, async t => {
-    const [machine, ...logs] = await Machine.withLogs(2)
+    const [machine, ...logs] = await Machine.withLogs(2, { mayBlockOnSync: operation === 'blocking sync' })
+    machine.maySyncBlock = () => true
     await machine.append(logs, 'third')
-    machine.files.inject({ operation, path: 'journal', code: 'EIO', times: 1 })
+    machine.files.inject({
+      operation: operation === 'write' ? 'write' : 'sync',
+      path: 'journal',
+      code: 'EIO',
+      times: 1
+    })
     machine.synced.length = 0
     await machine.append(logs, 'fourth')
     shows(t, machine.offline, [{ message: /journal-a: EIO/ }])

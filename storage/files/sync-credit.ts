@@ -1,0 +1,33 @@
+// Decides whether a sync may block the event loop. Passing a sync to the thread pool wakes two threads, which costs more
+// processor time than a quick disk's sync itself. But a blocked loop serves nobody, so only syncs that were quick earn
+// the right to block. Invariant: in total the loop is blocked for at most QUICK_MS for each sync, plus one slow sync.
+
+/** A sync that takes less than this earns the difference. A blocking sync that takes more pays the difference. */
+export const QUICK_MS = 1
+/** A few syncs have to be quick before the first one blocks. */
+const FIRST_DEBT_MS = 3
+/** A quick past pays for the outliers of a busy machine, but not for a disk that has become slow. */
+const CREDIT_MS_MAX = 30
+/** After a stall of the disk, thousands of syncs have to be quick again. */
+const DEBT_MS_MAX = 5000
+
+export class SyncCredit {
+  #creditMs = -FIRST_DEBT_MS
+
+  get mayBlock(): boolean {
+    return this.#creditMs > 0
+  }
+
+  blocked(ms: number): void {
+    this.#add(QUICK_MS - ms)
+  }
+
+  /** A slow sync in the thread pool costs nothing, because its time includes the wait for a busy event loop. */
+  ranInPool(ms: number): void {
+    if (ms < QUICK_MS) this.#add(QUICK_MS - ms)
+  }
+
+  #add(ms: number): void {
+    this.#creditMs = Math.max(-DEBT_MS_MAX, Math.min(this.#creditMs + ms, CREDIT_MS_MAX))
+  }
+}
