@@ -33,6 +33,7 @@ const ROOMS: Record<string, readonly string[]> = {
     'storage/files/files-node.ts',
     'storage/files/spare-descriptors.ts',
     'protocol/records/zstd-engines.ts',
+    'broker/net/plain-socket.ts',
     'clients/cli.ts',
     'clients/'
   ],

@@ -3,6 +3,7 @@
 import net from 'node:net'
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import { plainSocket } from './plain-socket.ts'
 
 /** An address to connect to. */
 export interface Address {
@@ -93,38 +94,6 @@ export interface Network {
   loginAt?(address: Address): Login
 }
 
-/** All sockets receive into this one buffer. Sharing is safe, because each chunk is handled before the next read.
- *  Without a shared buffer, Node would allocate 64 KiB for each read, which keeps the garbage collector busy. */
-const received = Buffer.allocUnsafeSlow(256 * 1024)
-/** For the first read of a socket, and while memory is short: what was read has to be kept until it can be handled. */
-const receivedLittle = received.subarray(0, 48 * 1024)
-
-class PlainSocket extends net.Socket {
-  readsLittle = false
-  declare _handle: { readonly fd: number } | null
-
-  get descriptor(): number {
-    return this._handle?.fd ?? -1
-  }
-}
-
-/** A net.Socket that receives into the shared buffer (`onread`), and emits 'data' as usual. */
-function receiving(options: object): net.Socket {
-  let hasRead = false
-  const socket: PlainSocket = new PlainSocket({
-    ...options,
-    onread: {
-      buffer: () => (hasRead && !socket.readsLittle ? received : receivedLittle),
-      callback: (count: number) => {
-        hasRead = true
-        socket.emit('data', received.subarray(0, count))
-        return true
-      }
-    }
-  } as net.SocketConstructorOpts)
-  return socket
-}
-
 /** Moves an accepted connection to a new socket that receives into the shared buffer. A net.Server cannot create
  *  sockets with the `onread` option. */
 function adopt(accepted: net.Socket): net.Socket {
@@ -136,7 +105,7 @@ function adopt(accepted: net.Socket): net.Socket {
   }
   own._handle = null
   accepted.destroy()
-  return receiving({ handle, allowHalfOpen: true, readable: true, writable: true })
+  return plainSocket({ handle, allowHalfOpen: true, readable: true, writable: true })
 }
 
 /** Node.js has no documented way to bind a socket without listening. Its cluster module uses this function, which
@@ -179,7 +148,7 @@ export const nodeNetwork: Network = {
       })
     })
   },
-  connect: (host, port) => receiving({ noDelay: true }).connect({ host, port, noDelay: true })
+  connect: (host, port) => plainSocket({ noDelay: true }).connect({ host, port, noDelay: true })
 }
 
 /** The code of a system error: ECONNREFUSED, EADDRINUSE, ... */

@@ -37,7 +37,8 @@ function write(fd: number, bytes: Uint8Array, position: number | null, space: nu
 if (flag !== undefined) {
   fs.writeSync = ((...args: [number, Uint8Array | string, number?, number?, (number | null)?]) => {
     const [fd, bytes, offset = 0, length = bytes.length - offset, position = null] = args
-    const space = typeof bytes === 'string' ? null : room(fd)
+    // A write without a position goes to a socket.
+    const space = typeof bytes === 'string' || position === null ? null : room(fd)
     if (space === null || typeof bytes === 'string') return (writeSync as (...all: unknown[]) => number)(...args)
     return write(fd, bytes.subarray(offset, offset + length), position, space)
   }) as typeof fs.writeSync
