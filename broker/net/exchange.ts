@@ -24,12 +24,18 @@ const TRUSTED_BYTES = 16 * 1024 * 1024
 /** Position of the correlation id in a request frame: after the size, the API key and the version. */
 const CORRELATION_AT = 8
 
-interface Waiting {
-  readonly correlationId: number
+/** The receiver of one response. */
+export interface Asker {
   /** If set, the response is received into pooled memory, which stays valid until `holds` is released. */
   readonly holds: Holds | undefined
-  readonly resolve: (frame: Buffer) => void
-  readonly reject: (error: Error) => void
+  /** Called with the response frame without its size field. Must not throw. */
+  resolve(frame: Buffer): void
+  reject(error: Error): void
+}
+
+interface Waiting {
+  readonly correlationId: number
+  readonly asker: Asker
 }
 
 export class Exchange {
@@ -49,7 +55,7 @@ export class Exchange {
     this.#o = options
     this.#reader = new FrameReader({
       maxBytes: options.maxResponseBytes,
-      isPooled: () => this.#waiting[this.#waitingFrom]?.holds !== undefined,
+      isPooled: () => this.#waiting[this.#waitingFrom]?.asker.holds !== undefined,
       hasRoom: size => size <= TRUSTED_BYTES
     })
     stream.on('data', chunk => this.#receive(chunk))
@@ -85,6 +91,11 @@ export class Exchange {
     return decodeResponse(api, version, await this.exchange(parts, holds)).body
   }
 
+  /** Like `send`, but without a promise and without decoding. Throws if the request cannot be encoded. */
+  ask<A extends Api>(api: A, version: number, request: RequestDraft<A>, asker: Asker): void {
+    this.#askLoggedIn(encodeRequest(api, version, this.#correlate(), this.#o.clientId, request), asker)
+  }
+
   /** Sends a request that gets no response: Produce with acks=0. */
   sendOneWay<A extends Api>(api: A, version: number, request: RequestDraft<A>): void {
     this.write(encodeRequest(api, version, this.#correlate(), this.#o.clientId, request))
@@ -93,17 +104,22 @@ export class Exchange {
   /** Sends an encoded frame and returns the response frame without its size field. The first buffer must contain the
    *  size and the header. The caller may choose any correlation id. */
   exchange(frame: Buffer | readonly Buffer[], holds?: Holds): Promise<Buffer> {
-    if (this.#o.login === undefined) return this.#exchange(frame, holds)
-    return new Promise(resolve => this.#whenLoggedIn(() => resolve(this.#exchange(frame, holds))))
+    return new Promise((resolve, reject) => this.#askLoggedIn(frame, { holds, resolve, reject }))
   }
 
-  #exchange(frame: Buffer | readonly Buffer[], holds?: Holds): Promise<Buffer> {
-    if (this.#failure) return Promise.reject(this.#failure)
+  #askLoggedIn(frame: Buffer | readonly Buffer[], asker: Asker): void {
+    if (this.#o.login === undefined) this.#ask(frame, asker)
+    else this.#whenLoggedIn(() => this.#ask(frame, asker))
+  }
+
+  #ask(frame: Buffer | readonly Buffer[], asker: Asker): void {
+    if (this.#failure) {
+      asker.reject(this.#failure)
+      return
+    }
     const correlationId = (Buffer.isBuffer(frame) ? frame : frame[0]!).readInt32BE(CORRELATION_AT)
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ correlationId, holds, resolve, reject })
-      this.#write(frame)
-    })
+    this.#waiting.push({ correlationId, asker })
+    this.#write(frame)
   }
 
   /** Sends raw bytes, without expecting a response. */
@@ -123,7 +139,8 @@ export class Exchange {
     this.#afterLogin = []
     const send: Send = async (api, version, request) => {
       const parts = encodeRequest(api, version, this.#correlate(), this.#o.clientId, request)
-      return decodeResponse(api, version, await this.#exchange(parts)).body
+      const frame = new Promise<Buffer>((resolve, reject) => this.#ask(parts, { holds: undefined, resolve, reject }))
+      return decodeResponse(api, version, await frame).body
     }
     login.run(send).then(
       () => this.#loginEnded(),
@@ -160,7 +177,7 @@ export class Exchange {
     const waiting = this.#waiting.slice(this.#waitingFrom)
     this.#waiting = []
     this.#waitingFrom = 0
-    for (const each of waiting) each.reject(failure)
+    for (const { asker } of waiting) asker.reject(failure)
     this.#loginEnded()
     this.#o.onEnd?.(failure)
   }
@@ -206,8 +223,9 @@ export class Exchange {
       this.#waiting.splice(0, 4096)
       this.#waitingFrom = 0
     }
-    if (waiting.holds) memoryPool.hold(frame, waiting.holds)
-    waiting.resolve(frame)
+    const { asker } = waiting
+    if (asker.holds) memoryPool.hold(frame, asker.holds)
+    asker.resolve(frame)
   }
 }
 

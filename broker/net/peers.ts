@@ -2,11 +2,13 @@
 // again. Several requests may be in flight. `onDown` reports at once how a connection has ended, because a refused or
 // lost connection may mean that the peer's process has ended.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { decodeResponse } from '../../protocol/frame.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Clock } from '../runtime/clock.ts'
-import { Exchange } from './exchange.ts'
+import { type Deadline, Deadlines } from '../runtime/deadlines.ts'
+import { type Asker, Exchange } from './exchange.ts'
 import { type Address, type Network, systemCode } from './network.ts'
 
 /** refused: the address has no listener. lost: reset or closed by the peer. silent: no response in time. */
@@ -37,14 +39,67 @@ const SILENT_CODES = new Set([
   'EAI_AGAIN'
 ])
 
+/** A request in flight, with its time limit. */
+class Call<A extends Api> implements Asker {
+  readonly holds: Holds | undefined
+  readonly response: Promise<ResponseOf<A>>
+  readonly #api: A
+  readonly #version: number
+  readonly #deadlines: Deadlines
+  #deadline: Deadline | null = null
+  #late: MoldauError | null = null
+  #resolve!: (response: ResponseOf<A>) => void
+  #reject!: (error: unknown) => void
+
+  constructor(api: A, version: number, holds: Holds | undefined, deadlines: Deadlines) {
+    this.#api = api
+    this.#version = version
+    this.holds = holds
+    this.#deadlines = deadlines
+    this.response = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
+  }
+
+  send(exchange: Exchange, request: RequestDraft<A>, timeoutMs: number): void {
+    this.#deadline = this.#deadlines.add(timeoutMs, () => {
+      this.#late = new MoldauError('ERR_TIMEOUT', `no response to ${this.#api.name} within ${timeoutMs} ms`)
+      exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a timeout', { cause: this.#late }))
+    })
+    exchange.ask(this.#api, this.#version, request, this)
+  }
+
+  resolve(frame: Buffer): void {
+    try {
+      this.#resolve(decodeResponse(this.#api, this.#version, frame).body)
+      this.#end()
+    } catch (error) {
+      this.reject(error)
+    }
+  }
+
+  reject(error: unknown): void {
+    this.#reject(this.#late ?? error)
+    this.#end()
+  }
+
+  #end(): void {
+    if (this.#deadline !== null) this.#deadlines.cancel(this.#deadline)
+  }
+}
+
 export class PeerLink {
   readonly #o: PeerLinkOptions
+  /** A follower sends thousands of requests in a second, and a timer for each would cost as much as its encoding. */
+  readonly #deadlines: Deadlines
   #exchange: Exchange | null = null
   #isConnected = false
   #isClosed = false
 
   constructor(options: PeerLinkOptions) {
     this.#o = options
+    this.#deadlines = new Deadlines(options.clock, 1)
   }
 
   /** True if the connection exists and has not failed. */
@@ -55,27 +110,20 @@ export class PeerLink {
   /** Rejects with ERR_REFUSED, ERR_DISCONNECTED or ERR_TIMEOUT. A timeout closes the connection, because responses
    *  come in order and all later ones would be late too. Other requests in flight then fail with ERR_DISCONNECTED. With
    *  `holds`, the response is valid until `holds` is released. */
-  async send<A extends Api>(
+  send<A extends Api>(
     api: A,
     version: number,
     request: RequestDraft<A>,
     timeoutMs: number = this.#o.timeoutMs(),
     holds?: Holds
   ): Promise<ResponseOf<A>> {
-    const exchange = this.#exchange ?? this.#open()
-    let late: MoldauError | null = null
-    const answer = exchange.send(api, version, request, holds)
-    const timer = this.#o.clock.after(timeoutMs, () => {
-      late = new MoldauError('ERR_TIMEOUT', `no response to ${api.name} within ${timeoutMs} ms`)
-      exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a timeout', { cause: late }))
-    })
+    const call = new Call(api, version, holds, this.#deadlines)
     try {
-      return await answer
+      call.send(this.#exchange ?? this.#open(), request, timeoutMs)
     } catch (error) {
-      throw late ?? error
-    } finally {
-      timer.cancel()
+      call.reject(error)
     }
+    return call.response
   }
 
   #open(): Exchange {
@@ -111,6 +159,7 @@ export class PeerLink {
     this.#exchange = null
     this.#isConnected = false
     exchange?.abandon(new MoldauError('ERR_CLOSED', 'the connection was closed'))
+    this.#deadlines.clear()
   }
 }
 

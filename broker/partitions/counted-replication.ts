@@ -1,11 +1,8 @@
 // Counts replication traffic and changes of in-sync sets for /metrics. Received bytes are counted when this broker is
 // the follower. A change is counted when this broker is the leader and the controller has accepted the change.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { fetch } from '../../protocol/messages/fetch.ts'
-import type { Api, ResponseOf } from '../../protocol/schema.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Measures } from '../runtime/measures.ts'
-import type { ReplicaLink } from './fetchers/leader-link.ts'
 import type { ReplicationOptions } from './fetchers/replica-fetchers.ts'
 import type { IsrUpdatesOptions } from './partition/isr-updates.ts'
 
@@ -21,30 +18,11 @@ export function countedReplication(
   })
   return {
     ...replication,
-    openLink: brokerId => countedLink(measures, replication.openLink(brokerId)),
+    onFetched: bytes => {
+      measures.replicationBytesIn += bytes
+    },
     alterPartition: countedChanges(measures, metadata, replication.alterPartition)
   }
-}
-
-function countedLink(measures: Measures, link: ReplicaLink): ReplicaLink {
-  return {
-    async send(api, version, request, timeoutMs, holds) {
-      const response = await link.send(api, version, request, timeoutMs, holds)
-      if (isFetched(api, response)) measures.replicationBytesIn += recordBytes(response)
-      return response
-    },
-    close: () => link.close()
-  }
-}
-
-function isFetched(api: Api, response: object): response is ResponseOf<typeof fetch> {
-  return api.key === fetch.key && 'responses' in response
-}
-
-function recordBytes({ responses }: ResponseOf<typeof fetch>): number {
-  let bytes = 0
-  for (const { partitions } of responses) for (const { records } of partitions) bytes += records?.length ?? 0
-  return bytes
 }
 
 function countedChanges(measures: Measures, metadata: MetadataCache, alterPartition: AlterPartition): AlterPartition {

@@ -73,6 +73,13 @@ export class Deadlines {
     ;(deadline as Entry).leave()
   }
 
+  /** Cancels all deadlines and the timer. */
+  clear(): void {
+    this.#lengths.clear()
+    this.#timer?.cancel()
+    this.#timerDue = Number.POSITIVE_INFINITY
+  }
+
   #newLength(lengthMs: number): Entry {
     if (this.#lengths.size >= this.#lengthsKept) {
       for (const [key, head] of this.#lengths) if (head.after === head) this.#lengths.delete(key)

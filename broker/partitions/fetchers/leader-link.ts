@@ -32,6 +32,12 @@ export interface LeaderLinkOptions {
   readonly clock: Clock
 }
 
+export interface FetchReceiver {
+  answered(response: ResponseOf<typeof fetch>): void
+  interrupted(): void
+  failed(error: unknown): void
+}
+
 /** Where the leader's log begins and ends. */
 export interface LogBounds {
   readonly startOffset: Offset
@@ -67,21 +73,23 @@ export class LeaderLink {
     this.#o = options
   }
 
-  /** Returns null if the fetch was interrupted. The records in the response are valid until `holds` is released. */
-  async fetch(request: RequestDraft<typeof fetch>, holds: Holds): Promise<ResponseOf<typeof fetch> | null> {
+  /** Calls one method of `receiver`. The records in the response are valid until `holds` is released. */
+  fetch(request: RequestDraft<typeof fetch>, holds: Holds, receiver: FetchReceiver): void {
     const link = this.#open()
     this.#isWaiting = (request.maxWaitMs ?? 0) > SHORT_WAIT_MS
-    try {
-      const response = await link.send(fetch, FETCH_VERSION, request, this.#limitMs(), holds)
-      if (response.errorCode === ErrorCode.NONE) this.#timeOuts = 0
-      return response
-    } catch (error) {
-      if (this.#link !== link) return null
-      if (isFailure(error, 'ERR_TIMEOUT')) this.#timeOuts++
-      throw error
-    } finally {
-      this.#isWaiting = false
-    }
+    link.send(fetch, FETCH_VERSION, request, this.#limitMs(), holds).then(
+      response => {
+        this.#isWaiting = false
+        if (response.errorCode === ErrorCode.NONE) this.#timeOuts = 0
+        receiver.answered(response)
+      },
+      error => {
+        this.#isWaiting = false
+        if (this.#link !== link) return receiver.interrupted()
+        if (isFailure(error, 'ERR_TIMEOUT')) this.#timeOuts++
+        receiver.failed(error)
+      }
+    )
   }
 
   /** Asks the leader where its log begins and ends. Returns null if the leader refuses the request. */

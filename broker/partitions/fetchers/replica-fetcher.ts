@@ -11,11 +11,12 @@ import type { fetch } from '../../../protocol/messages/fetch.ts'
 import { INT64_MAX, type RequestDraft, type ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import { selectsReplicas } from '../../config/settings/replication.ts'
+import { type Deadline, Deadlines } from '../../runtime/deadlines.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { PeerDenials } from '../../security/acls/peer-denials.ts'
 import type { Following } from '../partition/following.ts'
 import type { Partition } from '../partition/partition.ts'
-import { LeaderLink, type LogBounds, type ReplicaLink, SHORT_WAIT_MS } from './leader-link.ts'
+import { type FetchReceiver, LeaderLink, type LogBounds, type ReplicaLink, SHORT_WAIT_MS } from './leader-link.ts'
 import { ReplicaSession, type SessionMember } from './replica-session.ts'
 import { ReplicaThrottling, type ReplicaThrottlingOptions } from './replica-throttling.ts'
 
@@ -25,6 +26,7 @@ export interface ReplicaFetcherOptions extends ReplicaThrottlingOptions {
    *  registration (KIP-903). */
   readonly brokerEpoch: () => number
   readonly openLink: () => ReplicaLink
+  readonly onFetched?: ((bytes: number) => void) | undefined
   readonly logger: Logger
 }
 
@@ -35,7 +37,14 @@ interface Entry extends SessionMember {
   backoffFailures: number
   retryAtMs: number
   isLocating: boolean
+  /** True while the log has unsynced records, or is being truncated. */
+  isBusy: boolean
+  /** The number of the response whose records the next fetch waits for; 0 if it does not wait for this partition. */
+  round: number
 }
+
+/** What the next fetch waits for: a partition to fetch, the syncs of the last response, or the end of a backoff. */
+type Pause = 'change' | 'syncs' | 'backoff'
 
 const SHORTEST_BACKOFF_MS = 20
 /** The shortest backoff after a fetch fails for one partition. It is short because the usual cause passes quickly: the
@@ -53,20 +62,27 @@ export class ReplicaFetcher {
   readonly #denials: PeerDenials
   readonly #entries = new Map<string, Entry>()
   /** Partitions whose fetch parameters may have changed, and have to be updated in the fetch session. */
-  readonly #changed = new Set<Entry>()
+  #changed = new Set<Entry>()
   readonly #backingOff = new Set<Entry>()
-  readonly #busy = new Set<Entry>()
+  #busyCount = 0
   /** Partitions for which the current fetch asks for 0 bytes, because their disk is full. These partitions are removed
    *  from the session after the response. */
   readonly #short = new Set<Entry>()
-  /** Partitions of the last response whose records are not synced yet. The next fetch waits briefly for those syncs. */
-  readonly #round = new Set<Entry>()
+  /** Counts the responses. */
+  #round = 1
+  /** The number of partitions in the last response whose records are not synced yet. */
+  #unsyncedCount = 0
+  /** Keeps the pooled memory of a response from being reused while it is applied. The log itself holds the memory of the
+   *  records that it has appended. */
+  readonly #holds = new Holds()
+  readonly #deadlines: Deadlines
   readonly #session = new ReplicaSession()
   readonly #leader: LeaderLink
   readonly #throttling: ReplicaThrottling<Entry>
   #failures = 0
   #retriesNow = false
-  #wake: (() => void) | null = null
+  #pause: Pause | null = null
+  #pauseEnd: Deadline | null = null
   #isRunning = false
   #isStopped = false
 
@@ -75,6 +91,7 @@ export class ReplicaFetcher {
     this.#denials = new PeerDenials(options)
     this.leaderId = options.leaderId
     this.#leader = new LeaderLink(options)
+    this.#deadlines = new Deadlines(options.clock, 1)
     this.#throttling = new ReplicaThrottling(options)
   }
 
@@ -99,7 +116,9 @@ export class ReplicaFetcher {
       highWatermark: INT64_MAX,
       backoffFailures: 0,
       retryAtMs: 0,
-      isLocating: false
+      isLocating: false,
+      isBusy: false,
+      round: 0
     }
     this.#entries.set(key, entry)
     following.onChange = () => this.#refresh(entry)
@@ -110,7 +129,7 @@ export class ReplicaFetcher {
     this.#isRunning = true
     // The first fetch is prepared at the end of the turn, so that it includes all partitions that are added in this
     // turn.
-    this.#o.clock.endOfTurn(() => void this.#run())
+    this.#o.clock.endOfTurn(this.#fetch)
   }
 
   unfollow(partition: Partition): void {
@@ -119,10 +138,11 @@ export class ReplicaFetcher {
     if (entry?.partition !== partition) return
     this.#entries.delete(key)
     entry.following.onChange = () => {}
-    for (const set of [this.#changed, this.#backingOff, this.#busy, this.#short, this.#round]) set.delete(entry)
+    for (const set of [this.#changed, this.#backingOff, this.#short]) set.delete(entry)
+    this.#setBusy(entry, false)
     this.#throttling.delete(entry)
     this.#session.set(entry, null)
-    this.#wake?.()
+    this.#wake()
   }
 
   /** Retries the failed partitions at once, because the cause of their failure may be gone. */
@@ -132,7 +152,7 @@ export class ReplicaFetcher {
       this.#changed.add(entry)
     }
     this.#retriesNow = true
-    this.#wake?.()
+    this.#wake()
   }
 
   stop(): void {
@@ -140,37 +160,77 @@ export class ReplicaFetcher {
     for (const entry of this.#entries.values()) entry.following.onChange = () => {}
     this.#entries.clear()
     this.#leader.close()
-    this.#wake?.()
+    this.#deadlines.clear()
   }
 
-  async #run(): Promise<void> {
-    while (!this.#isStopped) {
-      const request = this.#prepare()
-      if (request === null) await this.#pause(this.#untilRetryMs(), () => this.#changed.size > 0)
-      else if (await this.#exchange(request)) await this.#pause(SYNC_ROUND_MS, () => this.#round.size === 0)
-      else
-        await this.#pause(
-          backoffMs(this.#failures, SHORTEST_BACKOFF_MS, this.#longestBackoffMs()),
-          () => this.#retriesNow
-        )
-      this.#retriesNow = false
+  /** Sends the next fetch. */
+  readonly #fetch = (): void => {
+    if (this.#isStopped) return
+    this.#retriesNow = false
+    const request = this.#prepare()
+    if (request === null) this.#wait('change', this.#untilRetryMs())
+    else this.#leader.fetch(request, this.#holds, this.#receiver)
+  }
+
+  readonly #receiver: FetchReceiver = {
+    answered: response => {
+      try {
+        const mayGoOn = this.#isStopped || this.#take(response)
+        this.#holds.letGo()
+        if (mayGoOn) this.#wait('syncs', SYNC_ROUND_MS)
+        else this.#backOff()
+      } catch (error) {
+        this.#receiver.failed(error)
+      }
+    },
+    interrupted: () => {
+      this.#holds.letGo()
+      this.#session.lost()
+      this.#wait('syncs', SYNC_ROUND_MS)
+    },
+    failed: error => {
+      this.#holds.letGo()
+      this.#session.lost()
+      if (this.#isStopped) return
+      if (this.#failures++ === 0) this.#o.logger.warn({ err: error, leaderId: this.leaderId }, 'replica-fetch-failing')
+      this.#backOff()
     }
   }
 
-  /** Resolves when `until` returns true, or after `limitMs`. */
-  #pause(limitMs: number, until: () => boolean): Promise<void> {
-    if (limitMs <= 0 || until() || this.#isStopped) return Promise.resolve()
-    return new Promise(resolve => {
-      const done = (): void => {
-        timer?.cancel()
-        this.#wake = null
-        resolve()
-      }
-      const timer = Number.isFinite(limitMs) ? this.#o.clock.after(limitMs, done) : null
-      this.#wake = () => {
-        if (until() || this.#isStopped) done()
-      }
-    })
+  #backOff(): void {
+    this.#wait('backoff', backoffMs(this.#failures, SHORTEST_BACKOFF_MS, this.#longestBackoffMs()))
+  }
+
+  /** Sends the next fetch when the reason for the pause is gone, or after `limitMs`. */
+  #wait(pause: Pause, limitMs: number): void {
+    if (this.#isStopped) return
+    this.#pause = pause
+    if (limitMs <= 0 || this.#isOver(pause)) this.#endPause()
+    else if (Number.isFinite(limitMs)) this.#pauseEnd = this.#deadlines.add(limitMs, this.#endPause)
+  }
+
+  #isOver(pause: Pause): boolean {
+    if (pause === 'syncs') return this.#unsyncedCount === 0
+    return pause === 'change' ? this.#changed.size > 0 : this.#retriesNow
+  }
+
+  #wake(): void {
+    if (this.#pause !== null && this.#isOver(this.#pause)) this.#endPause()
+  }
+
+  /** The fetch is sent at the end of the turn, so that it includes all changes of this turn. */
+  readonly #endPause = (): void => {
+    if (this.#pauseEnd !== null) this.#deadlines.cancel(this.#pauseEnd)
+    this.#pause = this.#pauseEnd = null
+    this.#o.clock.endOfTurn(this.#fetch)
+  }
+
+  #setBusy(entry: Entry, isBusy: boolean): void {
+    if (isBusy === entry.isBusy) return
+    entry.isBusy = isBusy
+    this.#busyCount += isBusy ? 1 : -1
+    if (entry.round === this.#round) this.#unsyncedCount--
+    entry.round = 0
   }
 
   /** Updates what to fetch for a partition. */
@@ -181,17 +241,12 @@ export class ReplicaFetcher {
       const waitMs = backoffMs(entry.backoffFailures, SHORTEST_PARTITION_BACKOFF_MS, this.#longestBackoffMs())
       entry.retryAtMs = entry.backoffFailures === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
     }
-    const isBusy = following.status !== 'offline' && following.position() === null
-    if (isBusy) this.#busy.add(entry)
-    else {
-      this.#busy.delete(entry)
-      this.#round.delete(entry)
-    }
+    this.#setBusy(entry, following.status !== 'offline' && following.position() === null)
     if (entry.retryAtMs > 0) this.#backingOff.add(entry)
     else this.#backingOff.delete(entry)
     this.#changed.add(entry)
     if (following.status === 'locating' && !entry.isLocating) void this.#locate(entry, following)
-    this.#wake?.()
+    this.#wake()
   }
 
   /** Returns the next fetch, or null if there is nothing to fetch. */
@@ -220,7 +275,10 @@ export class ReplicaFetcher {
       minBytes: config.get('replica.fetch.min.bytes'),
       maxBytes: config.get('replica.fetch.response.max.bytes'),
       isolationLevel: 0,
-      ...this.#session.request(),
+      sessionId: this.#session.id,
+      sessionEpoch: this.#session.epoch,
+      topics: this.#session.takeTopics(),
+      forgottenTopicsData: this.#session.takeForgotten(),
       rackId: ''
     }
   }
@@ -233,7 +291,7 @@ export class ReplicaFetcher {
     const wantedBytes = Math.max(1, config.get('replica.fetch.max.bytes'))
     const servesConsumers = selectsReplicas(config.get('replica.selector.class'))
     this.#throttling.admit(this.#changed, wantedBytes)
-    this.#short.clear()
+    if (this.#short.size > 0) this.#short.clear()
     for (const entry of this.#changed) {
       const allowedBytes = this.#throttling.allowedBytes(entry, wantedBytes)
       const position = entry.retryAtMs > 0 || allowedBytes === 0 ? null : entry.following.position()
@@ -247,7 +305,7 @@ export class ReplicaFetcher {
       if (servesConsumers) entry.highWatermark = entry.following.highWatermark
       this.#session.set(entry, position)
     }
-    this.#changed.clear()
+    this.#changed = new Set()
   }
 
   /** Stops fetching records until there is space again. Meanwhile the replica falls behind and leaves the in-sync
@@ -260,7 +318,7 @@ export class ReplicaFetcher {
 
   #maxWaitMs(): number {
     const longest = this.#o.config.get('replica.fetch.wait.max.ms')
-    const limit = this.#busy.size > 0 ? Math.min(longest, SHORT_WAIT_MS) : longest
+    const limit = this.#busyCount > 0 ? Math.min(longest, SHORT_WAIT_MS) : longest
     return Math.max(0, Math.min(limit, Math.ceil(this.#untilRetryMs())))
   }
 
@@ -274,31 +332,7 @@ export class ReplicaFetcher {
     return this.#o.config.get('replica.fetch.backoff.ms')
   }
 
-  /** Sends a fetch and applies the response. Returns false if there has to be a pause before the next fetch. */
-  async #exchange(request: RequestDraft<typeof fetch>): Promise<boolean> {
-    const holds = new Holds()
-    try {
-      const response = await this.#leader.fetch(request, holds)
-      if (response !== null) return this.#isStopped || this.#take(response)
-      this.#session.lost()
-      return true
-    } catch (error) {
-      this.#session.lost()
-      return this.#isStopped || this.#failed(error)
-    } finally {
-      // The response is not needed any more, so its pooled memory is released. The log itself holds the memory of the
-      // records that it has appended.
-      holds.letGo()
-    }
-  }
-
-  #failed(error: unknown): false {
-    const { leaderId } = this
-    if (this.#failures === 0) this.#o.logger.warn({ err: error, leaderId }, 'replica-fetch-failing')
-    this.#failures++
-    return false
-  }
-
+  /** Applies a response. Returns false if there has to be a backoff before the next fetch. */
   #take({ errorCode, sessionId, responses }: ResponseOf<typeof fetch>): boolean {
     if (errorCode !== ErrorCode.NONE) {
       this.#session.refused(errorCode)
@@ -310,21 +344,26 @@ export class ReplicaFetcher {
     if (this.#failures > 0) this.#o.logger.info({ leaderId: this.leaderId }, 'replica-fetch-recovered')
     this.#failures = 0
     this.#session.answered(sessionId)
-    this.#round.clear()
+    this.#round++
+    this.#unsyncedCount = 0
     for (const { topicId, partitions } of responses) {
       for (const answer of partitions) {
+        const bytes = answer.records?.length ?? 0
+        this.#o.onFetched?.(bytes)
         const entry = this.#entries.get(keyOf(topicId, answer.partitionIndex))
         if (!entry?.sent) continue
         this.#denials.note('Fetch', answer.errorCode, this.leaderId)
         // If there is no disk space, the records are dropped. The other fields of the response are still applied,
         // because the leader's high watermark, its log start offset or a truncation may free disk space.
-        const isDropped = entry.following.isShortOfRoom && (answer.records?.length ?? 0) > 0
+        const isDropped = bytes > 0 && entry.following.isShortOfRoom
         entry.following.answered(entry.sent, isDropped ? { ...answer, records: null } : answer)
         this.#throttling.answered(entry, answer)
         this.#refresh(entry)
-        if (sessionId === 0 && (answer.records?.length ?? 0) > 0) this.#moveToEnd(entry)
+        if (sessionId === 0 && bytes > 0) this.#moveToEnd(entry)
         if (isDropped) this.#waitForRoom(entry)
-        if (this.#busy.has(entry) && !this.#throttling.isThrottled(entry)) this.#round.add(entry)
+        if (!entry.isBusy || entry.round === this.#round || this.#throttling.isThrottled(entry)) continue
+        entry.round = this.#round
+        this.#unsyncedCount++
       }
     }
     for (const entry of this.#short) this.#waitForRoom(entry)

@@ -17,6 +17,8 @@ export interface ReplicationOptions {
   readonly brokerEpoch: () => number
   /** Opens a connection to the broker's inter-broker endpoint according to the current metadata. */
   readonly openLink: (brokerId: number) => ReplicaLink
+  /** Called with the size of the records that a fetch has returned for one partition. */
+  readonly onFetched?: (bytes: number) => void
   /** Limits what this broker fetches for replicas that are out of sync. */
   readonly throttle: ReplicationThrottle
   /** Sends the request to the active controller (broker/controller/channel.ts). */
@@ -33,6 +35,7 @@ export interface ReplicaFetchersOptions {
   readonly brokerEpoch: () => number
   /** Opens a connection to the broker's inter-broker endpoint according to the current metadata. */
   readonly openLink: (brokerId: BrokerId) => ReplicaLink
+  readonly onFetched?: ReplicationOptions['onFetched']
   readonly throttle: ReplicationThrottle
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -88,10 +91,11 @@ export class ReplicaFetchers {
     const key = `${leaderId}/${index % this.#o.config.get('num.replica.fetchers')}`
     const known = this.#fetchers.get(key)
     if (known) return known
-    const { nodeId, brokerEpoch, openLink, throttle, config, clock, logger } = this.#o
+    const { nodeId, brokerEpoch, openLink, onFetched, throttle, config, clock, logger } = this.#o
     const fetcher = new ReplicaFetcher({
       nodeId,
       brokerEpoch,
+      onFetched,
       throttle,
       config,
       clock,

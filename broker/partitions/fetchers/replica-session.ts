@@ -22,12 +22,24 @@ export interface SessionMember {
   highWatermark: number
 }
 
+type PartitionRequest = NonNullable<NonNullable<RequestDraft<typeof fetch>['topics']>[number]['partitions']>[number]
+
+interface TopicRequest {
+  readonly topicId: Uuid
+  readonly partitions: PartitionRequest[]
+}
+
+interface ForgottenTopic {
+  readonly topicId: Uuid
+  readonly partitions: number[]
+}
+
 export class ReplicaSession {
   #id = 0
   #epoch = 0
   readonly #members = new Set<SessionMember>()
   /** Partitions to be included in the next request. */
-  readonly #named = new Set<SessionMember>()
+  #named = new Set<SessionMember>()
   readonly #gone = new Map<string, { topicId: Uuid; index: number }>()
 
   /** The number of partitions in the session. */
@@ -51,8 +63,10 @@ export class ReplicaSession {
       this.#gone.set(keyOf(member), { topicId: member.topicId, index: member.index })
       return
     }
-    this.#members.add(member)
-    this.#gone.delete(keyOf(member))
+    if (sent === null) {
+      this.#members.add(member)
+      this.#gone.delete(keyOf(member))
+    }
     if (sent === null || !isSame(sent, position)) this.#named.add(member)
   }
 
@@ -65,24 +79,38 @@ export class ReplicaSession {
     this.#gone.clear()
   }
 
-  /** The session fields of the next request. */
-  request(): Pick<RequestDraft<typeof fetch>, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'> {
-    const groups = this.isFull ? inOrder(this.#named) : byTopic(this.#named)
-    const topics = groups.map(([topicId, members]) => ({
-      topicId,
-      partitions: members.map(({ index, sent, maxBytes: partitionMaxBytes, highWatermark }) => {
-        const { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset } = sent as FetchPosition
-        const position = { fetchOffset, lastFetchedEpoch, logStartOffset, partitionMaxBytes, highWatermark }
-        return { partition: index, currentLeaderEpoch: leaderEpoch, ...position }
-      })
-    }))
-    const forgottenTopicsData = byTopic(this.#gone.values()).map(([topicId, gone]) => ({
-      topicId,
-      partitions: gone.map(each => each.index)
-    }))
-    this.#named.clear()
+  get id(): number {
+    return this.#id
+  }
+
+  get epoch(): number {
+    return this.#epoch
+  }
+
+  /** The new and changed partitions, for the next request. */
+  takeTopics(): TopicRequest[] {
+    const topics: TopicRequest[] = []
+    for (const member of this.isFull || this.#named.size < 3 ? this.#named : byTopic(this.#named)) {
+      const last = topics.at(-1)
+      if (last?.topicId === member.topicId) last.partitions.push(partitionRequest(member))
+      else topics.push({ topicId: member.topicId, partitions: [partitionRequest(member)] })
+    }
+    // `clear` is a call into the runtime of V8, and takes several times as long.
+    this.#named = new Set()
+    return topics
+  }
+
+  /** The removed partitions, for the next request. */
+  takeForgotten(): ForgottenTopic[] {
+    const topics: ForgottenTopic[] = []
+    if (this.#gone.size === 0) return topics
+    for (const { topicId, index } of byTopic(this.#gone.values())) {
+      const last = topics.at(-1)
+      if (last?.topicId === topicId) last.partitions.push(index)
+      else topics.push({ topicId, partitions: [index] })
+    }
     this.#gone.clear()
-    return { sessionId: this.#id, sessionEpoch: this.#epoch, topics, forgottenTopicsData }
+    return topics
   }
 
   /** Called when the leader has responded. If `sessionId` is 0, the leader keeps no session. */
@@ -103,26 +131,31 @@ export class ReplicaSession {
   }
 }
 
-/** Groups partitions by topic without reordering them, because the leader serves a full fetch in request order. A topic
- *  can therefore appear in several groups. */
-function inOrder(members: Iterable<SessionMember>): [Uuid, SessionMember[]][] {
-  const groups: [Uuid, SessionMember[]][] = []
-  for (const each of members) {
-    const last = groups.at(-1)
-    if (last?.[0] === each.topicId) last[1].push(each)
-    else groups.push([each.topicId, [each]])
+function partitionRequest({ index, sent, maxBytes, highWatermark }: SessionMember): PartitionRequest {
+  const { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset } = sent as FetchPosition
+  return {
+    partition: index,
+    currentLeaderEpoch: leaderEpoch,
+    fetchOffset,
+    lastFetchedEpoch,
+    logStartOffset,
+    partitionMaxBytes: maxBytes,
+    highWatermark
   }
-  return groups
 }
 
-function byTopic<T extends { readonly topicId: Uuid }>(members: Iterable<T>): [Uuid, T[]][] {
+/** Puts the partitions of each topic next to each other. A full fetch is not sorted like this, because the leader serves
+ *  it in the order of the request. A topic can then appear several times. */
+function byTopic<T extends { readonly topicId: Uuid }>(members: Iterable<T>): T[] {
   const topics = new Map<Uuid, T[]>()
   for (const each of members) {
     const others = topics.get(each.topicId)
     if (others) others.push(each)
     else topics.set(each.topicId, [each])
   }
-  return [...topics]
+  const sorted: T[] = []
+  for (const ofTopic of topics.values()) for (const each of ofTopic) sorted.push(each)
+  return sorted
 }
 
 function keyOf({ topicId, index }: { readonly topicId: Uuid; readonly index: number }): string {

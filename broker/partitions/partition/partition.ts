@@ -163,7 +163,8 @@ export class Partition {
   /** Called for each fetch of a follower. The follower has synced everything before the fetch offset, and its log
    *  agrees with this log up to there. */
   followerFetched(fetched: Omit<Extract<Input, { kind: 'fetched' }>, 'kind' | 'nowMs'>): void {
-    this.#step({ kind: 'fetched', ...fetched, nowMs: this.#o.lagMs() })
+    const { by, from, logStartOffset, brokerEpoch, takesRecords } = fetched
+    this.#step({ kind: 'fetched', by, from, logStartOffset, brokerEpoch, takesRecords, nowMs: this.#o.lagMs() })
     if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
   }
 
@@ -199,14 +200,15 @@ export class Partition {
     this.#endRole(role.leaderEpoch, this.#o.nodeId)
     this.log.epochs.assign(role.leaderEpoch, this.log.logEndOffset)
     this.#leader = lead({
-      ...role,
       nodeId: this.#o.nodeId,
       minInsyncReplicas: Math.min(this.log.config.minInsyncReplicas, role.minIsrMax),
       logStartOffset: this.log.logStartOffset,
       logEndOffset: this.log.logEndOffset,
       syncedEndOffset: this.log.syncedEndOffset,
       highWatermark: this.#highWatermark,
-      nowMs
+      nowMs,
+      // V8 builds the object several times as fast if no property follows the spread.
+      ...role
     })
     // If this broker also led the previous epoch, it still has all appended records and will acknowledge them, so
     // pending Produce requests need not fail.

@@ -7,12 +7,12 @@ import { Channel, type ChannelOptions } from '../../../broker/controller/channel
 import { FrameReader } from '../../../broker/net/frames.ts'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
-import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { envelope } from '../../../protocol/messages/envelope.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 
 interface Asked {
   readonly apiKey: number
@@ -54,14 +54,7 @@ async function controllerPeer() {
 test('a slow CreateTopics request does not close the connection that other forwarded requests use', async t => {
   const peer = await controllerPeer()
   t.teardown(peer.stop)
-  const timers = new Map<() => void, number>()
-  const clock: Clock = {
-    ...systemClock,
-    after(ms, fn) {
-      timers.set(fn, ms)
-      return { cancel: () => timers.delete(fn) }
-    }
-  }
+  const clock = new RealTurnsClock()
   const settings = { offsetsPartitions: 1, offsetsReplicationFactor: 1, offsetsSegmentBytes: 1, expectedMachines: 3 }
   const metadataLog = { hasEnded: false, voters: [1, 2], onLeaderChange: () => () => {} }
   const channel = new Channel({
@@ -92,9 +85,7 @@ test('a slow CreateTopics request does not close the connection that other forwa
     peer.asked.map(({ apiKey }) => apiKey),
     [envelope.key, createTopics.key]
   )
-  const late = [...timers].filter(([, ms]) => ms <= 2000)
-  t.equal(late.length, 1)
-  for (const [fire] of late) fire()
+  clock.advance(2000)
   const [first, second] = peer.asked as [Asked, Asked]
   await once(second.socket, 'close')
   if (first.socket.destroyed) return t.fail("the request was sent on the connection of the other clients' requests")

@@ -10,6 +10,7 @@ import { type LinkEnd, PeerLink, probe, probeProcess } from '../../../broker/net
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 
 /** Listens on a real port. Answers each Heartbeat request with the request's generation id as the error code. If the
@@ -42,25 +43,6 @@ async function peer(onOdd: (generation: number, socket: Socket) => void = () => 
   return { address, sockets, stop }
 }
 
-/** A clock whose timers fire only when the test calls `fire`. */
-function handClock() {
-  const timers = new Set<() => void>()
-  const clock: Clock = {
-    ...systemClock,
-    after(_ms, fn) {
-      timers.add(fn)
-      return { cancel: () => timers.delete(fn) }
-    }
-  }
-  /** Fires the oldest timer. */
-  const fire = () => {
-    const [first] = timers
-    timers.delete(first as () => void)
-    first?.()
-  }
-  return { clock, timers, fire }
-}
-
 function linkTo(t: Test, address: () => Address | null, clock: Clock = systemClock) {
   const ends: LinkEnd[] = []
   const onDown = (how: LinkEnd) => ends.push(how)
@@ -82,7 +64,7 @@ function linkTo(t: Test, address: () => Address | null, clock: Clock = systemClo
 
 test('requests to another node are pipelined over one connection, which opens when needed', async t => {
   const server = await peer()
-  const { clock, timers } = handClock()
+  const clock = new TestClock()
   const { link, ends, ask } = linkTo(t, () => server.address, clock)
   t.equal(server.sockets.size, 0)
   t.notOk(link.isConnected)
@@ -93,8 +75,11 @@ test('requests to another node are pipelined over one connection, which opens wh
   )
   t.ok(link.isConnected)
   t.equal(server.sockets.size, 1)
-  t.equal(timers.size, 0, 'no timer remains')
+  clock.advance(60_000)
+  t.ok(link.isConnected, 'an answered request has no time limit')
+  await ask(1)
   link.close()
+  t.equal(clock.timerCount, 0, 'no timer remains')
   t.strictSame(ends, [], 'closing the connection ourselves is not reported')
   await t.rejects(ask(1), { code: 'ERR_CLOSED' })
   await server.stop()
@@ -137,20 +122,20 @@ test('requests to a node fail while its address is unknown or refuses connection
 
 test('if a request times out, its connection is closed, and all other requests on the connection fail', async t => {
   const server = await peer(() => {})
-  const { clock, fire } = handClock()
+  const clock = new TestClock()
   const { link, ends, ask } = linkTo(t, () => server.address, clock)
   await ask(1)
   const late = ask(1000)
   const beside = ask(2)
-  fire()
+  clock.advance(5000)
   await t.rejects(late, { code: 'ERR_TIMEOUT', message: /Heartbeat/i })
   await t.rejects(beside, { code: 'ERR_DISCONNECTED' })
   t.strictSame(ends, ['silent'])
   t.notOk(link.isConnected)
   t.equal((await ask(5)).errorCode, 5, 'the next request uses a new connection')
-  const held = handClock()
-  const answer = probe({ ...nodeNetwork, connect: () => new net.Socket() }, held.clock, server.address, 100)
-  held.fire()
+  const held = new TestClock()
+  const answer = probe({ ...nodeNetwork, connect: () => new net.Socket() }, held, server.address, 100)
+  held.advance(100)
   t.equal(await answer, 'silent')
   const broken = () => {
     const socket = new net.Socket()

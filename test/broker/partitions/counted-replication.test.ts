@@ -2,8 +2,6 @@
 import { test } from 'tap'
 import { countedReplication } from '../../../broker/partitions/counted-replication.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
-import { fetch } from '../../../protocol/messages/fetch.ts'
-import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 
 const metadata = {
@@ -13,7 +11,6 @@ const metadata = {
 
 test('metrics count the bytes fetched by followers and the accepted changes of in-sync sets', async t => {
   const measures = new Measures()
-  const fetched = { responses: [{ partitions: [{ records: Buffer.alloc(70) }, { records: null }] }] }
   const answers = [
     { partitionIndex: 0, errorCode: 0, isr: [1] },
     { partitionIndex: 1, errorCode: 0, isr: [1, 2, 3] },
@@ -23,13 +20,10 @@ test('metrics count the bytes fetched by followers and the accepted changes of i
   const replication = countedReplication(measures, metadata, {
     throttle: {} as never,
     brokerEpoch: () => 1,
-    openLink: () => ({ send: async api => (api.key === fetch.key ? fetched : { topics: [] }) as never, close() {} }),
+    openLink: () => ({}) as never,
     alterPartition: async () => ({ topics: [{ topicId: 'a', partitions: answers }] }) as never
   })
-  const link = replication.openLink(2)
-  await link.send(fetch, 18, {})
-  await link.send(fetch, 18, {})
-  await link.send(listOffsets, 7, {})
+  for (const bytes of [70, 0, 70]) replication.onFetched?.(bytes)
   t.equal(measures.replicationBytesIn, 140)
   const partitions = answers.map(({ partitionIndex }) => ({ partitionIndex }))
   await replication.alterPartition({ topics: [{ topicId: 'a', partitions }] })

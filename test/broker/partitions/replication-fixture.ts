@@ -66,6 +66,7 @@ export class Node {
   readonly held = new HeldSyncs()
   disk = new MemoryFiles()
   clock = new RealTurnsClock(1_000)
+  fetchedBytes = 0
   brokerEpoch = -1
   /** If true, this broker receives no new metadata. */
   isDeaf = false
@@ -120,6 +121,9 @@ export class Node {
         brokerEpoch: () => this.brokerEpoch,
         throttle: new ReplicationThrottle('follower', throttled),
         openLink: to => this.#open(to),
+        onFetched: bytes => {
+          this.fetchedBytes += bytes
+        },
         alterPartition: request => this.cluster.alterPartition(this, request)
       }
     })

@@ -17,6 +17,8 @@ test('an acknowledged record is synced on every in-sync replica', async t => {
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   shows(t, await one.produce('x'), { errorCode: 0, baseOffset: 0 })
   for (const node of cluster.nodes) t.equal(node.partition().log.durableEndOffset, 1)
+  const { sizeInBytes } = one.partition().log
+  t.strictSame([one.fetchedBytes, two.fetchedBytes, three.fetchedBytes], [0, sizeInBytes, sizeInBytes])
   two.held.path = '/a-0/'
   let acked = false
   const waiting = one.produce('y').then(response => {
