@@ -14,7 +14,6 @@ import type { AddRoutes } from './http/server.ts'
 import { recordLags } from './metrics/lag-recorder.ts'
 import { hostGateway } from './net/host-gateway.ts'
 import { keepingAlive, systemClock } from './runtime/clock.ts'
-import { optimizeEarly, whenBusy } from './runtime/early-optimization.ts'
 import { keepHeapHeadroom, keepQuietHeapSmall } from './runtime/heap-headroom.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
@@ -123,10 +122,8 @@ async function runBroker(
       process.stdout.write(`${http.hasMore ? `  console ${address}\n` : ''}  http    ${address}/readyz\n`)
     }
     keepQuietHeapSmall()
-    const busy = whenBusy(systemClock, () => broker.services.measures.requestCount, optimizeEarly)
     const lags = recordLags(broker.services)
     const why = await ended
-    busy.cancel()
     lags.cancel()
     if (why !== null) {
       await giveUp(broker, logger)

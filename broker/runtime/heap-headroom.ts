@@ -2,7 +2,8 @@
 // buffers allocated since the last one together reach a limit, which is a multiple of the live objects. A broker has
 // only about 20 MB of live objects, so a few megabytes of short-lived buffers reach that limit. With compressed batches,
 // those collections would take a third of the CPU. This room costs tens of megabytes, so a broker with little traffic
-// does without it, and also keeps its young generation small.
+// does without it, and also keeps its young generation small. A broker that needs the room also gets its code optimized
+// sooner.
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 
 const MIB = 1024 * 1024
@@ -22,12 +23,17 @@ export function growthPercent(liveBytes: number): number {
 }
 
 /** What collections add to the pressure. A young generation with room is collected that much less often. */
-const WEIGHTS = { young: 1, youngWithRoom: 32, full: 30 }
-const RELIEF_PER_SECOND = 20
-const PRESSURE_MAX = 70
+const WEIGHTS = { young: 1, youngWithRoom: 16, full: 10 }
+/** With more collections of a small young generation than this, the small heap costs a tenth of the processor time. */
+const RELIEF_PER_SECOND = 7
+const PRESSURE_MAX = 20
 const QUIET_MS = 60_000
 /** A small young generation would save little beside more live objects than this. */
 const SMALL_HEAP_BYTES = 48 * MIB
+/** The bytes of bytecode that a function runs between two of V8's decisions about optimizing it. A request passes through
+ *  hundreds of short functions. With V8's default of 67,584, most of them would stay slow for minutes at a thousand
+ *  requests a second. Only Node 20 has this flag; later versions have a quicker compiler for such functions. */
+const INTERRUPT_BUDGET = 4000
 
 /** Decides from the frequency of garbage collections whether the heap needs room. */
 export class HeapPressure {
@@ -54,6 +60,7 @@ let pressure: HeapPressure | null = null
 let liveBytes = 0
 let currentPercent = 0
 let isSmall = false
+let optimizesEarly = false
 
 /** Adjusts the limit after each full collection. This affects the whole process, so a broker that is embedded in
  *  another program must not call it. A value on Node's command line takes precedence. */
@@ -95,6 +102,10 @@ function setFlags(): void {
   const percent = wantsSmall ? PERCENT_SMALL : growthPercent(liveBytes)
   if (percent !== currentPercent) setFlagsFromString(`--heap-growing-percent=${percent}`)
   currentPercent = percent
+  if (pressure?.needsRoom && !optimizesEarly) {
+    optimizesEarly = true
+    if (process.versions.v8.startsWith('11.3.')) setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`)
+  }
   if (wantsSmall === isSmall) return
   isSmall = wantsSmall
   // With this flag, the next full collection shrinks the young generation. The factor 1 keeps it from growing again.

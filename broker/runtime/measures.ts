@@ -99,13 +99,6 @@ export class Measures {
     return { recordsIn, bytesIn, bytesOut, produceCounts: [...(this.requests.get('Produce')?.total.counts ?? [])] }
   })
 
-  /** The number of requests that were answered. */
-  get requestCount(): number {
-    let count = 0
-    for (const { total } of this.requests.values()) count += total.count
-    return count
-  }
-
   timesOf(api: string): RequestTimes {
     let times = this.requests.get(api)
     if (times === undefined) {

@@ -1,5 +1,5 @@
 // The growth that is chosen for a heap, and its effect on V8's full collections in a separate process.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { test } from 'tap'
 import { growthPercent, HeapPressure } from '../../../broker/runtime/heap-headroom.ts'
 
@@ -56,7 +56,7 @@ test('the heap needs room while collections are frequent, and for a minute after
     return pressure.needsRoom
   }
   t.strictSame(
-    [after(600, 10), after(1, 100), after(600, 1), after(50, 0.2), after(20, 0.2)],
+    [after(600, 6), after(3, 15), after(600, 1), after(50, 0.2), after(20, 0.2)],
     [false, true, true, true, false]
   )
   t.strictSame([after(600, 0.2, true), after(2, 2, true)], [false, true])
@@ -78,6 +78,6 @@ test('the young generation stays small while collections are rare, and grows whe
     for (let n = 0; n < 2000 && young() <= 2 * before; n++) allocate(), await new Promise(setImmediate)
     console.log(quiet <= 2 * before, young() > 2 * before)`
   const env = { ...process.env, NODE_OPTIONS: '', FORCE_COLOR: '0' }
-  const output = execFileSync(process.execPath, ['--input-type=module', '--eval', source], { env, encoding: 'utf8' })
-  t.equal(output.trim(), 'true true')
+  const ran = spawnSync(process.execPath, ['--input-type=module', '--eval', source], { env, encoding: 'utf8' })
+  t.strictSame([ran.stdout.trim(), ran.stderr], ['true true', ''], 'and V8 knows all flags')
 })
