@@ -33,7 +33,7 @@ export function partitionChange(
   const assigned = withDirectories(partition, whole)
   const change = changePartition(
     partition,
-    { election, ...whole },
+    { ...whole, election },
     {
       mayLead: id => isLive(id) && isOnline(image, assigned, id),
       minIsr: minIsrOf(image, configs, rules),
