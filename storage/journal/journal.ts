@@ -15,7 +15,9 @@ import { JournalFile } from './journal-file.ts'
 /** A commit takes no further logs once it has this size. */
 const COMMIT_BYTES = 1024 * 1024
 /** The sync of a larger commit takes long enough to be worth a thread. */
-const BLOCKING_BYTES_MAX = 96 * 1024
+const BLOCKING_BYTES_MAX = 30 * 1024
+/** How long a commit waits for a turn of the event loop without an append. */
+const COLLECT_MS = 1
 /** The journal uses at most this share of its disk, because retention cannot reclaim the space. */
 const DISK_SHARE = 0.01
 /** A log with this many bytes in the journal syncs its segments without waiting for the file to be full. A commit waits
@@ -163,15 +165,25 @@ export class Journal {
     this.#background = null
   }
 
-  /** Before a sync blocks, followers get the new batches, so that their syncs run at the same time. The sockets are
-   *  read once more, so that the sync covers what has arrived in the meantime. */
   #schedule(): void {
     if (this.#isBusy) return
     this.#isBusy = true
     const { clock, blockingSyncs } = this.#o
     this.#mayBlock = blockingSyncs?.isAllowed === true
-    if (this.#mayBlock && clock.nextTurn) clock.nextTurn(this.#commit)
+    if (this.#mayBlock && clock.nextTurn) clock.endOfTurn(() => this.#collect(clock.monotonicMs() + COLLECT_MS))
     else clock.endOfTurn(this.#commit)
+  }
+
+  /** A sync blocks only after a turn of the event loop that has brought no further append. By then followers have the
+   *  batches, so their syncs run at the same time, and clients that were answered together share one sync again. If
+   *  appends keep coming, the loop has other work, and the sync gets a thread. */
+  #collect(untilMs: number): void {
+    const { clock } = this.#o
+    const before = this.copiedBytes
+    if (before > BLOCKING_BYTES_MAX || clock.monotonicMs() >= untilMs) {
+      this.#mayBlock = false
+      this.#commit()
+    } else clock.nextTurn?.(() => (this.copiedBytes > before ? this.#collect(untilMs) : this.#commit()))
   }
 
   readonly #commit = (): void => {

@@ -48,6 +48,29 @@ test('a commit blocks only if it is small, and the catalog and the disk allow it
   t.equal(await blocks(true, true, 30_000), false)
 })
 
+test('a commit blocks after a turn without an append, and takes a thread if appends keep coming', async t => {
+  const [machine, log] = (await Machine.withLogs(1, { mayBlockOnSync: true })) as [Machine, Log]
+  const nextTurn: (() => void)[] = []
+  Object.assign(machine.clock, { nextTurn: (fn: () => void) => nextTurn.push(fn) })
+  machine.maySyncBlock = () => true
+  const syncedAfterTurn = async (value: string | null, ms = 0): Promise<number> => {
+    const due = nextTurn.splice(0)
+    machine.clock.ms += ms
+    if (value !== null) await machine.append([log], value)
+    for (const fn of due) fn()
+    await machine.agenda.drain()
+    return log.syncedEndOffset
+  }
+  const inPool = t.capture(machine.files, 'fdatasync', machine.files.fdatasync)
+  const ends: number[] = []
+  for (const value of ['a', 'b', 'c', null]) ends.push(await syncedAfterTurn(value))
+  t.strictSame([ends.splice(0), inPool().length], [[2, 2, 2, 5], 0], 'until a turn without an append')
+  for (const value of ['d', 'e', 'f']) ends.push(await syncedAfterTurn(value, 0.5))
+  t.strictSame([ends.splice(0), inPool().length], [[5, 5, 8], 1], 'or for a millisecond')
+  for (const value of ['g', 'h'.repeat(31_000)]) ends.push(await syncedAfterTurn(value))
+  t.strictSame([ends, inPool().length], [[8, 10], 1], 'or until the commit is large')
+})
+
 test('a node with several directories never blocks', async t => {
   const asksDisk = async (logDirectories: string[]): Promise<boolean> => {
     const machine = new Machine({ mayBlockOnSync: true })
