@@ -81,7 +81,7 @@ function runDue(): void {
   try {
     runRounds()
     if (lateCount === 0) return
-    due = due.length === 0 ? dueNextTurn.splice(0, lateCount) : due.concat(dueNextTurn.splice(0, lateCount))
+    due = due.concat(dueNextTurn.splice(0, lateCount))
     runRounds()
   } finally {
     isScheduled = false

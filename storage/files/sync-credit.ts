@@ -12,6 +12,10 @@ const CREDIT_MS_MAX = 100
 /** After a stall of the disk, thousands of syncs have to be quick again. */
 const DEBT_MS_MAX = 5000
 
+function creditFor(ms: number): number {
+  return ms < QUICK_MS ? 2 * QUICK_MS - ms : QUICK_MS - ms
+}
+
 export class SyncCredit {
   #creditMs = -FIRST_DEBT_MS
 
@@ -20,12 +24,12 @@ export class SyncCredit {
   }
 
   blocked(ms: number): void {
-    this.#add(ms < QUICK_MS ? 2 * QUICK_MS - ms : QUICK_MS - ms)
+    this.#add(creditFor(ms))
   }
 
   /** A slow sync in the thread pool costs nothing, because its time includes the wait for a busy event loop. */
   ranInPool(ms: number): void {
-    if (ms < QUICK_MS) this.#add(2 * QUICK_MS - ms)
+    this.#add(Math.max(0, creditFor(ms)))
   }
 
   #add(ms: number): void {
