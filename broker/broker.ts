@@ -27,6 +27,7 @@ import type { Logger } from './runtime/logger.ts'
 import { type FirstUser, parseFirstUsers } from './security/first-users.ts'
 import { Security } from './security/security.ts'
 import { assemble, type Running } from './startup/assemble.ts'
+import { checkSeveralBrokers } from './startup/check-data.ts'
 import { reportFailedDirectories } from './startup/failed-directories.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
@@ -218,6 +219,7 @@ async function startBehind(
     return running
   } catch (error) {
     running?.services.backup.stop()
+    running?.services.mirrors.stop()
     running?.services.tiering.close()
     running?.services.schemaChecks.close()
     await running?.services.schemas.close()
@@ -262,6 +264,7 @@ async function enter(
     return
   }
   checkTieredTopics(config, controller.metadata.image)
+  checkSeveralBrokers(config, controller.metadata.image, controller.metadataLog.voters)
   if (config.isController) {
     registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
   }
@@ -280,6 +283,7 @@ async function enter(
   await partitions.settled()
   running.services.tiering.start()
   running.services.backup.start()
+  running.services.mirrors.start()
   progress.stage = 'entered'
   logger.info(node, 'broker-started')
 }
@@ -292,6 +296,7 @@ async function leave(listeners: Listeners, running: Running): Promise<void> {
   await partitions.moves.stop()
   running.services.tiering.uploads.stop()
   running.services.backup.stop()
+  running.services.mirrors.stop()
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {
     await registration.stop()
@@ -326,6 +331,7 @@ function brokerOf(
       // Release the resources even if a step above has failed. If that step failed on a sync, `catalog.close` waits
       // until the failure of the affected log is recorded on disk.
       services.backup.stop()
+      services.mirrors.stop()
       services.tiering.close()
       channel.close()
       controller.stop()

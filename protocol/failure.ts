@@ -72,3 +72,9 @@ export function isFailure(error: unknown, code?: FailureCode): error is MoldauEr
   if (!(error instanceof Error) || error.name !== 'MoldauError') return false
   return code === undefined || (error as MoldauError).code === code
 }
+
+/** For `catch`: a MoldauError becomes null, and any other error is thrown again. */
+export function ignoreFailure(error: unknown): null {
+  if (!isFailure(error)) throw error
+  return null
+}

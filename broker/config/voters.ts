@@ -89,7 +89,8 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
     fail(texts, 'if the list has several controllers, each needs a listener named in controller.listener.names')
   // If a listener has the same host as this node's entry in the voter list, the listener must also have the entry's
   // port. If the hosts differ, the ports may differ too, because the host in the list may forward connections to the
-  // listener.
+  // listener. So may an address that the node advertises.
+  if (node.advertisedControllers.some(each => each.host === own.host && each.port === own.port)) return
   const misses = offered.every(each => each.port === 0 || (each.host === own.host && each.port !== own.port))
   if (misses) {
     const shown = offered.map(each => `${each.name}://${each.host}:${each.port}`).join(', ')

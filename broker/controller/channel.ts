@@ -3,6 +3,7 @@
 // the request is retried until it times out. Several connections (lanes) are used, because responses on one connection
 // arrive in order, and a slow topic creation must not delay a heartbeat. When a request times out, its connection is
 // closed, and the other requests on that connection are sent again.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { completed, decodeResponse, encodeRequest, encodeResponse } from '../../protocol/frame.ts'
@@ -14,13 +15,15 @@ import { brokerRegistration } from '../../protocol/messages/broker-registration.
 import { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { envelope } from '../../protocol/messages/envelope.ts'
+import { unregisterBroker } from '../../protocol/messages/unregister-broker.ts'
 import type { Api, RequestDraft, RequestOf, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { type AutoCreation, autoTopics } from '../../replication/controller/auto-create.ts'
+import { mayHaveOlderNodes } from '../../replication/controller/features.ts'
 import { decideAssignReplicasToDirs } from '../../replication/controller/replica-directories.ts'
 import { answerIn, envelopeOf } from '../net/envelopes.ts'
 import type { Network } from '../net/network.ts'
-import { PeerLink } from '../net/peers.ts'
+import { type Offers, PeerLink } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
@@ -87,6 +90,10 @@ export class Channel implements ControllerChannel {
     ]
   }
 
+  get controllerOffers(): Offers | null {
+    return this.#links.get('session')?.offers ?? null
+  }
+
   registerBroker(request: RequestDraft<typeof brokerRegistration>) {
     const { controller } = this.#o
     const local = (whole: RequestOf<typeof brokerRegistration>) => controller.registerBroker(whole, null)
@@ -103,6 +110,11 @@ export class Channel implements ControllerChannel {
     const { controller } = this.#o
     const local = (whole: RequestOf<typeof controllerRegistration>) => controller.registerController(whole)
     return this.#call({ api: controllerRegistration, version: 0, request, local, ...this.#sessionLimits() })
+  }
+
+  async unregisterOnce(): Promise<void> {
+    const { attemptMs } = this.#sessionLimits()
+    await this.#linkFor('session')?.send(unregisterBroker, 0, { brokerId: this.#o.nodeId }, attemptMs)
   }
 
   alterPartition(request: RequestDraft<typeof alterPartition>) {
@@ -300,7 +312,8 @@ export class Channel implements ControllerChannel {
     if (!link) {
       const address = () => controller.metadataLog.addresses.of(leaderId)
       const clientId = `broker-${nodeId}-${lane}`
-      link = new PeerLink({ network, clock, clientId, address, timeoutMs: requestTimeoutMs })
+      const mayBeOlder = () => mayHaveOlderNodes(controller.metadata.image)
+      link = new PeerLink({ network, clock, clientId, address, timeoutMs: requestTimeoutMs, mayBeOlder })
       this.#links.set(lane, link)
     }
     return link

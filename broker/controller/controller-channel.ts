@@ -3,12 +3,15 @@ import type { allocateProducerIds } from '../../protocol/messages/allocate-produ
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { Api, RequestDraft, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
+import type { Offers } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { RegistrationChannel } from './registration.ts'
 
 /** Requests to the active controller, which runs on this node or on another node. The promises reject with ERR_TIMEOUT
  *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */
 export interface ControllerChannel extends RegistrationChannel {
+  /** The versions of an active controller that may be older than this node. Null if they are not known. */
+  readonly controllerOffers: Offers | null
   /** The caller must wait for the response before it sends the next request. `brokerEpoch` is the epoch of this
    *  broker's registration. */
   alterPartition(request: RequestDraft<typeof alterPartition>): Promise<ResponseOf<typeof alterPartition>>

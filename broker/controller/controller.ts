@@ -1,6 +1,7 @@
 // The active controller, which runs on the leader of the quorum. It derives each decision from the newest metadata
 // image (replication/controller), appends the records of the decision, and responds when these records are committed
 // and applied on this node. The controller also watches the sessions of brokers.
+
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
@@ -42,6 +43,7 @@ import {
 } from '../../replication/controller/decision.ts'
 import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
 import { decideAllocateProducerIds, decideElectLeaders } from '../../replication/controller/leaders.ts'
+import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
 import { isFull } from '../../replication/controller/sick-replicas.ts'
 import { decideStoreChanges } from '../../replication/controller/store-state.ts'
@@ -372,27 +374,47 @@ export class Controller implements MachineState<MetadataRecord> {
 
   alterPartition(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {
     if (request.restoreStep !== null) return this.#takeRestoreStep(request, request.restoreStep)
+    if (request.mirrorStep !== null) return this.#takeMirrorStep(request, request.mirrorStep)
     if (request.storeChanges.length > 0) return this.#changeStoreState(request)
     return this.decide((image, rules) => decideAlterPartition(image, request, rules))
   }
 
-  async #takeRestoreStep({ brokerId, brokerEpoch }: RequestOf<typeof alterPartition>, step: Buffer) {
+  async #takeRestoreStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
+    const restoreRefusals = await this.#takeStep(request, (image, rules) =>
+      decideRestoreStep(image, parseRestoreStep(step), rules)
+    )
+    return { restoreRefusals }
+  }
+
+  async #takeMirrorStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
+    const refusals = await this.#takeStep(request, (image, rules) =>
+      decideMirrorStep(image, parseMirrorStep(step), rules)
+    )
+    const metadataEnd = this.metadataLog.highWatermark
+    await this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
+    return { mirrorOutcome: [{ refusals, metadataEnd }] }
+  }
+
+  /** Returns the refusals. */
+  async #takeStep(
+    { brokerId, brokerEpoch }: RequestOf<typeof alterPartition>,
+    decide: (image: MetadataImage, rules: Rules) => Decision<string[]>
+  ): Promise<string[]> {
     try {
-      const restoreRefusals = await this.decide((image, rules) =>
+      return await this.decide((image, rules) =>
         brokerEpochRefusal(image, brokerId, brokerEpoch)
           ? { records: [], response: [`broker ${brokerId} is not registered`] }
-          : decideRestoreStep(image, parseRestoreStep(step), rules)
+          : decide(image, rules)
       )
-      return { restoreRefusals }
     } catch (error) {
       if (!isFailure(error, 'ERR_LIMIT') && !isFailure(error, 'ERR_MALFORMED')) throw error
-      return { restoreRefusals: [error.message] }
+      return [error.message]
     }
   }
 
   /** The memory limit does not apply: the entries are bounded, and without them the disks would fill. */
   async #changeStoreState(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {
-    const errorCodes = await this.#submit(image => decideStoreChanges(image, request))
+    const errorCodes = await this.#submit((image, { voters }) => decideStoreChanges(image, request, voters))
     const metadataEnd = this.metadataLog.highWatermark
     return { storeOutcomes: errorCodes.map(errorCode => ({ errorCode, metadataEnd })) }
   }

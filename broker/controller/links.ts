@@ -3,6 +3,7 @@
 
 import type { BrokerId } from '../../protocol/types.ts'
 import { combinedVoters } from '../../replication/controller/activation.ts'
+import { mayHaveOlderNodes } from '../../replication/controller/features.ts'
 import { machineCount } from '../../replication/controller/placement.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -84,7 +85,8 @@ export function linkTo(
     clientId: `broker-${config.nodeId}-${purpose}-${brokerId}`,
     address: () =>
       interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener),
-    timeoutMs
+    timeoutMs,
+    mayBeOlder: () => mayHaveOlderNodes(metadata.image)
   })
 }
 

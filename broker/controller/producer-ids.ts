@@ -32,9 +32,9 @@ export class ProducerIds {
     return { errorCode: ErrorCode.NONE, producerId: this.#next++ }
   }
 
-  /** Restored logs know the ids below this one from other producers. */
+  /** Producers of another cluster have used the ids below this one. */
   skipBelow(producerId: number): void {
-    this.#lowest = producerId
+    this.#lowest = Math.max(this.#lowest, producerId)
   }
 
   async #ask(): Promise<number> {

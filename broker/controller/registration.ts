@@ -14,6 +14,7 @@ import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replicati
 import { CHECKS_SCHEMAS } from '../../replication/controller/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { KNOWS_MIRRORS, kafkaNodes, mayDropRegistration } from '../../replication/metadata/programs.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -43,6 +44,9 @@ export interface RegistrationChannel {
   registerController(
     request: RequestDraft<typeof controllerRegistration>
   ): Promise<ResponseOf<typeof controllerRegistration>>
+  /** Asks another node to remove this broker's registration, and ignores a refusal. The request names no epoch, so it is
+   *  never repeated: a late one would remove the next registration. */
+  unregisterOnce(): Promise<void>
 }
 
 export interface RegistrationOptions {
@@ -103,6 +107,8 @@ export class Registration {
   #timer: Timer | null = null
   #wake: (() => void) | null = null
   #isNews = false
+  #isLevelTooLow = false
+  #hasUnregistered = false
   #isStopping = false
   #metadata: Pick<MetadataCache, 'image' | 'onChange'> | null = null
 
@@ -145,6 +151,8 @@ export class Registration {
         const why = errorMessage(response.errorCode)
         throw new MoldauError('ERR_WRONG_DIRECTORY', `the controller refuses to register this broker: ${why}`)
       }
+      const isDuplicate = response?.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION
+      if (isDuplicate && (await this.#dropPrevious(previousBrokerEpoch))) continue
       const error = response === null ? 'no controller' : errorName(response.errorCode)
       const isDenied = this.#denials.note('BrokerRegistration', response?.errorCode)
       if (attempt % 50 === 0) logger.warn({ error }, 'registration-waits')
@@ -153,15 +161,32 @@ export class Registration {
     }
   }
 
+  /** Returns true if it has asked for the removal of the previous process's registration. */
+  async #dropPrevious(previousBrokerEpoch: number): Promise<boolean> {
+    const { channel, nodeId, logger } = this.#o
+    const image = this.#metadata?.image
+    if (this.#hasUnregistered || !image || !mayDropRegistration(image, nodeId, previousBrokerEpoch)) return false
+    this.#hasUnregistered = true
+    logger.info({ brokerEpoch: previousBrokerEpoch }, 'previous-registration-dropped')
+    await channel.unregisterOnce().catch(error => {
+      if (!isFailure(error)) throw error
+    })
+    return true
+  }
+
   /** Registers this node's controller (KIP-919). */
   async registerController(): Promise<void> {
     const { channel, nodeId, incarnationId, controllerEndPoints, logger } = this.#o
     const features = controllerFeatures(this.#o.isBroker)
     const self = { controllerId: nodeId, incarnationId, listeners: [...controllerEndPoints], features }
     while (!this.#isStopping) {
+      const level = this.#metadata?.image.metadataVersion
       const response = await channel.registerController(self).catch(passing)
-      if (response?.errorCode === ErrorCode.NONE) return
       const errorCode = response?.errorCode ?? ErrorCode.REQUEST_TIMED_OUT
+      // An old metadata.version has no registrations of controllers. `followMetadata` notices when it rises.
+      this.#isLevelTooLow =
+        errorCode === ErrorCode.UNSUPPORTED_VERSION && level === this.#metadata?.image.metadataVersion
+      if (errorCode === ErrorCode.NONE || this.#isLevelTooLow) return
       const isDenied = this.#denials.note('ControllerRegistration', errorCode)
       if (!isDenied) logger.warn({ error: errorName(errorCode) }, 'controller-registration-failed')
       await this.#pause(isDenied ? DENIED_MS : AGAIN_MS)
@@ -191,13 +216,33 @@ export class Registration {
   followMetadata(metadata: Pick<MetadataCache, 'image' | 'onChange'>): void {
     const { isController, nodeId } = this.#o
     this.#metadata = metadata
-    metadata.onChange(({ brokers, controllers }, delta) => {
+    let wasMixed = false
+    metadata.onChange((image, delta) => {
+      const { brokers, controllers } = image
+      if (delta.brokers.size + delta.controllers.size > 0) {
+        const isMixed = kafkaNodes(image, [...controllers.keys()]).length > 0
+        if (wasMixed && !isMixed) void this.#registerOwnFields()
+        wasMixed = isMixed
+      }
       // This node's controller was unregistered although it is running (KIP-1312). Register the controller again,
       // because a feature level can rise only if every controller is registered.
-      if (isController && delta.controllers.has(nodeId) && !controllers.has(nodeId)) void this.registerController()
+      const mayBeMissing = delta.controllers.has(nodeId) || (delta.featuresChanged && this.#isLevelTooLow)
+      if (isController && mayBeMissing && !controllers.has(nodeId)) void this.registerController()
       const isStopping = (id: BrokerId) => id !== nodeId && brokers.get(id)?.inControlledShutdown === true
       if ([...delta.brokers].some(isStopping)) this.reportNow()
     })
+  }
+
+  /** Kafka's controllers have dropped the tagged fields of the registration. The same process may send it again, and
+   *  keeps its epoch and its partitions. That would also bring back a failed directory, so such a broker does not. */
+  async #registerOwnFields(): Promise<void> {
+    const { machine, nameRules, directories, logger } = this.#o
+    if (this.#brokerEpoch < 0 || this.#isStopping || directories.offline.length > 0) return
+    try {
+      if (machine !== null || (await nameRules()) !== 0) await this.register()
+    } catch (error) {
+      if (!this.#isStopping) logger.warn({ err: error }, 'heartbeat-failed')
+    }
   }
 
   /**
@@ -270,7 +315,7 @@ export class Registration {
       machine,
       isMigratingZkBroker: false,
       listeners: [...endpoints],
-      features: [...OWN_FEATURES, CHECKS_SCHEMAS, ...tieringMarks(this.#o.tiering)],
+      features: [...OWN_FEATURES, CHECKS_SCHEMAS, KNOWS_MIRRORS, ...tieringMarks(this.#o.tiering)],
       logDirs: directories.registered
     }
   }

@@ -34,6 +34,7 @@ import { GroupShard } from './shard.ts'
 import type { Producer } from './state/changes.ts'
 import type { Cause } from './state/history.ts'
 import type { CommitRequest, FetchRequest } from './state/offset-requests.ts'
+import type { CommittedOffset } from './state/records.ts'
 import type { GroupSettings } from './state/settings.ts'
 
 export interface CoordinatorParts {
@@ -239,6 +240,12 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   historyOf(groupId: string): readonly Cause[] {
     const shard = this.#shardOf(groupId, true)
     return typeof shard === 'number' ? [] : (shard.group(groupId)?.history ?? [])
+  }
+
+  /** The newest one, which may not be committed yet. */
+  offsetOf(groupId: string, topic: string, partition: number): CommittedOffset | undefined {
+    const shard = this.#shardOf(groupId, true)
+    return typeof shard === 'number' ? undefined : shard.offsetOf(groupId, topic, partition)
   }
 
   offsetCountOf(groupId: string): number {

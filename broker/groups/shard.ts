@@ -1,5 +1,6 @@
 // The groups of one partition of __consumer_offsets. On the leader, this class runs the groups' steps and decisions,
 // and answers requests. coordination/shard.ts loads the state and appends the records.
+
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
@@ -37,6 +38,7 @@ import { ShareGroup } from './share/group.ts'
 import { batchOf, type GroupChange, inTransaction, type Producer } from './state/changes.ts'
 import { EXCESS, GroupMemory, pendingBytes } from './state/memory.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
+import type { CommittedOffset } from './state/records.ts'
 import { type GroupRecord, groupTypeOf } from './state/records.ts'
 import type { GroupSettings } from './state/settings.ts'
 import { GroupsState } from './state/state.ts'
@@ -179,6 +181,10 @@ export class GroupShard extends Shard<GroupChange> {
     if (this.status !== 'active') return refuse(ErrorCode.NOT_COORDINATOR)
     const committed = this.#state.committedOffsets(groupId, this.log.highWatermark)
     return Promise.resolve({ errorCode: ErrorCode.NONE, response: fetchOffsets(this.#state, committed, request) })
+  }
+
+  offsetOf(groupId: string, topic: string, partition: number): CommittedOffset | undefined {
+    return this.#state.offset(groupId, topic, partition)
   }
 
   offsetCountOf(groupId: string): number {

@@ -9,14 +9,15 @@ import { produce } from '../../protocol/messages/produce.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import { FEATURES } from '../../replication/controller/features.ts'
 import { KRAFT_VERSION } from '../../replication/quorum/voters.ts'
-import { handler } from './base/handler.ts'
+import type { Offers } from '../net/peers.ts'
+import { type Handler, handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 
 /** Allowed names and versions of client software (ApiVersionsRequest.java). */
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 const SHOWS_ZERO_MINIMUM = 4
 
-export function apiVersionsOf(apis: () => readonly Api[]) {
+export function apiVersionsOf(handlers: () => readonly Pick<Handler, 'api' | 'forwards'>[]) {
   return handler({
     api: apiVersions,
     rights: {},
@@ -32,11 +33,12 @@ export function apiVersionsOf(apis: () => readonly Api[]) {
       const features = new Map(isLoaded ? metadata.image.features : [])
       const { kraftVersion } = controller.metadataLog
       if (isLoaded && kraftVersion > 0) features.set(KRAFT_VERSION, kraftVersion)
+      const offers = listener === 'broker' ? services.channel.controllerOffers : null
       return {
         errorCode: ErrorCode.NONE,
-        apiKeys: apis()
-          .filter(each => each.listeners.includes(listener))
-          .map(rangeOf),
+        apiKeys: handlers()
+          .filter(({ api }) => api.listeners.includes(listener))
+          .flatMap(({ api, forwards }) => within(rangeOf(api), forwards === 'no' ? null : offers)),
         supportedFeatures: FEATURES.filter(({ minVersion }) => minVersion > 0 || apiVersion >= SHOWS_ZERO_MINIMUM).map(
           ({ name, minVersion, maxVersion }) => ({ name, minVersion, maxVersion })
         ),
@@ -62,6 +64,13 @@ function addresseeRefusal(
   // A node of a new cluster does not have a cluster id yet.
   const isHere = (here.clusterId === '' || clusterId === here.clusterId) && nodeId === here.nodeId
   return isHere ? null : ErrorCode.REBOOTSTRAP_REQUIRED
+}
+
+/** A forwarded request keeps its version, so a client must choose one that the active controller has too. */
+function within(own: ReturnType<typeof rangeOf>, offers: Offers | null): ReturnType<typeof rangeOf>[] {
+  if (offers === null) return [own]
+  const maxVersion = Math.min(own.maxVersion, offers.get(own.apiKey)?.maxVersion ?? -1)
+  return maxVersion < own.minVersion ? [] : [{ ...own, maxVersion }]
 }
 
 /** The advertised range of Produce begins at version 0, although requests of versions 0-2 are refused. Otherwise, older

@@ -73,7 +73,7 @@ import { onTxnOffsetCommit } from './transactions/offsets.ts'
 import { onAddOffsetsToTxn, onAddPartitionsToTxn, onEndTxn, onInitProducerId } from './transactions/producer.ts'
 
 const onEnvelope = envelopeHandler(() => HANDLERS)
-const onApiVersions = apiVersionsOf(() => HANDLERS.map(each => each.api))
+const onApiVersions = apiVersionsOf(() => HANDLERS)
 
 const RECORDS = [onProduce, onFetch, onListOffsets, onOffsetForLeaderEpoch, onDeleteRecords, onDescribeProducers]
 

@@ -6,13 +6,13 @@ import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../p
 import { linkTo } from '../controller/links.ts'
 import type { ListedGroup } from '../groups/describe.ts'
 import type { Services } from '../handlers/base/services.ts'
+import { type OpenLink, remoteEndOffsets } from '../partitions/fetchers/remote-end-offsets.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { isRemote } from '../tiering/reads/reads.ts'
 import { escaped, metricOf } from './exposition.ts'
 import { committedOffsets, type Position, startOffsets } from './group-positions.ts'
-import { type OpenLink, remoteEndOffsets } from './remote-end-offsets.ts'
 
 export type GroupSources = Pick<
   Services,

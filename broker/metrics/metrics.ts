@@ -12,6 +12,7 @@ import type { Logins } from '../security/http/logins.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './groups.ts'
 import { type LimitSources, limitLines } from './limits.ts'
+import { type MirrorSources, mirrorPieces } from './mirrors.ts'
 import { PartitionMetrics } from './partitions.ts'
 import { Recent } from './recent.ts'
 import { type Figured, Replicas } from './replica-counts.ts'
@@ -35,6 +36,7 @@ export interface Measured {
         GroupSources &
         ShareSources &
         TieringSources &
+        MirrorSources &
         TransactionSources &
         SecuritySources & { readonly measures: Measures })
     | null
@@ -92,6 +94,7 @@ export class Metrics {
       yield* transactionPieces(replicas, found)
       yield* sharePieces(replicas)
       yield* tieringPieces(replicas)
+      yield* mirrorPieces(replicas)
       yield* securityPieces(replicas, this.#measured.httpLogins)
       if (replicas.controller.isActive) yield* topicSizePieces(replicas)
     }

@@ -1,6 +1,8 @@
 // A connection to another broker. The first request opens it. If the connection has ended, the next request opens it
 // again. Several requests may be in flight. `onDown` reports at once how a connection has ended, because a refused or
-// lost connection may mean that the peer's process has ended.
+// lost connection may mean that the peer's process has ended. A peer may be an older release, or Apache Kafka, and
+// closes the connection when it gets an unknown version. So a link can ask for the peer's versions on each connection.
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { decodeResponse } from '../../protocol/frame.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
@@ -8,7 +10,7 @@ import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { type Deadline, Deadlines } from '../runtime/deadlines.ts'
-import { type Asker, Exchange } from './exchange.ts'
+import { type Asker, Exchange, failureOf } from './exchange.ts'
 import { type Address, type Network, systemCode } from './network.ts'
 
 /** refused: the address has no listener. lost: reset or closed by the peer. silent: no response in time. */
@@ -23,7 +25,12 @@ export interface PeerLinkOptions {
   /** Time limit for a response, including connecting. */
   readonly timeoutMs: () => number
   readonly onDown?: (how: LinkEnd) => void
+  /** Called for each new connection. With true, the connection begins with ApiVersions. */
+  readonly mayBeOlder?: () => boolean
 }
+
+/** The versions that a node supports, by API key. */
+export type Offers = ReadonlyMap<number, { readonly minVersion: number; readonly maxVersion: number }>
 
 /** Larger than any response that a broker asks for. */
 const MAX_RESPONSE_BYTES = 0x7fffffff
@@ -44,7 +51,7 @@ class Call<A extends Api> implements Asker {
   readonly holds: Holds | undefined
   readonly response: Promise<ResponseOf<A>>
   readonly #api: A
-  readonly #version: number
+  #version: number
   readonly #deadlines: Deadlines
   #deadline: Deadline | null = null
   #late: MoldauError | null = null
@@ -62,12 +69,22 @@ class Call<A extends Api> implements Asker {
     })
   }
 
-  send(exchange: Exchange, request: RequestDraft<A>, timeoutMs: number): void {
+  limit(exchange: Exchange, timeoutMs: number): void {
     this.#deadline = this.#deadlines.add(timeoutMs, () => {
       this.#late = new MoldauError('ERR_TIMEOUT', `no response to ${this.#api.name} within ${timeoutMs} ms`)
       exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a timeout', { cause: this.#late }))
     })
-    exchange.ask(this.#api, this.#version, request, this)
+  }
+
+  /** Without `offers`, the peer is expected to support the version. */
+  send(exchange: Exchange, request: RequestDraft<A>, offers: Offers | null, lowest: number): void {
+    try {
+      if (exchange.failure) throw exchange.failure
+      if (offers !== null) this.#version = commonVersion(this.#api, lowest, this.#version, offers)
+      exchange.ask(this.#api, this.#version, request, this)
+    } catch (error) {
+      this.reject(error)
+    }
   }
 
   resolve(frame: Buffer): void {
@@ -89,11 +106,21 @@ class Call<A extends Api> implements Asker {
   }
 }
 
+function commonVersion({ key, name }: Api, lowest: number, highest: number, offers: Offers): number {
+  const { minVersion = 0, maxVersion = -1 } = offers.get(key) ?? {}
+  const version = Math.min(highest, maxVersion)
+  if (version >= Math.max(lowest, minVersion)) return version
+  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `the node does not support ${name} in version ${highest}`)
+}
+
 export class PeerLink {
   readonly #o: PeerLinkOptions
   /** A follower sends thousands of requests in a second, and a timer for each would cost as much as its encoding. */
   readonly #deadlines: Deadlines
   #exchange: Exchange | null = null
+  #offers: Offers | null = null
+  /** The requests that wait for the response to ApiVersions. Null if that request is not in flight. */
+  #afterOffers: (() => void)[] | null = null
   #isConnected = false
   #isClosed = false
 
@@ -107,9 +134,15 @@ export class PeerLink {
     return this.#isConnected
   }
 
+  /** Null unless the peer has named its versions on the current connection. */
+  get offers(): Offers | null {
+    return this.#offers
+  }
+
   /** Rejects with ERR_REFUSED, ERR_DISCONNECTED or ERR_TIMEOUT. A timeout closes the connection, because responses
    *  come in order and all later ones would be late too. Other requests in flight then fail with ERR_DISCONNECTED. With
-   *  `holds`, the response is valid until `holds` is released. */
+   *  `holds`, the response is valid until `holds` is released. An older peer gets the request in its own highest
+   *  version, without the newer fields. If it has none, the call rejects with ERR_UNSUPPORTED_VERSION. */
   send<A extends Api>(
     api: A,
     version: number,
@@ -117,9 +150,25 @@ export class PeerLink {
     timeoutMs: number = this.#o.timeoutMs(),
     holds?: Holds
   ): Promise<ResponseOf<A>> {
-    const call = new Call(api, version, holds, this.#deadlines)
+    return this.#start(new Call(api, version, holds, this.#deadlines), request, api.versions[0], timeoutMs)
+  }
+
+  /** Like `send`, for a request that would mean something else in a lower version. */
+  sendExactly<A extends Api>(api: A, version: number, request: RequestDraft<A>): Promise<ResponseOf<A>> {
+    return this.#start(new Call(api, version, undefined, this.#deadlines), request, version, this.#o.timeoutMs())
+  }
+
+  #start<A extends Api>(
+    call: Call<A>,
+    request: RequestDraft<A>,
+    lowest: number,
+    timeoutMs: number
+  ): Promise<ResponseOf<A>> {
     try {
-      call.send(this.#exchange ?? this.#open(), request, timeoutMs)
+      const exchange = this.#exchange ?? this.#open()
+      call.limit(exchange, timeoutMs)
+      if (this.#afterOffers === null) call.send(exchange, request, this.#offers, lowest)
+      else this.#afterOffers.push(() => call.send(exchange, request, this.#offers, lowest))
     } catch (error) {
       call.reject(error)
     }
@@ -141,13 +190,33 @@ export class PeerLink {
       if (this.#exchange === exchange) this.#isConnected = true
     })
     this.#exchange = exchange
+    if (this.#o.mayBeOlder?.()) this.#askForOffers(exchange)
     return exchange
+  }
+
+  /** ApiVersions needs no time limit, because the requests that wait for it have theirs. */
+  #askForOffers(exchange: Exchange): void {
+    const waiting: (() => void)[] = []
+    const proceed = (): void => {
+      if (this.#afterOffers === waiting) this.#afterOffers = null
+      for (const send of waiting) send()
+    }
+    const resolve = (frame: Buffer): void => {
+      try {
+        const { errorCode, apiKeys } = decodeResponse(apiVersions, 0, frame).body
+        if (errorCode === ErrorCode.NONE) this.#offers = new Map(apiKeys.map(each => [each.apiKey, each]))
+      } catch (error) {
+        exchange.abandon(failureOf(error as Error))
+      }
+      proceed()
+    }
+    this.#afterOffers = waiting
+    exchange.ask(apiVersions, 0, {}, { holds: undefined, resolve, reject: proceed })
   }
 
   #ended(exchange: Exchange, failure: MoldauError): void {
     if (this.#exchange !== exchange) return
-    this.#exchange = null
-    this.#isConnected = false
+    this.#forget()
     this.#o.onDown?.(howItEnded(failure))
   }
 
@@ -156,10 +225,17 @@ export class PeerLink {
   close(): void {
     const exchange = this.#exchange
     this.#isClosed = true
-    this.#exchange = null
-    this.#isConnected = false
+    this.#forget()
     exchange?.abandon(new MoldauError('ERR_CLOSED', 'the connection was closed'))
     this.#deadlines.clear()
+  }
+
+  /** Another program may answer the next connection. */
+  #forget(): void {
+    this.#exchange = null
+    this.#offers = null
+    this.#afterOffers = null
+    this.#isConnected = false
   }
 }
 

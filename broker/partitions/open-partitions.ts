@@ -1,10 +1,12 @@
 // Opens partitions, and holds all open partitions of this broker. A partition that has no data on disk and no other
 // replicas is opened lazily, on first use. Until then it only exists in the metadata.
+
 import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { haveMirrorsChanged, writingMirrorOf } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import { partitionsAmong, remoteLogOf, resourceOf, STORE_RESOURCE } from '../../replication/metadata/store-state.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
@@ -145,6 +147,7 @@ export class OpenPartitions {
     // Keep the spread last. If an object literal starts with a spread and adds fields, V8 gives each object its own
     // hidden class. With many partitions, every access to the options would then miss the inline caches.
     const partition = new Partition({ topicId, log, highWatermark, ...this.#shared })
+    partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()
     this.#byTopicId.set(topicId, partitions.set(index, partition))
     // Applies settings that changed while the partition was being opened.
@@ -152,7 +155,7 @@ export class OpenPartitions {
     return partition
   }
 
-  /** Updates the topics whose settings have changed, and the partitions whose remote logs have. */
+  /** Updates the topics whose settings have changed, and the partitions whose remote logs or mirrors have. */
   configureTopics({ configs }: MetadataDelta): void {
     const { metadata } = this.#o
     for (const { resourceType, resourceName } of configs) {
@@ -164,6 +167,9 @@ export class OpenPartitions {
     for (const id of partitionsAmong(configs)) {
       this.get(id.topicId, id.partition)?.remoteChanged(remoteLogOf(metadata.image, id))
     }
+    if (!haveMirrorsChanged(configs)) return
+    for (const partition of this.all())
+      if (partition.mirror !== null) partition.mirrorChanged(writingMirrorOf(metadata.image, partition.topicId))
   }
 
   /** Updates all topics, because a changed broker setting affects every topic that does not override it. */

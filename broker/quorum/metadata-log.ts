@@ -2,6 +2,7 @@
 // the quorum decides, and deletes records covered by a snapshot. Invariants: the cache contains only committed records.
 // An epoch is on the disk before this node leads, follows or votes in that epoch. This node acknowledges only synced
 // records.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
@@ -22,7 +23,9 @@ import type { Stalls } from '../runtime/stalls.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { QuorumFacts } from './facts.ts'
 import type { FetchedSnapshot } from './follower.ts'
+import { KafkaJoins } from './kafka-joins.ts'
 import { KnownOffsets } from './known-offsets.ts'
+import { LeadersClusterId } from './leaders-cluster-id.ts'
 import { type LoadedMetadata, loadBootstrap, loadMetadata } from './load.ts'
 import type { LoadOptions } from './load-voters.ts'
 import { Participant } from './participant.ts'
@@ -35,12 +38,14 @@ const NO_LISTENER: QuorumListener = { lead() {}, resign() {}, committed() {} }
 
 export class MetadataLog implements MachineLog<MetadataRecord> {
   readonly cache: MetadataCache
+  readonly kafkaJoins: KafkaJoins
   readonly #o: MetadataLogOptions
   readonly #log: QuorumLog
   readonly #uncommitted: UncommittedBatches
   readonly #participant: Participant
   readonly #snapshots: SnapshotSchedule
   readonly #known: KnownOffsets
+  readonly #leadersClusterId: LeadersClusterId
   readonly #leaderListeners = new Set<() => void>()
   #caughtUpWaiters: { resolve: () => void; reject: (error: MoldauError) => void }[] = []
   #on: QuorumListener = NO_LISTENER
@@ -94,6 +99,8 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       onFailure: error => this.#failed(error)
     })
     this.#known = new KnownOffsets(this.#participant.quorum, o.clock)
+    this.#leadersClusterId = new LeadersClusterId(this.#participant, o.logger)
+    this.kafkaJoins = new KafkaJoins({ ...o, metadata: cache, isCaughtUp: () => this.#isInTime })
   }
 
   get logStartOffset(): Offset {
@@ -164,7 +171,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
    * cluster id.
    */
   get namedClusterId(): Uuid | null {
-    return this.#participant.cluster.forNewCluster
+    return this.#leadersClusterId.found ?? this.#participant.cluster.forNewCluster
   }
 
   /** True once the cache has reached the high watermark that a leader has reported to this process, and the cluster id
@@ -336,6 +343,9 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const { isFresh } = this.quorum
     const told = leaderHighWatermark(this.quorum)
     if (told >= 0 && this.cache.endOffset >= told) this.#isInTime = true
+    if (this.clusterId === null && this.cache.image.metadataVersion > 0) {
+      this.#leadersClusterId.ask().catch(error => this.#failed(error))
+    }
     // A node that started with an empty directory stores the cluster id only once it is allowed to vote.
     if (!isFresh) this.#maybeAdopt()
     this.#maybeTellCaughtUp()
@@ -360,7 +370,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   }
 
   #maybeAdopt(): void {
-    const committed = clusterIdOf(this.cache.image)
+    const committed = clusterIdOf(this.cache.image) ?? this.#leadersClusterId.found
     if (committed === null || this.#adopting === committed) return
     this.#adopting = committed
     this.#o.adoptClusterId(committed).then(

@@ -23,6 +23,7 @@ import type { Logger } from '../runtime/logger.ts'
 import { VERSION } from '../version.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
+import { askForPreVote } from './pre-vote.ts'
 
 // Asks the other voters for the highest metadata.version that each of them supports. A new cluster needs these versions
 // before it writes its first record, because a voter of an earlier release could not read a higher version.
@@ -120,7 +121,9 @@ export class QuorumPeers {
   /** A connection that the caller has to close. */
   newLink(address: Address | null): PeerLink {
     const { network, clock, requestTimeoutMs: timeoutMs, nodeId } = this.#o
-    const link = new PeerLink({ network, clock, clientId: `quorum-${nodeId}`, address: () => address, timeoutMs })
+    const clientId = `quorum-${nodeId}`
+    // The quorum runs before the metadata can tell how old the other nodes may be.
+    const link = new PeerLink({ network, clock, clientId, address: () => address, timeoutMs, mayBeOlder: () => true })
     if (this.#isClosed) link.close()
     return link
   }
@@ -138,7 +141,9 @@ export class QuorumPeers {
     const partition = { partitionIndex: 0, replicaEpoch: epoch, replicaId: nodeId, lastOffset, lastOffsetEpoch }
     const topics = [{ topicName: METADATA_TOPIC, partitions: [{ ...partition, ...directories, preVote: isPreVote }] }]
     const request = { clusterId: cluster.clusterId, voterId: to, topics }
-    const response = await this.#ask(to, link => link.send(vote, VOTE_VERSION, request))
+    const response = await this.#ask(to, link =>
+      isPreVote ? askForPreVote(link, request, quorum.isFresh) : link.send(vote, VOTE_VERSION, request)
+    )
     const answer = this.#sound(to, response)
     if (answer === null) return null
     addresses.reportedIn(response?.nodeEndpoints ?? [], answer)

@@ -43,6 +43,21 @@ export class ByteLimit {
     return bytes
   }
 
+  /** Resolves when the rate has allowed these bytes. `rateNow` is asked between the waits, and ends them by throwing. */
+  async pace(
+    bytes: number,
+    rateNow: () => number,
+    wait = (timeUp: Promise<void>): Promise<unknown> => timeUp
+  ): Promise<void> {
+    for (let left = bytes; ; ) {
+      this.perSecond = rateNow()
+      if (left === 0 || !Number.isFinite(this.perSecond)) return
+      const reserved = this.reserve(left)
+      left -= reserved
+      if (reserved === 0) await wait(new Promise<void>(resolve => this.#clock.after(this.waitMs, resolve)))
+    }
+  }
+
   /** Replaces a reservation by the number of bytes that were read. */
   settle(reserved: number, read: number): void {
     // The limit may have been removed during the read.

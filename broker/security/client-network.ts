@@ -43,19 +43,19 @@ export interface ClientSecurity {
 const SESSION_PART = 0.85
 
 /** Throws ERR_CONFIG. */
-export async function clientNetwork(properties: Properties, clock: Clock = systemClock): Promise<Network> {
+export async function clientNetwork(
+  properties: Properties,
+  clock: Clock = systemClock,
+  plain: Network = nodeNetwork
+): Promise<Network> {
   const protocol = (properties.get('security.protocol') ?? 'PLAINTEXT').toUpperCase()
   if (!PROTOCOLS.includes(protocol))
     failSetting(`security.protocol=${protocol}: expected one of ${PROTOCOLS.join(', ')}`)
-  if (protocol === 'PLAINTEXT') return nodeNetwork
+  if (protocol === 'PLAINTEXT') return plain
   const files = new NodeFiles()
   const tls = usesTls(protocol) ? await loadTlsMaterial(await readTlsSources(properties, files)) : null
   const credentials = usesSasl(protocol) ? credentialsOf(properties, files, clock) : null
-  return securedNetwork(
-    nodeNetwork,
-    { tls: tls && (() => tls), credentials: credentials && (() => credentials) },
-    clock
-  )
+  return securedNetwork(plain, { tls: tls && (() => tls), credentials: credentials && (() => credentials) }, clock)
 }
 
 /** Throws ERR_CONFIG. */

@@ -1,4 +1,5 @@
 // Creates and connects all parts of a broker except its sockets. Nothing here waits for another node.
+
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Files } from '../../storage/files/files.ts'
@@ -12,6 +13,7 @@ import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../contr
 import type { Channel } from '../controller/channel.ts'
 import type { Controller } from '../controller/controller.ts'
 import { keepUpCredentials } from '../controller/credential-upkeep.ts'
+import { writeIdleRecords } from '../controller/idle-records.ts'
 import { internalReplicationFactor, isWithoutQuorum, linkTo, openChannel } from '../controller/links.ts'
 import { openController } from '../controller/open.ts'
 import { ProducerIds } from '../controller/producer-ids.ts'
@@ -23,6 +25,7 @@ import { coordinateGroups } from '../groups/setup.ts'
 import type { Services } from '../handlers/base/services.ts'
 import type { Limits } from '../limits/limits.ts'
 import { WaitingRequests } from '../limits/waiting-requests.ts'
+import { Mirrors } from '../mirror/mirrors.ts'
 import type { Network } from '../net/network.ts'
 import { countedReplication } from '../partitions/counted-replication.ts'
 import { sicknessOf } from '../partitions/damaged-logs.ts'
@@ -117,6 +120,7 @@ export async function assemble(
   followDynamicConfig(config, metadata, logger)
   security.follow(metadata)
   keepUpCredentials(controller, o)
+  writeIdleRecords(controller, o)
   const channel = openChannel({ controller, network: toControllers, clock, config, settled })
   const measures = new Measures()
   const partitions: Partitions = new Partitions({
@@ -151,16 +155,30 @@ export async function assemble(
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
-  const { persister } = parts.shareState
-  const backup = new Backup({
-    ...o,
-    ...parts,
-    nodeId,
-    metadata,
-    persister,
-    brokerEpoch: () => registration.brokerEpoch
-  })
-  return { ...parts, services: servicesOf(o, { ...parts, backup }, bound), registration }
+  const copies = copiesOf(o, parts, () => registration.brokerEpoch)
+  return { ...parts, services: servicesOf(o, { ...parts, ...copies }, bound), registration }
+}
+
+/** The parts that copy to the object store, and from other clusters. */
+function copiesOf(
+  o: AssemblyOptions,
+  parts: Omit<Running, 'services' | 'registration'> & Pick<Services, 'measures' | 'producerIds' | 'tiering'>,
+  brokerEpoch: () => number
+): Pick<Services, 'backup' | 'mirrors'> {
+  const { config, clock, security } = o
+  const { controller, shareState } = parts
+  const { metadata } = controller
+  const all = { ...o, ...parts, nodeId: config.nodeId, metadata, brokerEpoch, persister: shareState.persister }
+  const network = security.networkFor(config.interBrokerListener)
+  return {
+    backup: new Backup(all),
+    mirrors: new Mirrors({
+      ...all,
+      openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }, 'mirror'),
+      voters: () => controller.metadataLog.voters,
+      defaultReplicationFactor: () => internalReplicationFactor(controller, config)
+    })
+  }
 }
 
 /** The coordinators, and the parts of a partition leader that work with them. */
@@ -227,7 +245,7 @@ function registrationOf(
 function servicesOf(
   { config, clock, random, logger, hostGateway, security, limits }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> &
-    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'backup'>,
+    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'backup' | 'mirrors'>,
   bound: readonly BoundListener[]
 ): Services {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
@@ -265,6 +283,7 @@ function servicesOf(
     ),
     tiering: parts.tiering,
     backup: parts.backup,
+    mirrors: parts.mirrors,
     groups,
     shareState,
     shares,

@@ -6,8 +6,9 @@ import { ResourceType } from '../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { FEATURES, featureRefusal } from '../../replication/controller/features.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
-import { hasMark, isTiered, KNOWS_TIERING } from '../../replication/controller/tiering-checks.ts'
+import { isTiered, KNOWS_TIERING } from '../../replication/controller/tiering-checks.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
+import { hasMark, kafkaNodeRefusal } from '../../replication/metadata/programs.ts'
 import { CLEAN_SHUTDOWN } from '../../storage/catalog/directory/checkpoints.ts'
 import {
   METADATA_LOG,
@@ -20,6 +21,7 @@ import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, dynamicRefusals, loadConfig } from '../config/config.ts'
 import { settingOf } from '../config/settings/table.ts'
 import type { Sources } from '../config/sources/sources.ts'
+import { isTieredByKafka } from '../tiering/access/access.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
 
 /** The position of the format version in a batch of any format. */
@@ -69,12 +71,30 @@ export async function describeData(sources: Sources): Promise<string> {
   return [summary, ...[...warnings, ...notes].map(note => `note: ${note}`)].join('\n')
 }
 
-function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: Findings): void {
-  for (const [name, level] of image.features) {
+/** Kafka's controller does not know which brokers share a machine, and would put copies of one partition there. Throws
+ *  ERR_CONFIG. */
+export function checkSeveralBrokers(config: BrokerConfig, image: MetadataImage, voters: readonly number[]): void {
+  if (config.get('moldau.brokers') === '1' || !config.hasOtherNodes) return
+  // This node's own registration is still that of its last process.
+  const others = image.copy()
+  others.brokers.delete(config.nodeId)
+  const refusal = kafkaNodeRefusal(
+    others,
+    voters.filter(id => id !== config.nodeId)
+  )
+  if (refusal !== null) throw new MoldauError('ERR_CONFIG', `--brokers: ${refusal}`)
+}
+
+/** One line for each level of a feature that this release does not support. */
+export function levelRefusals(levels: ReadonlyMap<string, number>): string[] {
+  return [...levels].flatMap(([name, level]) => {
     const own = FEATURES.find(feature => feature.name === name)
-    const refusal = featureRefusal(name, level, own && [own.minVersion, own.maxVersion])
-    if (refusal !== null) obstacles.push(`${refusal}: this data needs a later moldau`)
-  }
+    return featureRefusal(name, level, own && [own.minVersion, own.maxVersion]) ?? []
+  })
+}
+
+function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: Findings): void {
+  for (const refusal of levelRefusals(image.features)) obstacles.push(`${refusal}: this data needs a later moldau`)
   const { metadataVersion } = image
   if (config.logDirectories.length > 1 && metadataVersion > 0 && metadataVersion < LEVEL_WITH_DIRECTORIES) {
     obstacles.push(
@@ -93,7 +113,7 @@ function checkTopics(image: MetadataImage, config: BrokerConfig, { obstacles, no
     const refusal = known.size === 0 ? null : config.topicRefusal(known)
     if (!isTiered(known)) {
       if (refusal !== null) obstacles.push(`topic ${topic}: ${refusal}`)
-    } else if (![...image.brokers.values()].some(each => hasMark(each, KNOWS_TIERING))) {
+    } else if (isTieredByKafka(image) || ![...image.brokers.values()].some(each => hasMark(each, KNOWS_TIERING))) {
       obstacles.push(`topic ${topic}: remote.storage.enable=true: moldau cannot read what Kafka's plug-in has stored`)
     }
   }

@@ -1,11 +1,13 @@
 // Sends this broker's changes of the store's state to the controller. One request is under way at a time, and takes the
 // changes that have gathered in the meantime.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { BrokerId, Offset } from '../../protocol/types.ts'
+import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { OF_CLUSTER, storeEntry } from '../../replication/metadata/store-state.ts'
 import type { ControllerChannel } from '../controller/controller-channel.ts'
+import { whenShown } from '../controller/shown.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { StoreChange, StoreState } from './ports.ts'
 
@@ -25,9 +27,6 @@ interface Waiting {
 
 /** With the largest entries, one request stays well below the size limit of a batch of the metadata log. */
 const CHANGES_AT_ONCE = 64
-/** The end offset of the metadata also passes control records, of which listeners are not told. */
-const LOOK_AGAIN_MS = 100
-const SHOWN_WITHIN_MS = 30_000
 const NO_CHANGE: StoreChange = { resource: OF_CLUSTER, name: '', expectedSequence: 0, value: null, leaderEpoch: -1 }
 
 export class StoreCommits implements StoreState {
@@ -83,27 +82,14 @@ export class StoreCommits implements StoreState {
       storeChanges
     })
     if (storeOutcomes.length !== storeChanges.length)
-      throw new MoldauError('ERR_REQUEST_FAILED', 'the active controller does not know tiered storage; upgrade it')
-    await this.#shown(storeOutcomes[0]!.metadataEnd)
+      throw new MoldauError(
+        'ERR_REQUEST_FAILED',
+        'the active controller runs Apache Kafka, or does not know tiered storage; upgrade it'
+      )
+    if (storeOutcomes.some(each => each.errorCode === ErrorCode.UNSUPPORTED_VERSION))
+      throw new MoldauError('ERR_REQUEST_FAILED', 'the object store is not used until no node runs Apache Kafka')
+    await whenShown(this.#o, storeOutcomes[0]!.metadataEnd, () => this.#checkOpen())
     return storeOutcomes.map(each => each.errorCode)
-  }
-
-  async #shown(endOffset: Offset): Promise<void> {
-    const { metadata, clock } = this.#o
-    const limitMs = clock.monotonicMs() + SHOWN_WITHIN_MS
-    while (metadata.endOffset < endOffset) {
-      this.#checkOpen()
-      if (clock.monotonicMs() > limitMs) throw new MoldauError('ERR_TIMEOUT', 'the metadata of this broker is behind')
-      await new Promise<void>(resolve => {
-        const wake = (): void => {
-          timer.cancel()
-          unsubscribe()
-          resolve()
-        }
-        const timer = clock.after(LOOK_AGAIN_MS, wake)
-        const unsubscribe = metadata.onChange(wake)
-      })
-    }
   }
 
   #checkOpen(): void {

@@ -31,7 +31,7 @@ export type ProducerEntry = RecordOf<typeof producerSnapshot>['producerEntries']
 
 const AFTER_CRC = 6
 /** The version, the checksum and the number of entries. */
-const HEAD_BYTES = 10
+export const SNAPSHOT_HEADER_BYTES = 10
 export const PRODUCER_ENTRY_BYTES = 46
 
 /** Throws ERR_MALFORMED for an invalid file (Kafka's CorruptSnapshotException). The producer state must then be rebuilt
@@ -67,14 +67,14 @@ export function entryBytesOf(file: Buffer): Buffer {
 }
 
 export function encodeEntries(entries: readonly ProducerEntry[]): Buffer {
-  return encodeProducerSnapshot(entries).subarray(HEAD_BYTES)
+  return encodeProducerSnapshot(entries).subarray(SNAPSHOT_HEADER_BYTES)
 }
 
 /** A snapshot file with the encoded entries of all `parts`. */
 export function snapshotOfEntries(parts: readonly Buffer[]): Buffer {
-  const file = Buffer.concat([Buffer.alloc(HEAD_BYTES), ...parts])
+  const file = Buffer.concat([Buffer.alloc(SNAPSHOT_HEADER_BYTES), ...parts])
   file.writeInt16BE(producerSnapshot.versions[1], 0)
-  file.writeInt32BE((file.length - HEAD_BYTES) / PRODUCER_ENTRY_BYTES, AFTER_CRC)
+  file.writeInt32BE((file.length - SNAPSHOT_HEADER_BYTES) / PRODUCER_ENTRY_BYTES, AFTER_CRC)
   file.writeUInt32BE(crc32c(file.subarray(AFTER_CRC)), 2)
   return file
 }

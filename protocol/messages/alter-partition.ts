@@ -35,7 +35,9 @@ export const alterPartition = api({
       leaderEpoch: i32
     }).tag(1000, 2),
     /** A RestoreStep of replication/controller/restore.ts as JSON. Nothing else in the request counts then. */
-    restoreStep: bytes.orNull().tag(1020, 2).default(null)
+    restoreStep: bytes.orNull().tag(1020, 2).default(null),
+    /** A MirrorStep (replication/controller/mirrors/steps.ts) as JSON. */
+    mirrorStep: bytes.orNull().tag(1030, 2).default(null)
   },
   response: {
     throttleTimeMs: i32,
@@ -55,6 +57,8 @@ export const alterPartition = api({
     /** One for each store change. `metadataEnd` is an offset below which the change and all earlier ones lie. */
     storeOutcomes: array({ errorCode: i16, metadataEnd: i64 }).tag(1000, 2),
     /** What the controller has refused of the restore step. */
-    restoreRefusals: array(text).orNull().tag(1020, 2).default(null)
+    restoreRefusals: array(text).orNull().tag(1020, 2).default(null),
+    /** One entry if the controller knows mirrors. */
+    mirrorOutcome: array({ refusals: array(text), metadataEnd: i64 }).tag(1030, 2)
   }
 })

@@ -9,6 +9,20 @@ export type ProbeOutcome = 'answered' | 'refused' | 'rejected' | 'silent'
 
 export const REGISTRY_OFF = 0
 
+/** Something in use that Apache Kafka lacks. */
+export interface OwnFeature {
+  /** 'topic', 'group' or 'cluster'. */
+  readonly kind: string
+  /** Of the topic or the group; empty if the caller may not see it. */
+  readonly name: string
+  /** What is in use, and how to end it. */
+  readonly text: string
+}
+
+export function ownFeatureText({ kind, name, text }: OwnFeature): string {
+  return `${kind === 'cluster' ? 'the cluster' : name === '' ? `a ${kind}` : `${kind} ${name}`} ${text}`
+}
+
 /** Describes the nodes of the cluster. */
 export const describeCluster = api({
   key: 60,
@@ -43,6 +57,10 @@ export const describeCluster = api({
       keepsExpired: bool,
       readsAll: bool
     }).tag(1020, 0),
+    /** A MirrorRequest (broker/mirror/reports.ts) as JSON. */
+    mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
+    /** Asks for `programs` and `ownFeatures`. */
+    includePrograms: bool.tag(1040, 0),
     /** At most one request to the schema registry, as it would be sent over HTTP. */
     schemaRequest: array({ method: text, url: text, body: bytes }).tag(1006, 0)
   },
@@ -143,6 +161,13 @@ export const describeCluster = api({
     /** `failure` is the code of a MoldauError, with its message. Otherwise the message is the progress, until `report`
      *  has JSON. */
     storeResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1020, 0),
+    /** One entry: the code and the message of a failure, or the report as JSON. */
+    mirrorResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1030, 0),
+    /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */
+    programs: array({ nodeId: i32, isBroker: bool, runsKafka: bool, newestLevel: i16 }).tag(1040, 0),
+    ownFeatures: array({ kind: text, name: text, text }).tag(1041, 0),
+    /** With `includePrograms`: the cluster has claimed a prefix in an object store. */
+    ownsStore: bool.tag(1042, 0),
     /** The answer to `schemaRequest`. The status is REGISTRY_OFF if the broker's settings have turned the registry off. */
     schemaResponse: array({ status: i16, body: bytes }).tag(1006, 0)
   }

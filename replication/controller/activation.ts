@@ -8,9 +8,11 @@ import type { controllerRegistration } from '../../protocol/messages/controller-
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
+import { KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
-import { FEATURES, initialFeatureRecords, upToLevel } from './features.ts'
+import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features.ts'
 import { KNOWS_TIERING } from './tiering-checks.ts'
 
 /** The first metadata.version that has UnregisterControllerRecord (4.4-IV2). */
@@ -74,7 +76,7 @@ export function decideActivation(image: MetadataImage, facts: ActivationFacts): 
   }
   if (clusterIdOf(image) === null) setForAll(CLUSTER_ID, facts.newClusterId())
   const { nodeId, incarnationId, controllerEndPoints } = facts
-  if (image.controllers.get(nodeId)?.incarnationId !== incarnationId) {
+  if (level >= LEVEL_WITH_CONTROLLERS && image.controllers.get(nodeId)?.incarnationId !== incarnationId) {
     records.push(registered(level, nodeId, incarnationId, controllerEndPoints, controllerFeatures(facts.isBroker)))
   }
   return { records, response: null }
@@ -86,9 +88,16 @@ export function decideRegisterController(
   request: RequestOf<typeof controllerRegistration>
 ): Decision<Outcome> {
   const { controllerId, incarnationId, listeners, features } = request
+  if (image.metadataVersion < LEVEL_WITH_CONTROLLERS) {
+    const message = `Controllers register from metadata.version ${LEVEL_WITH_CONTROLLERS} on.`
+    return { records: [], response: refused(ErrorCode.UNSUPPORTED_VERSION, message) }
+  }
   if (image.controllers.get(controllerId)?.incarnationId === incarnationId) return { records: [], response: DONE }
   const record = registered(image.metadataVersion, controllerId, incarnationId, listeners, features)
-  return { records: [record], response: DONE }
+  if (!runsKafka(request)) return { records: [record], response: DONE }
+  const refusal = kafkaJoinRefusal(image, controllerId)
+  if (refusal !== null) return { records: [], response: refused(ErrorCode.UNSUPPORTED_VERSION, refusal) }
+  return { records: [...droppedStoreEntries(image), record], response: DONE }
 }
 
 /** Unregisters a controller that is permanently gone (KIP-1312; ClusterControlManager.unregisterController). */
@@ -123,7 +132,7 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
 const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
 
 export function controllerFeatures(isBroker: boolean): Registration['features'] {
-  return [...OWN_FEATURES, KNOWS_TIERING, ...(isBroker ? [] : [WITHOUT_BROKER])]
+  return [...OWN_FEATURES, KNOWS_TIERING, KNOWS_MIRRORS, ...(isBroker ? [] : [WITHOUT_BROKER])]
 }
 
 /** Whether the node of a controller is also a broker. Null if the controller is not registered. */

@@ -11,7 +11,10 @@ import type { brokerRegistration } from '../../protocol/messages/broker-registra
 import type { RequestOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
+import { isPromoted, mirrorsOf } from '../metadata/mirror-state.ts'
+import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
 import { directoryOf, isDirectoryOnline, NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
+import { hasMark, KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import {
   brokerEpochRefusal,
@@ -27,7 +30,7 @@ import {
 import { featureRefusal } from './features.ts'
 import { partitionChange } from './partition-change.ts'
 import { decideSickReplicas } from './sick-replicas.ts'
-import { hasMark, KNOWS_TIERING, tieredTopics } from './tiering-checks.ts'
+import { KNOWS_TIERING, tieredTopics } from './tiering-checks.ts'
 
 export interface Registered extends Outcome {
   readonly brokerEpoch: number
@@ -57,7 +60,8 @@ export function decideRegisterBroker(
   const isClean = request.previousBrokerEpoch === existing?.brokerEpoch || !isElrEnabled(image)
   // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
   // partitions may still list its id and its old directory.
-  const records = isSameIncarnation ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
+  const returned = isSameIncarnation ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
+  const records = runsKafka(request) ? droppedStoreEntries(image).concat(returned) : returned
   const brokerEpoch = isSameIncarnation ? existing.brokerEpoch : o.endOffset + records.length
   records.push(
     recordFor(image)('RegisterBrokerRecord', {
@@ -143,10 +147,17 @@ function registrationRefusal(
     const misfit = featureRefusal(name, level, range && [range.minSupportedVersion, range.maxSupportedVersion])
     if (misfit) return refused(ErrorCode.UNSUPPORTED_VERSION, misfit)
   }
+  const ofKafka = runsKafka(request) ? kafkaJoinRefusal(image, request.brokerId) : null
+  if (ofKafka !== null) return refused(ErrorCode.UNSUPPORTED_VERSION, ofKafka)
   if (!hasMark(request, KNOWS_TIERING) && tieredTopics(image).length > 0)
     return refused(
       ErrorCode.UNSUPPORTED_VERSION,
       'The cluster has tiered topics, and the broker has no tiered storage.'
+    )
+  if (!hasMark(request, KNOWS_MIRRORS) && !mirrorsOf(image).every(isPromoted))
+    return refused(
+      ErrorCode.UNSUPPORTED_VERSION,
+      'The cluster has a mirror, and the broker would accept writes to its topics.'
     )
   return null
 }

@@ -5,6 +5,7 @@
 import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { ownSettingRefusal } from '../metadata/own-features.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { CLUSTER_ID } from './activation.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, type Rules, recordFor, refused } from './decision.ts'
@@ -100,6 +101,7 @@ function changeOne(
     rules.configRefusal(resourceType, resourceName, all) ??
     minIsrRefusal(image, resourceType, resourceName, changes) ??
     clusterIdRefusal(resourceType, changes) ??
+    ownSettingRefusal(image, resourceType, changes, rules.voters) ??
     (resourceType === ResourceType.BROKER ? tieredBrokerRefusal(image, resourceName, all) : null) ??
     (resourceType === ResourceType.TOPIC
       ? (schemaChecksRefusal(image, changes) ?? tieredTopicRefusal(image, resourceName, all, rules.voters))

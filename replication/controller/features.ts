@@ -19,7 +19,15 @@ export interface Feature {
  *  which Kafka 4.4 formats directories. */
 const METADATA_VERSION_MIN = 7
 export const METADATA_VERSION = 33
+/** The first levels of metadata.version with these records. Below them, Apache Kafka cannot write a snapshot of metadata
+ *  that has such a record. */
+export const LEVEL_WITH_SCRAM = 11
+export const LEVEL_WITH_TOKENS = 14
+export const LEVEL_WITH_CONTROLLERS = 15
 export const TRANSACTION_VERSION = 'transaction.version'
+/** The highest metadata.version of Apache Kafka 3, which has transactions but no transaction.version. Every release of
+ *  moldau supports a higher one. */
+const LEVEL_OF_KAFKA_3 = 21
 /** A release of moldau that does not support this metadata.version has none of the LATER_FEATURES. */
 const LEVEL_OF_LATER_FEATURES = 33
 const LATER_FEATURES = [TRANSACTION_VERSION, 'group.version', 'share.version', 'streams.version']
@@ -60,6 +68,11 @@ export function checkFeatures(image: MetadataImage): void {
   }
 }
 
+/** A node must support the cluster's metadata.version. At the highest level, all nodes know this release's requests. */
+export function mayHaveOlderNodes(image: MetadataImage): boolean {
+  return image.metadataVersion < METADATA_VERSION
+}
+
 /** The initial levels of a new cluster, metadata.version first, as in a formatted directory. */
 export function initialFeatureRecords(): MetadataRecord[] {
   return FEATURES.filter(feature => feature.initial > 0).map(({ name, initial }) =>
@@ -72,6 +85,8 @@ export function initialFeatureRecords(): MetadataRecord[] {
 export function transactionsRefusal(image: MetadataImage): string | null {
   for (const { brokerId, features } of image.brokers.values()) {
     if (features.some(each => each.name === TRANSACTION_VERSION && each.maxSupportedVersion > 0)) continue
+    if (features.some(each => each.name === 'metadata.version' && each.maxSupportedVersion <= LEVEL_OF_KAFKA_3))
+      continue
     return `broker ${brokerId} runs a version without transactions: upgrade it, or unregister it if it does not return`
   }
   return null

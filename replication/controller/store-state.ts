@@ -1,12 +1,14 @@
 // Changes of the state of the object store (../metadata/store-state.ts). A change of a partition's entry must come from
 // its leader in the current epoch, and the next leader's epoch begins later in the same log. So a new leader knows all
 // that its predecessors have uploaded, and no upload of theirs counts afterwards.
+
 import { formatRemoteLog, NO_REMOTE_LOG, parseRemoteLog } from '../../protocol/cluster/remote-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { kafkaNodes } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { partitionIn, REMOTE_LOG, resourceOf, STORE_RESOURCE, sequenceOf, storeEntry } from '../metadata/store-state.ts'
 import { brokerEpochRefusal, type Decision } from './decision.ts'
@@ -16,8 +18,13 @@ type Change = Request['storeChanges'][number]
 
 /** Returns an error code for each change. A change without a name writes a record that has no effect, whose commit proves
  *  that this controller is still active. */
-export function decideStoreChanges(image: MetadataImage, request: Request): Decision<number[]> {
+export function decideStoreChanges(
+  image: MetadataImage,
+  request: Request,
+  voters: readonly BrokerId[]
+): Decision<number[]> {
   const stale = brokerEpochRefusal(image, request.brokerId, request.brokerEpoch)
+  const isMixed = kafkaNodes(image, voters).length > 0
   const records: MetadataRecord[] = []
   const changed = new Set<string>()
   const response = request.storeChanges.map(change => {
@@ -27,6 +34,7 @@ export function decideStoreChanges(image: MetadataImage, request: Request): Deci
       records.push(recordAt(image.metadataVersion, 'NoOpRecord', {}))
       return ErrorCode.NONE
     }
+    if (isMixed && value !== null) return ErrorCode.UNSUPPORTED_VERSION
     if (changed.has(`${resource} ${name}`)) return ErrorCode.INVALID_UPDATE_VERSION
     const errorCode = refusalOf(image, request.brokerId, change)
     if (errorCode !== ErrorCode.NONE) return errorCode

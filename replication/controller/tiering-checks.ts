@@ -1,14 +1,14 @@
 // The checks of tiering that need the state of the cluster. A node that does not know tiering would take the local part
 // of a log for all of it. The controller's own settings need not name the store, so the brokers' registrations tell
 // whether they have one.
+
 import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { hasMark, mark, nodeWithout } from '../metadata/programs.ts'
 
 type Settings = ReadonlyMap<string, string>
 
-/** Only marks in registrations. They never get a level, and Kafka ignores unknown features. */
-const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
 export const KNOWS_TIERING = mark('moldau.knows.tiering')
 const NAMES_STORE = mark('moldau.names.store')
 const REFUSES_TIERING = mark('moldau.refuses.tiering')
@@ -39,10 +39,6 @@ export function isTiered(settings: Settings): boolean {
 
 export function tieredTopics(image: MetadataImage): string[] {
   return [...image.topicsByName.keys()].filter(name => isTiered(image.configs(ResourceType.TOPIC, name)))
-}
-
-export function hasMark(node: { readonly features: readonly { name: string }[] }, { name }: { name: string }): boolean {
-  return node.features.some(each => each.name === name)
 }
 
 /** `settings` are all that the topic has after the change. The topic may be a new one. */
@@ -83,16 +79,9 @@ export function tieredBrokerRefusal(image: MetadataImage, resource: string, sett
 
 /** Returns which node of the cluster does not know the store and its entries in the metadata log, or null. */
 export function oldNodeRefusal(image: MetadataImage, voters: readonly BrokerId[]): string | null {
-  for (const [id, broker] of image.brokers) {
-    if (!hasMark(broker, KNOWS_TIERING))
-      return `broker ${id} has no tiered storage; upgrade it first, or unregister it if it is gone`
-  }
-  for (const id of voters) {
-    const controller = image.brokers.has(id) ? undefined : image.controllers.get(id)
-    if (controller && !hasMark(controller, KNOWS_TIERING))
-      return `controller ${id} has no tiered storage; upgrade it first`
-  }
-  return null
+  const old = nodeWithout(KNOWS_TIERING, image, voters)
+  const advice = old?.startsWith('broker') ? ', or unregister it if it is gone' : ''
+  return old && `${old} has no tiered storage; upgrade it first${advice}`
 }
 
 function storeRefusal(image: MetadataImage, settingsOf: (resource: string) => Settings): string | null {

@@ -10,6 +10,8 @@ import type { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { MIRROR_RESOURCE, readOnlyMessage, topicResource, writingMirrorOf } from '../metadata/mirror-state.ts'
+import { ownSettingRefusal } from '../metadata/own-features.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { combinedVoters } from './activation.ts'
@@ -106,6 +108,7 @@ function createOne(
   const configs = new Map(topic.configs.map(({ name, value }) => [name, value as string]))
   const configRefusal =
     rules.configRefusal(ResourceType.TOPIC, topic.name, configs) ??
+    ownSettingRefusal(image, ResourceType.TOPIC, configs, rules.voters) ??
     schemaChecksRefusal(image, configs) ??
     tieredTopicRefusal(image, topic.name, configs, rules.voters)
   if (configRefusal !== null) return refused(ErrorCode.INVALID_CONFIG, configRefusal)
@@ -297,10 +300,16 @@ export function decideDeleteTopics(
     }
     if (!admits(found.partitions.length)) return { ...named, ...THROTTLED }
     doomed.add(found.topicId)
-    records.push(make('RemoveTopicRecord', { topicId: found.topicId }))
+    records.push(make('RemoveTopicRecord', { topicId: found.topicId }), ...mirrorEntryRemovals(image, found.topicId))
     return { name: found.name, topicId: found.topicId, ...DONE }
   })
   return { records, response }
+}
+
+export function mirrorEntryRemovals(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
+  const resource = { resourceType: MIRROR_RESOURCE, resourceName: topicResource(topicId) }
+  const names = image.configs(resource.resourceType, resource.resourceName).keys()
+  return Array.from(names, name => recordFor(image)('ConfigRecord', { ...resource, name, value: null }))
 }
 
 function nameOrId({ name, topicId }: Wanted): string {
@@ -327,7 +336,7 @@ type GrowingTopic = RequestOf<typeof createPartitions>['topics'][number]
 
 export function decideCreatePartitions(
   image: MetadataImage,
-  request: Pick<RequestOf<typeof createPartitions>, 'topics' | 'validateOnly'>,
+  request: Pick<RequestOf<typeof createPartitions>, 'topics' | 'validateOnly'> & { readonly isOfMirror?: boolean },
   rules: Rules,
   admits: AdmitsPartitions = ALWAYS
 ): Decision<GrownTopic[]> {
@@ -340,6 +349,8 @@ export function decideCreatePartitions(
     if (isTooMany) return { name, ...TOO_MANY }
     const topic = image.topicsByName.get(name)
     if (!topic) return { name, ...refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) }
+    const mirror = request.isOfMirror ? null : writingMirrorOf(image, topic.topicId)
+    if (mirror !== null) return { name, ...refused(ErrorCode.POLICY_VIOLATION, readOnlyMessage(name, mirror)) }
     const grown = grow(image, topic, asked, RECORDS_MAX - records.length, rules, place)
     if ('errorCode' in grown) return { name, ...grown }
     if (!admits(grown.length)) return { name, ...THROTTLED }

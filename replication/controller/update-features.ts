@@ -11,7 +11,7 @@ import type { MetadataImage } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { KRAFT_VERSION } from '../quorum/voters.ts'
 import { type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
-import { FEATURES } from './features.ts'
+import { FEATURES, LEVEL_WITH_CONTROLLERS } from './features.ts'
 import { dropElr } from './partition-change.ts'
 
 type Request = RequestOf<typeof updateFeatures>
@@ -122,6 +122,7 @@ function unsupportedBy(image: MetadataImage, feature: string, level: number, { v
       ? `Controller ${controllerId} only supports versions ${range.minSupportedVersion}-${range.maxSupportedVersion}`
       : `Controller ${controllerId} does not support this feature.`
   }
+  if (image.metadataVersion < LEVEL_WITH_CONTROLLERS) return null
   const silent = voters.find(id => !image.controllers.has(id))
   return silent === undefined ? null : `controller ${silent} has not registered, and may not support this feature`
 }

@@ -169,14 +169,14 @@ function roll(log: LogState, batch: NextBatch): Refused | null {
 
 /** Appends batches from the leader's fetch response, keeping their offsets. If the leader epoch has changed since the
  *  fetch was sent, the response may contain batches with an epoch above `leaderEpoch`. Those batches are ignored
- *  (KAFKA-18723). */
-export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: LeaderEpoch): void {
+ *  (KAFKA-18723). With `isChecked`, the caller has verified the checksums. */
+export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: LeaderEpoch, isChecked = false): void {
   assert(!log.truncation.isRunning)
   if (log.isOffline) throw new MoldauError('ERR_LOG_OFFLINE', 'the log is offline after a failed write or sync')
   for (const at of positionsIn(records.subarray(0, wholeBytes(records)))) {
     const epoch = partitionLeaderEpoch(records, at)
     if (epoch > leaderEpoch) return
-    checkBatch(records, at)
+    if (!isChecked) checkBatch(records, at)
     const base = baseOffset(records, at)
     if (base < log.logEndOffset) {
       throw new MoldauError(

@@ -183,6 +183,11 @@ export class Log {
     return this.state.recoveryPoint
   }
 
+  /** After a restart, the modification time of the last segment's file. */
+  get lastAppendMs(): TimestampMs {
+    return this.state.segments.active.writtenMs
+  }
+
   get isOffline(): boolean {
     return this.state.isOffline
   }
@@ -225,9 +230,9 @@ export class Log {
     }
   }
 
-  appendAsFollower(records: Buffer, leaderEpoch: LeaderEpoch): void {
+  appendAsFollower(records: Buffer, leaderEpoch: LeaderEpoch, isChecked = false): void {
     try {
-      appendAsFollower(this.state, records, leaderEpoch)
+      appendAsFollower(this.state, records, leaderEpoch, isChecked)
     } catch (error) {
       this.#appendFailed(error)
       throw error

@@ -5,6 +5,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { test } from 'tap'
 import { startCluster } from '../../clients/index.ts'
 import { until } from '../../clients/launch/processes/cluster.ts'
+import { becomesInSync } from '../../clients/launch/processes/in-sync.ts'
 import { Watch } from '../../clients/launch/processes/watch.ts'
 import { longOnly } from '../form.ts'
 
@@ -118,4 +119,33 @@ test('once kill() of the controller node has resolved, the other nodes no longer
   const controller = Math.max(...named())
   await cluster.kill(controller)
   t.notOk(named().includes(controller))
+})
+
+test('startCluster() on existing data resolves when all replicas are in sync again', async t => {
+  const dataDirectory = t.testdir()
+  const first = await startCluster({ dataDirectory, topics: [`${TOPIC}:3`] })
+  // One after the other, so that the nodes leave the in-sync replicas.
+  for (const node of first.nodes) await node.stop()
+  await first.stop()
+  const second = await startCluster({ dataDirectory })
+  const sizes = second.nodes.map(({ broker }) =>
+    [...(broker?.services.metadata.image.topicsById.values() ?? [])].flatMap(topic =>
+      topic.partitions.map(each => each.isr.length)
+    )
+  )
+  await second.stop()
+  t.strictSame(sizes.flat(), Array(9).fill(3))
+})
+
+test('the wait for replicas needs the answer of every node, and ends at its limit', async t => {
+  const whole = [{ replicas: [1, 2], isr: [2, 1] }]
+  const behind = [...whole, { replicas: [1, 2], isr: [1] }]
+  const answers = [
+    [whole, behind],
+    [null, whole],
+    [whole, whole]
+  ]
+  t.equal(await becomesInSync(() => answers.shift() ?? []), true)
+  t.equal(answers.length, 0)
+  t.equal(await becomesInSync(() => [behind], 0), false)
 })

@@ -22,6 +22,14 @@ export const ownSettings = {
     true,
     'Whether a node with one directory syncs its journal without a thread while the syncs take less than a millisecond. This saves processor time, but if the disk hangs in such a sync, the node answers nothing until the sync has ended.'
   ),
+  'moldau.mirror.refresh.interval.ms': int(
+    2000,
+    'How often a mirror asks its source for topics, settings, ACLs and the offsets of groups. A large source is asked less often.',
+    { min: 10, update: 'cluster-wide' }
+  ),
+  'moldau.mirror.secret': password(
+    'Encrypts the logins of mirrors in the metadata log. It must be the same on all brokers. Without it, whoever can read that log can recover them.'
+  ),
   'moldau.check.compressed.batches': boolean(
     true,
     'Whether compressed batches of clients are decompressed and checked. Without this check, the broker needs less processor time, but it accepts damaged batches that consumers cannot read.',

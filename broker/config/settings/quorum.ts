@@ -92,10 +92,11 @@ export const quorumSettings = {
     604800000,
     'A new segment of the metadata log begins when the current one reaches this age.'
   ),
-  'metadata.max.idle.interval.ms': int(500, 'How often an idle controller writes a no-op record; 0: never.', {
-    min: 0,
-    ignored: 'followers learn the high watermark without a new record'
-  }),
+  'metadata.max.idle.interval.ms': int(
+    500,
+    'How often the controller writes a no-op record while a node runs Apache Kafka; 0: never.',
+    { min: 0 }
+  ),
   'metadata.max.retention.bytes': long(104857600, 'The maximum size of the metadata log and its snapshots.', {
     ignored: 'metadata records are deleted once they are covered by a snapshot'
   }),

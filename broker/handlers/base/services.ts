@@ -12,6 +12,7 @@ import type { WokenFetches } from '../../fetch/woken.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { WaitingRequests } from '../../limits/waiting-requests.ts'
+import type { Mirrors } from '../../mirror/mirrors.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Quotas } from '../../quotas/quotas.ts'
 import type { ReplicationThrottle } from '../../quotas/replication.ts'
@@ -57,6 +58,7 @@ export interface Services extends TransactionServices {
   readonly leaderThrottle: ReplicationThrottle
   readonly tiering: Tiering
   readonly backup: Backup
+  readonly mirrors: Mirrors
   readonly groups: GroupCoordinator
   readonly shareState: ShareStateServices
   readonly shares: Shares

@@ -6,12 +6,16 @@ import { OPERATIONS_NOT_ASKED } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Listener } from '../../../protocol/schema.ts'
+import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
+import { runsKafka } from '../../../replication/metadata/programs.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import { ownerOf } from '../../tiering/access/claims.ts'
 import { VERSION } from '../../version.ts'
 import { on } from '../base/check.ts'
 import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
+import { type MirrorNeeds, mirrorResponseTo, mirrorRightsFor } from './mirror-requests.ts'
 import { type DetailNeeds, detailsFor } from './node-details.ts'
 import { type StatusNeeds, statusOf } from './node-status.ts'
 import { type SchemaNeeds, schemaResponseTo } from './schema-requests.ts'
@@ -22,6 +26,7 @@ type Needs = DetailNeeds &
   StatusNeeds &
   SchemaNeeds &
   StoreNeeds &
+  MirrorNeeds &
   Pick<
     Services,
     | 'nodeId'
@@ -42,20 +47,21 @@ export const onDescribeCluster = handler({
   api: describeCluster,
   rights: {
     controllers: on('CLUSTER', 'ALTER', 'only on a controller listener'),
-    measures: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters"),
+    measures: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
     group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
     topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
     verify: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store verify` and `moldau restore`'),
-    restore: on('CLUSTER', 'ALTER', 'for `moldau restore`'),
-    restoreSettings: on('CLUSTER', 'ALTER_CONFIGS', 'for `moldau restore`'),
-    restoreTopics: on('CLUSTER', 'CREATE', 'for `moldau restore`')
+    restore: on('CLUSTER', 'ALTER', 'for `moldau restore`, and to change mirrors'),
+    restoreSettings: on('CLUSTER', 'ALTER_CONFIGS', 'for `moldau restore`, and to change mirrors'),
+    restoreTopics: on('CLUSTER', 'CREATE', 'for `moldau restore`, and to change mirrors')
   },
   guard: async (request, check) => {
     const errorCode = check.context.listener === 'controller' ? check.refusal('controllers') : ErrorCode.NONE
     if (errorCode !== ErrorCode.NONE) return check.refuse(request, errorCode)
     const [ofStore] = request.storeRequest
     const needed = ofStore ? [...rightsFor(ofStore, check.context, check.services)] : []
-    const denied = needed.reduce<number>((code, key) => code || check.refusal(key), ErrorCode.NONE)
+    const ofMirror = request.mirrorRequest === null ? [] : mirrorRightsFor(request.mirrorRequest)
+    const denied = [...needed, ...ofMirror].reduce<number>((code, key) => code || check.refusal(key), ErrorCode.NONE)
     if (denied !== ErrorCode.NONE) return check.refuse(request, denied)
     const includeMeasures = request.includeMeasures && check.has('measures')
     const includePlacement = request.includePlacement && check.has('measures')
@@ -65,6 +71,7 @@ export const onDescribeCluster = handler({
     const group = request.lagHistoryOf
     const lagHistoryOf = group !== null && check.has('measures') && check.has('group', group) ? group : null
     const allowed = {
+      includePrograms: request.includePrograms && check.has('measures'),
       includeMeasures,
       includePlacement,
       includeStatus,
@@ -82,13 +89,19 @@ export const onDescribeCluster = handler({
       ...each,
       topics: each.topics?.filter(({ name = '' }) => check.has('topic', name))
     }))
-    return { ...response, measures, traffic, lagHistory }
+    const ownFeatures = response.ownFeatures?.map(({ kind, name = '', text }) => {
+      const isHidden = (kind === 'topic' || kind === 'group') && !check.has(kind, name)
+      return { kind, name: isHidden ? '' : name, text }
+    })
+    return { ...response, measures, traffic, lagHistory, ownFeatures }
   },
   handle: async (request, context, services: Needs) => {
     const endpointType = ENDPOINT_TYPE[context.listener]
     if (request.endpointType !== endpointType) return wrongEndpoint(request.endpointType, context)
     const [ofStore] = request.storeRequest
     if (ofStore) return { endpointType, storeResponse: [await storeResponseTo(ofStore, context, services)] }
+    if (request.mirrorRequest !== null)
+      return { endpointType, mirrorResponse: [await mirrorResponseTo(request.mirrorRequest, context, services)] }
     const [ofSchemas] = request.schemaRequest
     const schemaResponse = ofSchemas ? [await schemaResponseTo(ofSchemas, context, services)] : []
     const status = request.includeStatus ? [await statusOf(services)] : []
@@ -114,6 +127,7 @@ export const onDescribeCluster = handler({
         : OPERATIONS_NOT_ASKED,
       ...detailsFor(request, services),
       ...(request.includeMeasures && { measures: [measuresOf(services)] }),
+      ...(request.includePrograms && programsOf(services)),
       ...(request.includePlacement && placementOf(brokers, services))
     }
   }
@@ -128,6 +142,16 @@ function placementOf<Node extends { readonly brokerId: number }>(
     brokers: nodes.map(each => ({ ...each, machine: metadata.image.brokers.get(each.brokerId)?.machine ?? null })),
     traffic: used.map(({ topicPartition, traffic }) => ({ ...topicPartition, ...traffic }))
   }
+}
+
+function programsOf({ metadata: { image } }: Needs) {
+  const programs = [...image.brokers.values(), ...image.controllers.values()].map(node => ({
+    nodeId: 'brokerId' in node ? node.brokerId : node.controllerId,
+    isBroker: 'brokerId' in node,
+    runsKafka: runsKafka(node),
+    newestLevel: node.features.find(({ name }) => name === 'metadata.version')?.maxSupportedVersion ?? 0
+  }))
+  return { programs, ownFeatures: ownFeaturesInUse(image), ownsStore: ownerOf(image).claim !== null }
 }
 
 function measuresOf({ nodeId, measures }: Needs) {

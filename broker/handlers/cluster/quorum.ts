@@ -10,6 +10,7 @@ import { fetchSnapshot } from '../../../protocol/messages/fetch-snapshot.ts'
 import { removeRaftVoter } from '../../../protocol/messages/remove-raft-voter.ts'
 import { updateRaftVoter } from '../../../protocol/messages/update-raft-voter.ts'
 import { vote } from '../../../protocol/messages/vote.ts'
+import { REFUSED_JOIN } from '../../quorum/kafka-joins.ts'
 import { guardCluster, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -23,7 +24,8 @@ export const onVote = handler({
   api: vote,
   rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
-  handle: (request, _context, { controller }) => controller.metadataLog.answers.onVote(request)
+  handle: (request, { clientId }, { controller: { metadataLog } }) =>
+    metadataLog.kafkaJoins.isRefused(clientId) ? REFUSED_JOIN : metadataLog.answers.onVote(request)
 })
 
 /** BeginQuorumEpoch, versions 0-1: a new leader of the metadata quorum announces itself (KIP-595). */
@@ -49,7 +51,8 @@ export const onFetchSnapshot = handler({
   isBulky: true,
   rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
-  handle: (request, _context, { controller }) => controller.metadataLog.server.fetchSnapshot(request)
+  handle: (request, { clientId }, { controller: { metadataLog } }) =>
+    metadataLog.kafkaJoins.isRefused(clientId) ? REFUSED_JOIN : metadataLog.server.fetchSnapshot(request)
 })
 
 /** DescribeQuorum, versions 0-2: returns the state of the metadata quorum, as its leader knows it (KIP-595). Version

@@ -15,6 +15,7 @@ import { type FetchContext, type FetchTarget, newTarget } from '../../fetch/sess
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
+import { REFUSED_JOIN } from '../../quorum/kafka-joins.ts'
 import type { MeteredContext } from '../../quotas/metered-request.ts'
 import type { Measures, TopicCounts } from '../../runtime/measures.ts'
 import type { Answer, Response } from '../base/answer.ts'
@@ -87,7 +88,11 @@ function answer(
   topicRefusal?: TopicRefusal
 ): Answer<typeof fetch> {
   // On a controller's listener, only the metadata log can be fetched. Brokers do not serve this log.
-  if (context.listener === 'controller') return services.controller.metadataLog.serveFetch(request, context.signal)
+  if (context.listener === 'controller') {
+    const { metadataLog } = services.controller
+    if (metadataLog.kafkaJoins.isRefused(context.clientId)) return REFUSED_JOIN
+    return metadataLog.serveFetch(request, context.signal)
+  }
   const nowMs = services.clock.monotonicMs()
   const session = openSession(request, context, services, nowMs)
   if ('errorCode' in session) return { errorCode: session.errorCode }

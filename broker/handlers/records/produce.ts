@@ -2,11 +2,13 @@
 // watermark includes the batch. With the default flush policy, every in-sync replica has then synced the batch. With
 // acks=1, the response waits for the leader's write. With acks=0, there is no response. Version 8 names invalid records
 // (KIP-467), version 10 the new leader (KIP-951), and version 13 uses topic ids.
+
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { isTransactional } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
+import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
 import type { AppendResult } from '../../../storage/log/log.ts'
 import { usesZstd } from '../../../storage/log/write/validate.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
@@ -301,7 +303,9 @@ function refusalOf(
   records: Buffer | null,
   { request, context }: Pending
 ): { errorCode: number; message?: string } | null {
-  if (located.errorCode !== ErrorCode.NONE) return located
+  if (located.partition === null) return located
+  const { mirror } = located.partition
+  if (mirror !== null) return { errorCode: ErrorCode.POLICY_VIOLATION, message: readOnlyMessage(located.topic, mirror) }
   if (isInternalTopic(located.topic) && context.clientId !== ADMIN_CLIENT_ID) {
     return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `only the broker may write to ${located.topic}` }
   }

@@ -5,6 +5,7 @@ import { createDelegationToken } from '../../../protocol/messages/create-delegat
 import { describeDelegationToken } from '../../../protocol/messages/describe-delegation-token.ts'
 import { expireDelegationToken } from '../../../protocol/messages/expire-delegation-token.ts'
 import { renewDelegationToken } from '../../../protocol/messages/renew-delegation-token.ts'
+import { LEVEL_WITH_TOKENS } from '../../../replication/controller/features.ts'
 import {
   type DelegationToken,
   decideCreateToken,
@@ -40,6 +41,7 @@ export const onCreateDelegationToken = handler({
     const refusal = (errorCode: number) => ({ ...names, ...NO_TIMES, errorCode })
     const facts = factsOf(context, services)
     if (typeof facts === 'number') return refusal(facts)
+    if (services.metadata.image.metadataVersion < LEVEL_WITH_TOKENS) return refusal(ErrorCode.UNSUPPORTED_VERSION)
     if (owner !== requester && !services.authorizer.allows(context, 'CREATE_TOKENS', 'USER', owner)) {
       return refusal(ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED)
     }

@@ -2,10 +2,10 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
 import { listTransactions } from '../../../protocol/messages/list-transactions.ts'
+import { matcherOf } from '../../runtime/patterns.ts'
 import { STATES } from '../../transactions/transaction.ts'
 import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
-import { matcherOf } from '../base/patterns.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */

@@ -165,7 +165,7 @@ export class ReplicaDirectories {
     const assigned = this.#assigned(topic, index)
     const wanted = this.#wanted(topic, index)
     const isImplied = this.#impliesDirectory && wanted === this.#only?.directoryId && assigned !== LOST_DIRECTORY
-    if (wanted === null || wanted === assigned || isImplied) {
+    if (wanted === null || wanted === assigned || (isImplied && !this.#isLeftBehind(topic, index))) {
       this.#agree(topic.topicId, index)
       return
     }
@@ -217,6 +217,18 @@ export class ReplicaDirectories {
   get #impliesDirectory(): boolean {
     const { catalog, metadata } = this.#o
     return this.#only === catalog.ofMetadata || metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES
+  }
+
+  /** True if the metadata still names a directory that this broker has lost. Kafka's controller does not correct that at
+   *  the registration, and elects no replica there. The replica is empty, so unless it is the only one, it is reported
+   *  only while another broker leads. */
+  #isLeftBehind(topic: Topic, index: number): boolean {
+    const { metadata, nodeId } = this.#o
+    const assigned = this.#assigned(topic, index)
+    const partition = topic.partitions[index]
+    if (assigned === null || partition === undefined || !isMissing(assigned, this.#known)) return false
+    const isRegistered = metadata.image.brokers.get(nodeId)?.logDirs.some(id => this.#known.includes(id)) === true
+    return isRegistered && (partition.replicas.length === 1 || partition.leader !== NO_LEADER)
   }
 
   #agree(topicId: Uuid, index: number): void {

@@ -190,18 +190,12 @@ export class DirectoryMoves {
     })
   }
 
-  async #pace(move: Move, bytes: number): Promise<void> {
-    const { clock, config } = this.#o
-    const limit = this.#limit
-    let left = bytes
-    for (;;) {
+  #pace(move: Move, bytes: number): Promise<void> {
+    const rateNow = (): number => {
       checkRunning(move)
-      limit.perSecond = Number(config.throttles.get(RATE) ?? Number.POSITIVE_INFINITY)
-      if (left === 0 || !Number.isFinite(limit.perSecond)) return
-      const reserved = limit.reserve(left)
-      left -= reserved
-      if (reserved === 0) await unlessWoken(move, new Promise<void>(resolve => clock.after(limit.waitMs, resolve)))
+      return Number(this.#o.config.throttles.get(RATE) ?? Number.POSITIVE_INFINITY)
     }
+    return this.#limit.pace(bytes, rateNow, timeUp => unlessWoken(move, timeUp))
   }
 }
 

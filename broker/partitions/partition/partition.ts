@@ -2,10 +2,11 @@
 // applies the decisions of replication/leader.ts; for followers see following.ts. Wakes waiting requests: Produce when
 // the high watermark rises, consumers when there are new readable records, followers after each append, coordinators
 // when their records are committed. An idle partition runs no code.
+
 import { strict as assert } from 'node:assert'
 import type { RemoteLog } from '../../../protocol/cluster/remote-log.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailedAssertion, MoldauError } from '../../../protocol/failure.ts'
+import { isFailedAssertion, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import {
   type Effect,
@@ -18,6 +19,7 @@ import {
   lowWatermark,
   step
 } from '../../../replication/leader.ts'
+import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
 import type { AppendResult, Log, RemoteEnd } from '../../../storage/log/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Traffic } from '../../runtime/load.ts'
@@ -25,6 +27,7 @@ import type { Logger } from '../../runtime/logger.ts'
 import { PacedWaiters, Waiters } from '../../runtime/waiters.ts'
 import { Following } from './following.ts'
 import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
+import { abortMirroredTransactions } from './mirrored.ts'
 import { OffsetWaiters, type Waiter } from './offset-waiters.ts'
 import type { FollowerRole, LeaderRole } from './roles.ts'
 
@@ -86,6 +89,9 @@ export class Partition {
   /** Waiting followers. They are woken after each append, and when the log start offset or the leadership changes. */
   readonly followers = new Waiters()
   #commitListeners: Set<() => void> | null = null
+  #mirror: string | null = null
+  /** Where the log ended when this leader last aborted the transactions of a mirror. */
+  mirrorEndOffset: Offset = 0
 
   constructor(options: PartitionOptions) {
     this.topicPartition = options.log.topicPartition
@@ -122,6 +128,27 @@ export class Partition {
   #skipMissingRecords(): void {
     const start = Math.min(Math.max(this.log.firstStoredOffset, this.remote.startOffset), this.highWatermark)
     if (this.isLeader && start > this.logStartOffset) this.deleteRecordsBefore(start)
+  }
+
+  /** The name of the mirror that alone may append, or null. */
+  get mirror(): string | null {
+    return this.#mirror
+  }
+
+  mirrorChanged(mirror: string | null): void {
+    const isPromoted = this.#mirror !== null && mirror === null
+    this.#mirror = mirror
+    if (isPromoted && this.isLeader) this.#endMirror()
+  }
+
+  /** Each leader does this before it appends anything else, because the markers of an earlier one may be lost. */
+  #endMirror(): void {
+    try {
+      abortMirroredTransactions(this, this.#o.clock.nowMs())
+    } catch (error) {
+      if (!isFailure(error, 'ERR_LOG_OFFLINE')) throw error
+    }
+    this.mirrorEndOffset = this.log.logEndOffset
   }
 
   get isLeader(): boolean {
@@ -258,6 +285,7 @@ export class Partition {
     else this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#step({ kind: 'synced', syncedEndOffset: this.log.syncedEndOffset })
     this.#skipMissingRecords()
+    if (this.#mirror === null) this.#endMirror()
   }
 
   /** Begins to follow another broker. Changes nothing if this broker already follows that broker in this leader
@@ -329,19 +357,36 @@ export class Partition {
    *  the file at the end of the turn. */
   appendAsLeader(records: Buffer, origin: 'client' | 'coordinator', isValid = false): AppendResult {
     assert(this.#leader !== null, 'only a leader appends')
+    if (this.#mirror !== null) {
+      const errorMessage = readOnlyMessage(this.topicPartition.topic, this.#mirror)
+      return { kind: 'refused', errorCode: ErrorCode.POLICY_VIOLATION, errorMessage, recordErrors: [] }
+    }
     const result = this.log.appendAsLeader(records, {
       leaderEpoch: this.#leaderEpoch,
       origin,
       nowMs: this.#o.clock.nowMs(),
       isValid
     })
-    if (result.kind === 'appended') {
-      this.traffic.bytesIn += result.bytes
-      this.traffic.requests++
-      this.#step({ kind: 'appended', logEndOffset: this.log.logEndOffset })
-      this.followers.wake()
-    }
+    if (result.kind === 'appended') this.#appended(result.bytes)
     return result
+  }
+
+  /** Appends checked batches that have their offsets and this leader epoch. Throws ERR_LOG_OFFLINE. */
+  appendMirrored(records: Buffer): void {
+    assert(this.#leader !== null, 'only a leader appends')
+    try {
+      this.log.noteDiskUse(records.length)
+      this.log.appendAsFollower(records, this.#leaderEpoch, true)
+    } finally {
+      this.#appended(records.length)
+    }
+  }
+
+  #appended(bytes: number): void {
+    this.traffic.bytesIn += bytes
+    this.traffic.requests++
+    this.#step({ kind: 'appended', logEndOffset: this.log.logEndOffset })
+    this.followers.wake()
   }
 
   /** Calls back when the high watermark reaches `endOffset`, or with an error if the high watermark can no longer reach

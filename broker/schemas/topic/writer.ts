@@ -92,7 +92,9 @@ export class TopicWriter {
         if (await reader.passes(reading, offset, ASK_MS)) return
       } catch (error) {
         if (!isFailure(error)) throw error
-        problem = error.message
+        // Kafka before 4.1 ends the connection, because it does not know the version of the request.
+        const hint = error.code === 'ERR_DISCONNECTED' ? '; a leader that runs Apache Kafka takes no changes' : ''
+        problem = error.message + hint
         if (await reader.passes(reading, offset, RETRY_MS)) return
       }
       if (clock.monotonicMs() > deadlineMs) throw timedOut(`The change may or may not have been stored: ${problem}`)
@@ -113,7 +115,7 @@ export class TopicWriter {
     }
     if (errorCode === ErrorCode.INVALID_RECORD) {
       throw storeFailed(
-        `Broker ${nodeId} leads topic ${brokers.topic}, and has no registry; upgrade it (${errorMessage})`
+        `Broker ${nodeId} leads topic ${brokers.topic}, and has no registry: it runs Apache Kafka or an older moldau; replace it, or move the leader`
       )
     }
     checkCode(errorCode, `topic ${brokers.topic}`, errorMessage)

@@ -28,7 +28,7 @@ export interface KeyWithChain {
   readonly chain: string[]
 }
 
-const TYPES = ['PEM', 'PKCS12', 'JKS']
+export const STORE_TYPES = ['PEM', 'PKCS12', 'JKS']
 const JKS_MAGIC = 'feedfeed'
 const JCEKS_MAGIC = 'cececece'
 
@@ -68,7 +68,8 @@ async function withContent<T>(store: Store, use: (content: StoreContent) => Prom
 }
 
 async function contentOf({ type, bytes, password }: Store): Promise<StoreContent> {
-  if (!TYPES.includes(type.toUpperCase())) throw unusable(`the type ${type} is not supported; use PEM, PKCS12 or JKS`)
+  if (!STORE_TYPES.includes(type.toUpperCase()))
+    throw unusable(`the type ${type} is not supported; use PEM, PKCS12 or JKS`)
   if (bytes.length === 0) throw unusable('it is empty')
   const magic = bytes.toString('hex', 0, 4)
   if (magic === JKS_MAGIC) return readJks(bytes, password)

@@ -1,9 +1,11 @@
 // The broker's way to its object store. It follows the settings, and tries new ones before they are accepted.
+
 import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { tieredTopics } from '../../../replication/controller/tiering-checks.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { kafkaNodes } from '../../../replication/metadata/programs.ts'
 import type { Files } from '../../../storage/files/files.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import { urlOf } from '../../../storage/store/address.ts'
@@ -212,11 +214,21 @@ export class Access implements StoreAccess {
   }
 }
 
+/** For a cluster with tiered topics. moldau has claimed a store before it tiers a topic. */
+export function isTieredByKafka(image: MetadataImage): boolean {
+  return ownerOf(image).claim === null && kafkaNodes(image, []).length > 0
+}
+
 /** As in Kafka, a broker without tiered storage does not start in a cluster with tiered topics. Throws ERR_CONFIG. */
 export function checkTieredTopics(config: BrokerConfig, image: MetadataImage): void {
-  if (config.get('remote.log.storage.system.enable') && config.get(STORE) !== '') return
   const [topic] = tieredTopics(image)
   if (topic === undefined) return
+  if (isTieredByKafka(image))
+    throw new MoldauError(
+      'ERR_CONFIG',
+      `the topic ${topic} is tiered, and moldau cannot read what Kafka's plug-in has stored`
+    )
+  if (config.get('remote.log.storage.system.enable') && config.get(STORE) !== '') return
   const why = config.refusesTiering ? 'remote.log.storage.system.enable is false' : `${STORE} is not set`
   const { place } = ownerOf(image)
   const where = place === null ? '' : `; the cluster's store is ${place}`

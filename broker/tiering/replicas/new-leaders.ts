@@ -33,11 +33,14 @@ export function beginFromStore(ends: RemoteEnds, logger: Logger): Preparation {
 
 /** Only records below the last stable offset are uploaded. So a transaction with records in the store has ended, and if
  *  it is open in this log, its marker was lost. The marker is appended again before any other batch. Until it is
- *  committed, the transaction limits the last stable offset. If it is lost again, the next leader finds the same. */
+ *  committed, the transaction limits the last stable offset. If it is lost again, the next leader finds the same. A
+ *  mirror fetches the marker from its source. */
 export function appendLostMarkers(ends: RemoteEnds, clock: Clock, logger: Logger): Preparation {
   return {
-    isNeeded: ({ log, remote }) =>
-      hasSegments(remote) && (log.producers.firstUndecidedOffset ?? remote.endOffset) < remote.endOffset,
+    isNeeded: ({ log, remote, mirror }) =>
+      mirror === null &&
+      hasSegments(remote) &&
+      (log.producers.firstUndecidedOffset ?? remote.endOffset) < remote.endOffset,
     async run({ partition, leaderEpoch, change }) {
       const { sequence } = partition.remote
       const index = await ends.lastIndex(partition)

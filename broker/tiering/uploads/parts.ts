@@ -34,13 +34,11 @@ export interface UploadParts {
 /** Limits what one broker uploads: the rate (KIP-956), the partitions that are worked on, and the objects in memory. */
 export class CopyLimit {
   readonly #config: BrokerConfig
-  readonly #clock: Clock
   readonly #rate: ByteLimit
   readonly #lanes = new Map<string, { readonly width: number; readonly lane: Lane }>()
 
   constructor(config: BrokerConfig, clock: Clock) {
     this.#config = config
-    this.#clock = clock
     this.#rate = new ByteLimit(clock, config.get('remote.log.manager.copy.quota.window.size.seconds') * 1000)
   }
 
@@ -58,16 +56,11 @@ export class CopyLimit {
   }
 
   /** Resolves when the rate allows these bytes. `check` is called between the waits, and ends them by throwing. */
-  async pace(bytes: number, check: () => void): Promise<void> {
-    const rate = this.#rate
-    for (let left = bytes; ; ) {
+  pace(bytes: number, check: () => void): Promise<void> {
+    return this.#rate.pace(bytes, () => {
       check()
-      rate.perSecond = this.#config.get('remote.log.manager.copy.max.bytes.per.second')
-      if (left === 0 || !Number.isFinite(rate.perSecond)) return
-      const reserved = rate.reserve(left)
-      left -= reserved
-      if (reserved === 0) await new Promise<void>(resolve => this.#clock.after(rate.waitMs, resolve))
-    }
+      return this.#config.get('remote.log.manager.copy.max.bytes.per.second')
+    })
   }
 
   /** After a change of the setting, the tasks of the old lane run to their end. */

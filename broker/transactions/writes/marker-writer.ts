@@ -3,6 +3,7 @@
 // a full disk does not keep transactions open.
 
 import { buildMarker, type Marker } from '../../../protocol/cluster/marker.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -71,6 +72,12 @@ export class MarkerWriter {
 
   #append(partition: Partition, marker: Marker, batch: Buffer, done: Verdict): void {
     const { groups, verification } = this.#parts
+    if (partition.mirror !== null) {
+      // A producer may have added the partition to its transaction, but has written nothing. A marker would take one of
+      // the source's offsets.
+      done(marker.producerId < MIRRORED_PRODUCER_IDS ? ErrorCode.NONE : ErrorCode.POLICY_VIOLATION)
+      return
+    }
     const refusal = partition.hasTooFewReplicas
       ? ErrorCode.NOT_ENOUGH_REPLICAS
       : partition.log.producers.checkMarker(marker)

@@ -111,8 +111,16 @@ export class Verification {
     // In transaction version 2, a write with the marker's epoch belongs to the next transaction, so its verification
     // continues.
     else if (epoch === producerEpoch && transactionVersion < EPOCH_PER_TRANSACTION) {
-      this.#settle(partition, pending, ErrorCode.INVALID_TXN_STATE)
+      if (pending.writer.verifyOnly) this.#settle(partition, pending, ErrorCode.INVALID_TXN_STATE)
+      else this.#askAgain(partition, pending)
     }
+  }
+
+  /** The markers of Kafka 4.0 and 4.1 do not name their transaction version, so the write may belong to the next
+   *  transaction or not. A request that is sent after the marker is valid in both cases. */
+  #askAgain(partition: Partition, { writer, writes }: Pending): void {
+    this.#pending.get(partition)?.delete(writer.producerId)
+    for (const { sequence, done } of writes) this.verify(partition, writer, sequence, done)
   }
 
   #settle(partition: Partition, { writer, writes }: Pending, errorCode: number): void {

@@ -44,7 +44,7 @@ type Stored = Acl & { readonly id: Uuid }
 
 /** Splits the ACLs of a request into steps. The controller commits each step separately. DENY ACLs come first, so that
  *  an ALLOW ACL never takes effect while a DENY ACL from the same request is still missing. */
-export function creationSteps(acls: readonly Acl[]): Acl[][] {
+export function creationSteps<T extends Acl>(acls: readonly T[]): T[][] {
   const denies = (acl: Acl): boolean => acl.permissionType === AclPermission.DENY
   const ordered = [...acls.filter(denies), ...acls.filter(each => !denies(each))]
   return Array.from({ length: Math.ceil(acls.length / STEP_ACLS) }, (_, at) =>
@@ -61,19 +61,27 @@ export function decideCreateAcls(
   const length = acls.reduce((sum, acl) => sum + acl.resourceName.length + acl.principal.length + acl.host.length, 0)
   if (length > STEP_CHARACTERS_MAX) return { records: [], response: acls.map(() => TOO_LONG) }
   const response = acls.map(acl => refusalOf(acl, image.metadataVersion) ?? DONE)
-  const missing = new Map(acls.filter((_, index) => response[index] === DONE).map(acl => [keyOf(acl), acl]))
+  const missing = new Map(acls.filter((_, index) => response[index] === DONE).map(acl => [aclKeyOf(acl), acl]))
   const names = new Set(acls.map(each => each.resourceName))
   const principals = new Set(acls.map(each => each.principal))
   for (const acl of image.acls.values()) {
     // Rule out most ACLs by resource name and principal first, because building a key is expensive.
-    if (names.has(acl.resourceName) && principals.has(acl.principal)) missing.delete(keyOf(acl))
+    if (names.has(acl.resourceName) && principals.has(acl.principal)) missing.delete(aclKeyOf(acl))
   }
   const make = recordFor(image)
   const records = Array.from(missing.values(), acl => make('AccessControlEntryRecord', { id: random.uuid(), ...acl }))
   return { records, response }
 }
 
-function keyOf({ resourceType, resourceName, patternType, principal, host, operation, permissionType }: Acl): string {
+export function aclKeyOf({
+  resourceType,
+  resourceName,
+  patternType,
+  principal,
+  host,
+  operation,
+  permissionType
+}: Acl): string {
   return JSON.stringify([resourceType, resourceName, patternType, principal, host, operation, permissionType])
 }
 

@@ -14,6 +14,7 @@ import {
 import type { MetadataImage } from '../../metadata/image.ts'
 import type { DraftOfType, MetadataRecord } from '../../metadata/records.ts'
 import { type Decision, DONE, type Outcome, RECORDS_MAX, recordFor, refused } from '../decision.ts'
+import { LEVEL_WITH_SCRAM } from '../features.ts'
 
 type Request = RequestOf<typeof alterUserScramCredentials>
 type Change = Request['deletions'][number] | Request['upsertions'][number]
@@ -39,6 +40,9 @@ export function decideAlterUsers(
 }
 
 function recordOf(image: MetadataImage, change: Change | null): MetadataRecord | Outcome {
+  if (image.metadataVersion < LEVEL_WITH_SCRAM) {
+    return refused(ErrorCode.UNSUPPORTED_VERSION, `SCRAM users need metadata.version ${LEVEL_WITH_SCRAM} or higher.`)
+  }
   if (change === null) return refused(ErrorCode.DUPLICATE_RESOURCE, 'The request changes this user more than once.')
   const { name, mechanism: id } = change
   const mechanism = scramMechanismOf(id)
@@ -75,7 +79,7 @@ export function decideFirstUsers(
   users: readonly DraftOfType<'UserScramCredentialRecord'>[]
 ): Decision<string[]> {
   const { scramCredentials } = image
-  if (scramCredentials.size === 0)
+  if (scramCredentials.size === 0 && image.metadataVersion >= LEVEL_WITH_SCRAM)
     return { records: users.map(user => recordFor(image)('UserScramCredentialRecord', user)), response: [] }
   const missing = users.filter(({ mechanism, name }) => !scramCredentials.has(`${mechanism} ${name}`))
   return { records: [], response: missing.map(({ name = '' }) => name) }

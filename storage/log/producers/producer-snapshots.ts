@@ -8,7 +8,8 @@ import {
   encodeProducerSnapshot,
   entriesIn,
   entryBytesOf,
-  PRODUCER_ENTRY_BYTES
+  PRODUCER_ENTRY_BYTES,
+  SNAPSHOT_HEADER_BYTES
 } from '../../../protocol/cluster/producer-snapshot.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
@@ -67,9 +68,6 @@ export function encodeProducers(producers: ProducerStates): ProducerFiles {
   const snapshot = producers.takeSnapshot()
   return { snapshot, older: encodeOlderBatches(producers, snapshot) }
 }
-
-/** The version, the checksum and the number of entries. */
-const SNAPSHOT_HEADER_BYTES = 10
 
 /** Both files in one piece, as the object store has them. */
 export function joinedProducers(producers: ProducerStates): Buffer {

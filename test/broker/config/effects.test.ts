@@ -181,6 +181,7 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'ssl.cipher.suites': ['test/broker/net/tls.test.ts'],
   'ssl.principal.mapping.rules': ['test/broker/net/tls.test.ts'],
   'moldau.disk.reserve.bytes': [TOPICS],
+  'metadata.max.idle.interval.ms': ['test/broker/controller/idle-records.test.ts'],
   'moldau.cluster.id': [CONNECTIONS]
 }
 
@@ -191,7 +192,6 @@ const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.thread
   num.recovery.threads.per.data.dir log.cleaner.threads
   controlled.shutdown.enable initial.broker.registration.timeout.ms
   controller.quorum.append.linger.ms controller.quorum.retry.backoff.ms
-  metadata.max.idle.interval.ms
   group.coordinator.threads group.coordinator.append.linger.ms
   transaction.two.phase.commit.enable`.split(/\s+/)
 

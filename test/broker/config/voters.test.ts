@@ -148,3 +148,17 @@ test('a broker-only node needs a node id and a controller listener name, and can
   ]
   for (const [set, message] of refusals) t.throws(() => loadConfig({ set: [...broker, ...set] }), { message })
 })
+
+test('a voter may be listed at another port of its host, if it advertises that port', async t => {
+  const set = [
+    'node.id=1',
+    'process.roles=controller',
+    'controller.quorum.voters=1@localhost:9193,2@other:9093',
+    'controller.listener.names=CONTROLLER',
+    'listeners=CONTROLLER://localhost:9093'
+  ]
+  const advertising = (port: number) =>
+    loadConfig({ set: [...set, `advertised.listeners=CONTROLLER://localhost:${port}`] })
+  t.doesNotThrow(() => advertising(9193))
+  t.throws(() => advertising(9293), { message: /but its controller listens on/ })
+})

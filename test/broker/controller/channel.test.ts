@@ -11,6 +11,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { envelope } from '../../../protocol/messages/envelope.ts'
+import { initialFeatureRecords } from '../../../replication/controller/features.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 
@@ -57,6 +58,8 @@ test('a slow CreateTopics request does not close the connection that other forwa
   const clock = new RealTurnsClock()
   const settings = { offsetsPartitions: 1, offsetsReplicationFactor: 1, offsetsSegmentBytes: 1, expectedMachines: 3 }
   const metadataLog = { hasEnded: false, voters: [1, 2], onLeaderChange: () => () => {} }
+  const image = new MetadataImage()
+  for (const record of initialFeatureRecords()) image.apply(record)
   const channel = new Channel({
     network: nodeNetwork,
     clock,
@@ -69,7 +72,7 @@ test('a slow CreateTopics request does not close the connection that other forwa
       isActive: false,
       activeControllerId: 2,
       onActivation: () => () => {},
-      metadata: { image: new MetadataImage() },
+      metadata: { image },
       metadataLog: { ...metadataLog, addresses: { of: () => peer.address } }
     }
   } as unknown as ChannelOptions)

@@ -1,6 +1,7 @@
 // The registration and the heartbeats of a broker. The test simulates the controller. The broker recovers from every
 // error. As its previous broker epoch, it reports only an epoch that an earlier process has stored. It sends heartbeats
 // even if responses are late, and it can always stop.
+
 import { test } from 'tap'
 import { Registration } from '../../../broker/controller/registration.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
@@ -8,7 +9,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { recordAt } from '../../../replication/metadata/records.ts'
 import { TestClock } from '../../harness/clock.ts'
+import { cluster, KAFKA_FEATURES } from '../../replication/controller/cluster.ts'
 import { turns } from './fixture.ts'
 
 const { NONE, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH, DUPLICATE_BROKER_REGISTRATION } = ErrorCode
@@ -29,6 +32,7 @@ class Story {
   readonly stored: number[] = []
   /** The controller's next responses to registrations. If the list is empty, the controller responds with NONE. */
   registrations: (number | 'silence')[] = []
+  controllerRegistrations: number[] = []
   beats: (Beat | 'silence' | Promise<Beat>)[] = []
   epoch = 10
   isAlone = false
@@ -44,9 +48,14 @@ class Story {
         if (errorCode === 'silence') return timedOut()
         return Promise.resolve({ throttleTimeMs: 0, errorCode, brokerEpoch: errorCode === NONE ? ++this.epoch : -1 })
       },
+      unregisterOnce: () => {
+        this.asked.push('u')
+        return timedOut()
+      },
       registerController: () => {
         this.asked.push('c')
-        return Promise.resolve({ throttleTimeMs: 0, errorCode: NONE, errorMessage: null })
+        const errorCode = this.controllerRegistrations.shift() ?? NONE
+        return Promise.resolve({ throttleTimeMs: 0, errorCode, errorMessage: null })
       },
       heartbeat: async ({ brokerEpoch, wantShutDown }) => {
         this.asked.push(`b${brokerEpoch}${wantShutDown ? '!' : ''}`)
@@ -115,6 +124,19 @@ test('a starting broker registers, is unfenced, and then sends heartbeats at the
   t.strictSame(story.asked.slice(3), ['b11', 'b11', 'b11'])
   await story.pass(1600)
   t.strictSame(story.asked.slice(6), ['b11', 'b11', 'b11'])
+})
+
+test("a broker asks Kafka's controller once to remove the registration of its stopped process", async t => {
+  const story = new Story()
+  const { image } = cluster([1])
+  image.brokers.set(1, { ...image.brokers.get(1)!, brokerEpoch: 7, fenced: true })
+  image.controllers.set(100, { ...image.controllers.get(100)!, features: KAFKA_FEATURES })
+  story.registration.followMetadata({ image, onChange: () => () => {} })
+  story.registrations = ['silence', DUPLICATE_BROKER_REGISTRATION, DUPLICATE_BROKER_REGISTRATION]
+  const registering = story.registration.register()
+  await story.pass(250)
+  await registering
+  t.strictSame(story.asked, ['r7', 'r7', 'u', 'r7', 'r7'])
 })
 
 test('a starting broker exits if its registration is refused permanently, and retries after other errors', async t => {
@@ -255,6 +277,32 @@ test('a stopping broker sends heartbeats until the controller allows the shutdow
   const never = new Story()
   await never.registration.stop()
   t.strictSame(never.asked, [], 'a broker that never registered sends no heartbeat')
+})
+
+test('a controller that cannot register at an old metadata.version does so when that rises', async t => {
+  for (const risesDuringRequest of [false, true]) {
+    const story = new Story()
+    const image = new MetadataImage()
+    let rise = (): void => {}
+    story.registration.followMetadata({
+      image,
+      onChange: listener => {
+        rise = () => {
+          const delta = new MetadataDelta()
+          image.apply(recordAt(15, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: 15 }), delta)
+          listener(image, delta)
+        }
+        return () => {}
+      }
+    })
+    story.controllerRegistrations = [ErrorCode.UNSUPPORTED_VERSION]
+    void story.registration.registerController()
+    if (!risesDuringRequest) await story.pass(200)
+    t.strictSame(story.asked, ['c'])
+    rise()
+    await story.pass(200)
+    t.strictSame(story.asked, ['c', 'c'])
+  }
 })
 
 test('a running controller registers again after it was unregistered', async t => {

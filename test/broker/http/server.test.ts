@@ -128,6 +128,7 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     transactions: services.transactions,
     shares: services.shares,
     tiering: services.tiering,
+    mirrors: services.mirrors,
     config: services.config,
     security: services.security,
     authorizer: services.authorizer,

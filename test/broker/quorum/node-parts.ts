@@ -1,5 +1,6 @@
 // Parts of a node in a QuorumWorld. They are in this file because they need only a few modules of the broker.
 
+import { handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import {
   onAddRaftVoter,
@@ -15,8 +16,21 @@ import { onFetch } from '../../../broker/handlers/records/fetch.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
 import { Stalls } from '../../../broker/runtime/stalls.ts'
+import { APIS } from '../../../protocol/apis.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+
+/** The broker's own handler also reports features, which these nodes do not have. */
+const onApiVersions = handler({
+  api: apiVersions,
+  rights: {},
+  guard: null,
+  handle: () => ({
+    apiKeys: APIS.map(({ key, versions: [minVersion, maxVersion] }) => ({ apiKey: key, minVersion, maxVersion }))
+  })
+})
 
 export const HANDLERS = [
+  onApiVersions,
   onFetch,
   onVote,
   onBeginQuorumEpoch,

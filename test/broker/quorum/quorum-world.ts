@@ -41,6 +41,10 @@ export class QuorumWorld {
   readonly nodes: readonly QuorumNode[]
   /** Called after every event. */
   check: (() => void) | null = null
+  /** Whether the first leader leaves the cluster id out of the metadata, as Apache Kafka does. */
+  isFormattedByKafka = false
+  /** For the nodes that start from now on. */
+  readonly handlers = [...HANDLERS] as unknown as Handler[]
 
   constructor(o: { seed?: number; nodes?: number; set?: readonly string[]; setOf?: (id: number) => string[] } = {}) {
     const { seed = 1, nodes = 3, set = [], setOf = () => [] } = o
@@ -194,7 +198,7 @@ export class QuorumNode {
     const logger = createLogger({ level: 'debug', to: { write: line => this.lines.push(line) } })
     const network = this.#world.network.attach(`node-${this.id}`, process)
     const services = servicesOf({ config, logger, clock })
-    const handlers = HANDLERS as unknown as Handler[]
+    const { handlers } = this.#world
     let dispatch: Dispatch | null = null
     const listeners = new Listeners({
       network,
@@ -279,7 +283,7 @@ export class QuorumNode {
     const id = { resourceType: 4, resourceName: '', name: 'moldau.cluster.id', value: clusterId }
     log.append([
       recordAt(30, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: 30 }),
-      recordAt(30, 'ConfigRecord', id)
+      ...(this.#world.isFormattedByKafka ? [] : [recordAt(30, 'ConfigRecord', id)])
     ])
   }
 

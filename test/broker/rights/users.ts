@@ -29,7 +29,7 @@ import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { Need } from './sample.ts'
 
-const PASSWORD = 'test-password'
+export const PASSWORD = 'test-password'
 const JAAS = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="${PASSWORD}" user_admin="${PASSWORD}" user_alice="${PASSWORD}" user_bob="${PASSWORD}";`
 
 export const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }

@@ -166,3 +166,15 @@ export function withTopic(
 
 export const partition = (on: ControllerState) =>
   on.image.topicsByName.get('a')?.partitions[0] ?? assert.fail('no partition')
+
+type Features = ReturnType<typeof registration>['features']
+
+/** What Kafka 4.4 supports: the same as moldau, without marks and in another order. */
+export const KAFKA_FEATURES: Features = registration(0).features.toSorted((a, b) => a.name.localeCompare(b.name))
+
+/** Registers a new process of a broker that lists these features. */
+export function restartAs(on: ControllerState, brokerId: number, features: Features) {
+  const request = { ...registration(brokerId, { incarnationId: on.rules.random.uuid() }), features }
+  const facts = { clusterId: CLUSTER_ID, endOffset: on.endOffset, hasSession: false }
+  return run(on, decideRegisterBroker(on.image, request, facts, on.rules))
+}

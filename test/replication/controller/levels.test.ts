@@ -1,6 +1,7 @@
 // Tests metadata.version: the version of a new cluster, upgrades of a running cluster, and the version that each
 // feature needs.
 import { test } from 'tap'
+import { onCreateDelegationToken } from '../../../broker/handlers/security/delegation-tokens.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import {
   decideActivation,
@@ -8,8 +9,9 @@ import {
   decideUnregisterController,
   OWN_FEATURES
 } from '../../../replication/controller/activation.ts'
-import { initialFeatureRecords } from '../../../replication/controller/features.ts'
+import { initialFeatureRecords, transactionsRefusal } from '../../../replication/controller/features.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
+import { decideAlterUsers } from '../../../replication/controller/security/scram-users.ts'
 import { decideCreatePartitions, decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -52,6 +54,51 @@ test('a new cluster, formatted or not, starts with the newest metadata version t
 test('a new cluster has transaction.version 2, unless a voter runs a release without transactions', async t => {
   t.equal(begunAt(33).image.features.get('transaction.version'), 2)
   t.equal(begunAt(30).image.features.get('transaction.version'), undefined)
+})
+
+test('an old metadata version gets no records that Apache Kafka could not write into a snapshot, and can rise', async t => {
+  const on = begunAt(33, [recordAt(7, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: 7 })])
+  const other = { controllerId: 101, incarnationId: idOf('other'), listeners: [], zkMigrationReady: false }
+  const registerOther = () =>
+    run(on, decideRegisterController(on.image, { ...other, features: OWN_FEATURES })).errorCode
+  const user = { name: 'ann', mechanism: 1, iterations: 4096, salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32) }
+  const addUser = () => run(on, decideAlterUsers(on.image, { deletions: [], upsertions: [user] }))[0]?.errorCode
+  t.strictSame([registerOther(), addUser()], [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.UNSUPPORTED_VERSION])
+  t.equal(on.image.controllers.size, 0)
+  t.equal(raise(on, 15).errorCode, ErrorCode.NONE, 'although no voter has registered')
+  t.strictSame([registerOther(), addUser()], [ErrorCode.NONE, ErrorCode.NONE])
+})
+
+test('delegation tokens need a metadata version that has their records', async t => {
+  const errorAt = async (metadataVersion: number) => {
+    const services = {
+      config: { get: () => 1 },
+      clock: { nowMs: () => 0 },
+      metadata: { image: { metadataVersion } },
+      controller: { decideAndShow: () => null }
+    }
+    const request = { renewers: [] }
+    const response = await onCreateDelegationToken.handle(
+      request as never,
+      { principal: 'User:ann' } as never,
+      services as never
+    )
+    return (response as { errorCode: number }).errorCode
+  }
+  t.equal(await errorAt(13), ErrorCode.UNSUPPORTED_VERSION)
+  t.equal(await errorAt(14), ErrorCode.POLICY_VIOLATION, 'the request reaches the controller, which refuses it here')
+})
+
+test('a broker without transaction.version prevents transactions, unless it is Apache Kafka 3', async t => {
+  const on = cluster([1])
+  const refusalUpTo = (maxSupportedVersion: number) => {
+    const features = [{ name: 'metadata.version', minSupportedVersion: 1, maxSupportedVersion }]
+    const record = { ...on.image.brokers.get(1), features }
+    on.image.apply({ type: 'RegisterBrokerRecord', version: 4, record } as never)
+    return transactionsRefusal(on.image)
+  }
+  t.match(refusalUpTo(30), /^broker 1 runs a version without transactions/)
+  t.equal(refusalUpTo(21), null)
 })
 
 test('a running cluster gets a newer metadata version once every broker and controller supports it', async t => {

@@ -24,7 +24,7 @@ function change(
     leaderEpoch: partition(on).leaderEpoch
   }
   const storeChanges = changes.map(each => ({ ...usual, ...each }))
-  return run(on, decideStoreChanges(on.image, { brokerId, brokerEpoch, storeChanges })).map(code => errorName(code))
+  return run(on, decideStoreChanges(on.image, { brokerId, brokerEpoch, storeChanges }, [])).map(code => errorName(code))
 }
 
 test('a change needs the leader, its epochs and the sequence', async t => {

@@ -9,7 +9,8 @@ import { ProducerStates } from '../../../../storage/log/producers/producers.ts'
 
 /** Begins a write with epoch 5, calls `meanwhile`, lets the coordinator accept everything, and returns the verdicts. */
 function verdictsWith(
-  meanwhile: (verification: Verification, partition: Partition, write: (epoch: number) => void) => void
+  meanwhile: (verification: Verification, partition: Partition, write: (epoch: number) => void) => void,
+  verifyOnly = true
 ): string[] {
   const asked: Verdict[] = []
   const verdicts: string[] = []
@@ -21,7 +22,7 @@ function verdictsWith(
     ask: (_writer, _at, done) => asked.push(done)
   })
   const write = (producerEpoch: number): void => {
-    const writer = { transactionalId: 'a', producerId: 1, producerEpoch, verifyOnly: true }
+    const writer = { transactionalId: 'a', producerId: 1, producerEpoch, verifyOnly }
     const done: Verdict = code => verdicts.push(`${producerEpoch} ${errorName(code)}`)
     const known = verification.check(partition, writer)
     if (known === null) verification.verify(partition, writer, 0, done)
@@ -50,6 +51,14 @@ test('writes that wait for verification are refused when a marker ends their tra
     [...after(5, 2), ...after(4, 0), ...after(5, 0, 2)],
     ['5 NONE', '5 NONE', '5 NONE'],
     'other markers refuse none'
+  )
+})
+
+test('a write of transaction version 2 outlasts a marker that names no version, as those of Kafka 4.1', async t => {
+  const marker = { producerId: 1, producerEpoch: 5, transactionVersion: 0, commits: true, coordinatorEpoch: 0 }
+  t.strictSame(
+    verdictsWith((verification, partition) => verification.onMarker(partition, marker), false),
+    ['5 NONE']
   )
 })
 

@@ -1,6 +1,6 @@
 // Tests how the broker compiles and matches regular expressions that clients send.
 import { test } from 'tap'
-import { matcherOf } from '../../../broker/handlers/base/patterns.ts'
+import { matcherOf } from '../../../broker/runtime/patterns.ts'
 
 test('a pattern must match the whole text', async t => {
   const matches = matcherOf('orders-[0-9a-f]{8}(-\\d{2,4}){3}', 100) as (text: string) => boolean

@@ -1,10 +1,10 @@
 // Finds the end offsets of partitions that have no replica on this broker, by asking their leaders. A group coordinator
-// needs the offsets to compute the lag of its groups.
-import { LATEST } from '../../protocol/constants.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { isFailure } from '../../protocol/failure.ts'
-import { listOffsets } from '../../protocol/messages/list-offsets.ts'
-import type { ReplicaLink } from '../partitions/fetchers/leader-link.ts'
+// needs the offsets to compute the lag of its groups, and to copy the offsets of a mirror's groups.
+import { LATEST } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import type { ReplicaLink } from './leader-link.ts'
 
 export interface RemotePartition {
   readonly topic: string

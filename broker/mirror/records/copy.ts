@@ -1,0 +1,314 @@
+// The copy of one partition while this broker leads it, in one leader epoch. Performs the decisions of step.ts on the log.
+import { backoffMs } from '../../../protocol/backoff.ts'
+import type { Stop } from '../../../protocol/cluster/mirror.ts'
+import { ErrorCode, errorName } from '../../../protocol/errors.ts'
+import { isBug } from '../../../protocol/failure.ts'
+import type { LeaderEpoch, Offset, Uuid } from '../../../protocol/types.ts'
+import type { FetchedPartition } from '../../partitions/partition/following.ts'
+import { abortMirroredTransactions, openMirroredTransactions } from '../../partitions/partition/mirrored.ts'
+import type { Partition } from '../../partitions/partition/partition.ts'
+import type { MirrorParts } from '../parts.ts'
+import type { PartitionReport } from '../reports.ts'
+import { type BatchSummary, emptyBatch, receive, SPAN_MAX, summaryOf } from './batches.ts'
+import { Lag } from './lag.ts'
+import { beginCopy, type Copy, fetchOffsetOf, type Input, settleAcceptance, step } from './step.ts'
+
+export interface CopyOwner extends Pick<MirrorParts, 'clock' | 'measures'> {
+  /** The source's leader is to be looked up again, or the stop has changed. */
+  hurry(): void
+  copied(bytes: number): void
+}
+
+/** The copy waits for its replicas when this many bytes are not committed. */
+const UNCOMMITTED_BYTES_MAX = 8 * 1024 * 1024
+const BUSY_MS = 5
+const SHORTEST_BACKOFF_MS = 50
+const LONGEST_BACKOFF_MS = 1000
+const STOPPED_BACKOFF_MS = 10_000
+/** After this long without a fetch, the source may have changed unnoticed. */
+const TRUSTED_MS = 10_000
+const OUTDATED_MS = 30_000
+const NO_BYTES = Buffer.alloc(0)
+export const LACKS_READ = "the source's user lacks the right Read on the topic"
+
+export class PartitionCopy {
+  readonly partition: Partition
+  readonly leaderEpoch: LeaderEpoch
+  readonly sourceTopicId: Uuid
+  /** Of the source's leader. The source refuses requests with another epoch. */
+  sourceEpoch: LeaderEpoch = -1
+  /** Why the source's leader is not known. */
+  missing: string | null = 'the source has not been asked yet'
+  isDeleted = false
+  /** When the source's end was last heard, on the monotonic clock. */
+  heardMs = Number.NEGATIVE_INFINITY
+  /** Rises with each interruption. An answer to an earlier request is ignored. */
+  turn = 0
+  readonly #owner: CopyOwner
+  readonly #copy: Copy
+  readonly #lag: Lag
+  readonly #uncommitted: { readonly endOffset: Offset; readonly bytes: number }[] = []
+  #uncommittedBytes = 0
+  #problem: string | null = null
+  #failures = 0
+  #retryMs = 0
+  #epochSeenMs = 0
+  #answeredMs: number
+  #sourceEnd: Offset = -1
+  #sourceStart: Offset = 0
+  #hasAppended = false
+  #hasEnded = false
+
+  /** Rejects if the log cannot be read. */
+  static async open(partition: Partition, sourceTopicId: Uuid, stop: Stop | null, owner: CopyOwner) {
+    const { log, leaderEpoch, logEndOffset: endOffset } = partition
+    const read =
+      endOffset > log.localStartOffset
+        ? await log.read(endOffset - 1, { upto: endOffset, maxBytes: 1, minOneMessage: true })
+        : null
+    const last = read?.records[0] ? summaryOf(read.records[0], 0) : null
+    const copy = beginCopy({ endOffset, last, stop, contactMs: log.lastAppendMs })
+    return new PartitionCopy(partition, leaderEpoch, sourceTopicId, copy, owner, last)
+  }
+
+  private constructor(
+    partition: Partition,
+    leaderEpoch: LeaderEpoch,
+    sourceTopicId: Uuid,
+    copy: Copy,
+    owner: CopyOwner,
+    last: BatchSummary | null
+  ) {
+    this.partition = partition
+    this.leaderEpoch = leaderEpoch
+    this.sourceTopicId = sourceTopicId
+    this.#copy = copy
+    this.#owner = owner
+    this.#answeredMs = owner.clock.monotonicMs()
+    const nowMs = owner.clock.nowMs()
+    this.#lag = new Lag(last !== null && last.maxTimestamp > 0 ? Math.min(nowMs, last.maxTimestamp) : nowMs)
+  }
+
+  get isCurrent(): boolean {
+    const { isLeader, leaderEpoch, mirror, logEndOffset, log } = this.partition
+    const isSame = isLeader && leaderEpoch === this.leaderEpoch && logEndOffset === this.#copy.endOffset
+    return isSame && mirror !== null && !log.isOffline && !this.#hasEnded
+  }
+
+  get stop(): Stop | null {
+    return this.#copy.stop
+  }
+
+  get isBehind(): boolean {
+    return this.#copy.endOffset < this.#sourceEnd
+  }
+
+  get isLocating(): boolean {
+    return this.#copy.phase === 'locating'
+  }
+
+  get uncommittedBytes(): number {
+    const { highWatermark } = this.partition
+    while (this.#uncommitted[0] !== undefined && this.#uncommitted[0].endOffset <= highWatermark)
+      this.#uncommittedBytes -= this.#uncommitted.shift()!.bytes
+    return this.#uncommittedBytes
+  }
+
+  end(): void {
+    this.#hasEnded = true
+  }
+
+  /** 0 if a request may be sent now. */
+  waitMs(nowMs: number): number {
+    if (!this.isCurrent || (!this.isLocating && fetchOffsetOf(this.#copy) === null)) return Number.POSITIVE_INFINITY
+    if (this.#localProblem !== null) return LONGEST_BACKOFF_MS
+    if (nowMs < this.#retryMs) return this.#retryMs - nowMs
+    if (nowMs - this.#answeredMs > TRUSTED_MS) this.interrupt()
+    return this.uncommittedBytes > UNCOMMITTED_BYTES_MAX ? BUSY_MS : 0
+  }
+
+  get fetchOffset(): Offset {
+    return fetchOffsetOf(this.#copy)!
+  }
+
+  interrupt(): void {
+    this.turn++
+    this.#answeredMs = this.#owner.clock.monotonicMs()
+    this.#step({ kind: 'interrupted' })
+  }
+
+  /** Whether this epoch comes from a broker with old metadata. Its leader could miss records, and look quiet. A lower epoch
+   *  that lasts is that of a source that was restored. */
+  isOutdated(sourceEpoch: LeaderEpoch): boolean {
+    const nowMs = this.#owner.clock.monotonicMs()
+    if (sourceEpoch >= this.sourceEpoch) this.#epochSeenMs = nowMs
+    return nowMs - this.#epochSeenMs < OUTDATED_MS && sourceEpoch < this.sourceEpoch
+  }
+
+  /** The source's partition has another leader or epoch. */
+  moved(sourceEpoch: LeaderEpoch): void {
+    this.sourceEpoch = sourceEpoch
+    this.#retryMs = 0
+    this.interrupt()
+  }
+
+  failed(problem: string): void {
+    this.#problem = problem
+    this.interrupt()
+    this.#backOff()
+  }
+
+  identified(isSameTopic: boolean): void {
+    this.turn += Number(!isSameTopic)
+    this.#step({ kind: 'identified', isSameTopic })
+  }
+
+  accept(): void {
+    this.turn++
+    this.#step({ kind: 'accepted' })
+  }
+
+  located(errorCode: number, startOffset: Offset): void {
+    if (errorCode !== ErrorCode.NONE || startOffset < 0) this.#refused(errorCode)
+    else this.#step({ kind: 'located', startOffset, nowMs: this.#owner.clock.nowMs() })
+  }
+
+  /** An answer to ListOffsets, which may be older than the answer to a fetch. */
+  endListed(errorCode: number, endOffset: Offset): void {
+    if (errorCode !== ErrorCode.NONE || endOffset < 0) this.#refused(errorCode)
+    else this.#heard(this.#copy.phase === 'copying' ? Math.max(this.#sourceEnd, endOffset) : endOffset)
+  }
+
+  /** Changes the bytes of the answer. */
+  fetched({ errorCode, records, highWatermark, logStartOffset }: FetchedPartition): void {
+    const { clock } = this.#owner
+    this.#answeredMs = clock.monotonicMs()
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return void this.#step({ kind: 'out-of-range' })
+    if (errorCode !== ErrorCode.NONE) return void this.#refused(errorCode)
+    if (this.#localProblem !== null) return
+    const { compacts, deleteRetentionMs } = this.partition.log.config
+    const tombstoneMs = compacts ? deleteRetentionMs : Number.POSITIVE_INFINITY
+    const wasCopying = this.#copy.phase === 'copying'
+    const received = receive(records ?? NO_BYTES, this.leaderEpoch)
+    this.#problem = null
+    this.#step({ kind: 'fetched', received, highWatermark, nowMs: clock.nowMs(), tombstoneMs })
+    const { phase, stop, endOffset } = this.#copy
+    if (phase !== 'copying' || (stop !== null && !stop.isAccepted)) return
+    this.#failures = 0
+    this.#heard(Math.max(wasCopying ? this.#sourceEnd : -1, highWatermark))
+    if (logStartOffset <= endOffset) this.#sourceStart = logStartOffset
+    this.#followLogStart()
+    settleAcceptance(this.#copy, this.partition.highWatermark, this.#sourceEnd)
+  }
+
+  report(isPaused: boolean): PartitionReport {
+    const { partition, stop } = this
+    const { clock } = this.#owner
+    const isComparing = this.#copy.phase !== 'copying' || this.#sourceEnd < 0 || this.#copy.doubtedMs !== null
+    const reason =
+      this.missing ??
+      this.#localProblem ??
+      this.#problem ??
+      (isComparing ? 'comparing the last batch with the source' : null)
+    const isStopped = stop !== null && !stop.isAccepted
+    const state = isStopped
+      ? 'stopped'
+      : isPaused
+        ? 'paused'
+        : this.isDeleted
+          ? 'deleted'
+          : reason
+            ? 'waiting'
+            : 'copying'
+    return {
+      ...partition.topicPartition,
+      state,
+      reason: isStopped ? stop.message : state === 'paused' ? null : reason,
+      stop: isStopped ? stop : null,
+      endOffset: partition.highWatermark,
+      sourceEndOffset: this.#sourceEnd,
+      heardAgoMs: this.#sourceEnd < 0 ? -1 : Math.round(clock.monotonicMs() - this.heardMs),
+      lagMs: this.isDeleted ? 0 : Math.round(this.#lag.msAt(clock.nowMs(), this.#comparableEnd)),
+      openTransactions: openMirroredTransactions(partition).length
+    }
+  }
+
+  /** The offsets of a source with other records say nothing about the lag. */
+  get #comparableEnd(): Offset {
+    const reason = this.stop?.reason
+    return reason === 'truncated' || reason === 'recreated' ? -1 : this.partition.highWatermark
+  }
+
+  /** As a produce request with acks=all would be refused. */
+  get #localProblem(): string | null {
+    if (this.partition.log.isDiskSpaceLow) return 'the disk has less free space than moldau.disk.reserve.bytes'
+    return this.partition.hasTooFewWritableReplicas ? 'fewer replicas than min.insync.replicas are in sync' : null
+  }
+
+  #heard(endOffset: Offset): void {
+    const { clock } = this.#owner
+    this.#sourceEnd = endOffset
+    this.heardMs = clock.monotonicMs()
+    this.#lag.heard(endOffset, clock.nowMs(), this.#comparableEnd)
+  }
+
+  #refused(errorCode: number): void {
+    const isDenied = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    this.failed(isDenied ? LACKS_READ : `the source answers ${errorName(errorCode)}`)
+  }
+
+  #backOff(): void {
+    const { clock, hurry } = this.#owner
+    const longestMs = this.stop || this.#problem === LACKS_READ ? STOPPED_BACKOFF_MS : LONGEST_BACKOFF_MS
+    this.#retryMs = clock.monotonicMs() + backoffMs(++this.#failures, SHORTEST_BACKOFF_MS, longestMs)
+    hurry()
+  }
+
+  #step(input: Input): void {
+    const { stop } = this
+    for (const effect of step(this.#copy, input)) {
+      if (effect.kind === 'back-off') this.#backOff()
+      else if (effect.kind === 'skip') this.#skip(effect.to)
+      else this.#append(effect.records)
+    }
+    if (this.stop !== stop) this.#owner.hurry()
+  }
+
+  #skip(to: Offset): void {
+    abortMirroredTransactions(this.partition, this.#owner.clock.nowMs(), to - this.partition.logEndOffset)
+    this.#fill(to)
+  }
+
+  #fill(upto: Offset): void {
+    const { partition } = this
+    for (let from = partition.logEndOffset; from < upto; from += SPAN_MAX)
+      partition.appendMirrored(emptyBatch(from, Math.min(upto, from + SPAN_MAX), this.leaderEpoch))
+  }
+
+  #append(records: Buffer): void {
+    const { partition } = this
+    const { baseOffset } = summaryOf(records, 0)
+    const before = Math.max(baseOffset, partition.logEndOffset)
+    // Followers take the start of an epoch from its first batch, and must find the same offset as the leader.
+    if (!this.#hasAppended || baseOffset - partition.logEndOffset > SPAN_MAX) this.#fill(baseOffset)
+    this.#hasAppended = true
+    partition.appendMirrored(records)
+    this.#uncommitted.push({ endOffset: partition.logEndOffset, bytes: records.length })
+    this.#uncommittedBytes += records.length
+    const counts = this.#owner.measures.topic(partition.topicPartition.topic)
+    counts.recordsIn += partition.logEndOffset - before
+    counts.bytesIn += records.length
+    this.#owner.copied(records.length)
+  }
+
+  #followLogStart(): void {
+    const { partition } = this
+    const start = Math.min(this.#sourceStart, partition.highWatermark)
+    if (start <= partition.logStartOffset) return
+    partition.deleteRecordsBefore(start)
+    // Storage reports a failed disk itself. A start that is lost in a crash is taken from the source again.
+    partition.log.recordLogStart()?.catch(error => {
+      if (isBug(error)) throw error
+    })
+  }
+}

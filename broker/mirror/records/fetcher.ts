@@ -1,0 +1,189 @@
+// Fetches the partitions of one mirror that this broker leads from one broker of the source, as a consumer that also
+// reads uncommitted records. The next fetch is sent as soon as an answer is appended, while the disks and followers work.
+import { EARLIEST } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import { Holds } from '../../../protocol/memory-pool.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
+import { grouped } from '../../../replication/controller/decision.ts'
+import type { ByteLimit } from '../../quotas/replication.ts'
+import type { MirrorParts } from '../parts.ts'
+import type { SourceLink } from '../source/link.ts'
+import { checkAnswer } from '../source/source.ts'
+import type { PartitionCopy } from './copy.ts'
+import { listSourceOffsets } from './source-offsets.ts'
+
+const WITH_NAMES = 12
+const WITH_TOPIC_IDS = 13
+const WAIT_MS = 500
+const FETCH_MS = 30_000
+const BYTES_MAX = 8 * 1024 * 1024
+/** On a slow link, the size falls to this until answers arrive in time. */
+const BYTES_MIN = 64 * 1024
+const PARTITION_BYTES_MAX = 4 * 1024 * 1024
+/** Of all partitions of this fetcher. */
+const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024
+const BUSY_MS = 5
+/** Each fetch names all partitions. So after a small answer, it pauses for a millisecond for each so many of them. */
+const PARTITIONS_PER_MS = 20
+/** After a fetch of all partitions, those with a backlog are fetched alone for this many such pauses. */
+const BEHIND_FACTOR = 4
+
+export class Fetcher {
+  readonly link: SourceLink
+  /** Those that have got records move to the end, so that all take turns. */
+  readonly copies = new Set<PartitionCopy>()
+  readonly #o: Pick<MirrorParts, 'clock' | 'logger'>
+  readonly #limit: ByteLimit
+  readonly #holds = new Holds()
+  #bytesMax = BYTES_MAX
+  #linkEnds = 0
+  #allDueMs = 0
+  #isClosed = false
+  /** True if a partition was added after the round began. */
+  #hasNew = false
+  #wake = (): void => {}
+
+  constructor(o: Pick<MirrorParts, 'clock' | 'logger'>, link: SourceLink, limit: ByteLimit) {
+    this.#o = o
+    this.link = link
+    this.#limit = limit
+    void this.#run()
+  }
+
+  add(copy: PartitionCopy): void {
+    this.copies.add(copy)
+    this.#hasNew = true
+    this.#wake()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.link.close()
+    this.#wake()
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isClosed) {
+      this.#hasNew = false
+      const pauseMs = await this.#round().catch(error => this.#failed(error, this.copies))
+      this.#holds.letGo()
+      if (pauseMs === 0 || this.#hasNew || this.#isClosed) continue
+      await new Promise<void>(resolve => {
+        this.#wake = resolve
+        this.#o.clock.after(pauseMs, resolve)
+      })
+    }
+  }
+
+  /** Returns the pause before the next round. */
+  async #round(): Promise<number> {
+    if (this.#linkEnds !== this.link.ends) for (const copy of this.copies) copy.interrupt()
+    this.#linkEnds = this.link.ends
+    const nowMs = this.#o.clock.monotonicMs()
+    const ready: PartitionCopy[] = []
+    let [waitMs, uncommitted] = [WAIT_MS, 0]
+    for (const copy of this.copies) {
+      const ms = copy.waitMs(nowMs)
+      if (ms === 0) ready.push(copy)
+      else waitMs = Math.min(waitMs, Math.ceil(ms))
+      if (ms <= BUSY_MS) uncommitted += copy.uncommittedBytes
+    }
+    if (ready.length === 0) return waitMs
+    const locating = ready.filter(each => each.isLocating)
+    if (locating.length > 0) {
+      await listSourceOffsets(this.link, locating, EARLIEST, (copy, errorCode, offset) =>
+        copy.located(errorCode, offset)
+      )
+      return 0
+    }
+    // Partitions whose replicas are stuck must not stop the others.
+    const taking = uncommitted > UNCOMMITTED_BYTES_MAX ? ready.filter(each => each.uncommittedBytes === 0) : ready
+    if (taking.length === 0) return BUSY_MS
+    const behind = nowMs < this.#allDueMs ? taking.filter(each => each.isBehind) : []
+    if (behind.length > 0 && behind.length < taking.length) return await this.#fetch(behind, BUSY_MS)
+    const pauseMs = await this.#fetch(taking, taking === ready ? waitMs : BUSY_MS)
+    this.#allDueMs = this.#o.clock.monotonicMs() + Math.floor((BEHIND_FACTOR * taking.length) / PARTITIONS_PER_MS)
+    return pauseMs
+  }
+
+  /** All that the rate allows now, so that a slow round trip does not lower it. */
+  #reserve(): number {
+    if (!Number.isFinite(this.#limit.perSecond)) return this.#bytesMax
+    let bytes = 0
+    for (let more = 1; more > 0 && bytes < this.#bytesMax; bytes += more)
+      more = this.#limit.reserve(this.#bytesMax - bytes)
+    return bytes
+  }
+
+  async #fetch(copies: readonly PartitionCopy[], maxWaitMs: number): Promise<number> {
+    const { clock } = this.#o
+    const maxBytes = this.#reserve()
+    if (maxBytes === 0) return Math.max(1, this.#limit.waitMs)
+    const turns = new Map(copies.map(copy => [copy, copy.turn]))
+    const byTopic = grouped(copies, copy => copy.partition.topicPartition.topic)
+    const topics = Array.from(byTopic, ([topic, some]) => ({
+      topic,
+      topicId: some[0].sourceTopicId,
+      partitions: some.map(({ partition, sourceEpoch, fetchOffset }) => ({
+        partition: partition.topicPartition.partition,
+        currentLeaderEpoch: sourceEpoch,
+        fetchOffset,
+        partitionMaxBytes: Math.min(maxBytes, PARTITION_BYTES_MAX)
+      }))
+    }))
+    const upTo = topics.some(each => each.topicId === ZERO_UUID) ? WITH_NAMES : WITH_TOPIC_IDS
+    const request = { maxWaitMs, minBytes: 1, maxBytes, isolationLevel: 0, sessionId: 0, sessionEpoch: -1, topics }
+    const sentMs = clock.monotonicMs()
+    let bytes = 0
+    try {
+      const response = await this.link.send(fetch, request, { upTo, timeoutMs: FETCH_MS, holds: this.#holds })
+      if (this.#isClosed || this.#linkEnds !== this.link.ends) return 0
+      checkAnswer(response.errorCode, 'Fetch')
+      if (clock.monotonicMs() - sentMs < FETCH_MS / 10) this.#bytesMax = Math.min(BYTES_MAX, 2 * this.#bytesMax)
+      bytes = this.#take(response, turns)
+      // With nothing to send, a source that does not wait would be asked without a pause.
+      const pauseMs =
+        bytes < BYTES_MIN ? Math.max(Number(bytes === 0), Math.floor(copies.length / PARTITIONS_PER_MS)) : 0
+      return Math.max(response.throttleTimeMs, Math.min(WAIT_MS, pauseMs))
+    } finally {
+      this.#limit.settle(maxBytes, bytes)
+    }
+  }
+
+  /** Returns the number of bytes in the answer. */
+  #take({ responses }: ResponseOf<typeof fetch>, turns: ReadonlyMap<PartitionCopy, number>): number {
+    const hasIds = responses[0]?.topic === ''
+    const asked = new Map<string, PartitionCopy>()
+    for (const copy of turns.keys()) {
+      const { topic, partition } = copy.partition.topicPartition
+      asked.set(`${hasIds ? copy.sourceTopicId : topic} ${partition}`, copy)
+    }
+    let bytes = 0
+    for (const { topic, topicId, partitions } of responses) {
+      for (const answer of partitions) {
+        const copy = asked.get(`${hasIds ? topicId : topic} ${answer.partitionIndex}`)
+        const size = answer.errorCode === ErrorCode.NONE ? (answer.records?.length ?? 0) : 0
+        bytes += size
+        if (!copy?.isCurrent || copy.turn !== turns.get(copy) || !this.copies.has(copy)) continue
+        if (size > 0 && this.copies.delete(copy)) this.copies.add(copy)
+        try {
+          copy.fetched(answer)
+        } catch (error) {
+          this.#failed(error, [copy])
+        }
+      }
+    }
+    return bytes
+  }
+
+  #failed(error: unknown, copies: Iterable<PartitionCopy>): number {
+    if (this.#isClosed) return 0
+    if (!isFailure(error)) this.#o.logger.error({ err: error }, 'mirror-failed')
+    if (isFailure(error, 'ERR_TIMEOUT')) this.#bytesMax = Math.max(BYTES_MIN, this.#bytesMax / 4)
+    for (const copy of copies) copy.failed((error as Error).message)
+    return 1
+  }
+}

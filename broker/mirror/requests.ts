@@ -1,0 +1,185 @@
+// Carries out what `moldau mirror` asks of a broker.
+import type { Mirror, MirrorSettings } from '../../protocol/cluster/mirror.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { clusterIdOf } from '../../replication/controller/activation.ts'
+import { type Login, type MirrorChange, newMirrorRefusal } from '../../replication/controller/mirrors.ts'
+import { isPromoted, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
+import { usesSasl } from '../config/endpoints.ts'
+import type { Mirrors } from './mirrors.ts'
+import type { MirrorParts } from './parts.ts'
+import type { BrokerMirrors, MirrorRequest, Preview, SourceProperties } from './reports.ts'
+import { readAcls } from './rounds/acls.ts'
+import { planTopics } from './rounds/topics.ts'
+import { seal, unseal } from './source/secrets.ts'
+import { Source, type SourceMetadata } from './source/source.ts'
+import { change, takeStep } from './steps.ts'
+
+type Request<Action> = Extract<MirrorRequest, { action: Action }>
+
+/** Throws a MoldauError. */
+export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promise<Preview | BrokerMirrors> {
+  const { parts } = mirrors
+  if (request.action === 'create') return await create(mirrors, request)
+  const { name } = request
+  const mirror = name === null ? null : mirrorOf(parts.metadata.image, name)
+  if (name !== null && mirror === null) throw new MoldauError('ERR_UNKNOWN_NAME', `there is no mirror ${name}`)
+  if (mirror !== null) {
+    if (request.action === 'update') return await update(mirrors, mirror, request)
+    if (request.action === 'refresh') await mirrors.refresh(mirror)
+    if (request.action === 'accept-losses') await take(parts, mirror, { kind: 'accept-losses' })
+    if (request.action === 'promote') await promote(parts, mirror)
+    if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics)
+  }
+  return { nodeId: parts.nodeId, mirrors: mirrors.reports().filter(each => name === null || each.mirror.name === name) }
+}
+
+async function create(
+  mirrors: Mirrors,
+  { name, settings, properties, validateOnly }: Request<'create'>
+): Promise<Preview> {
+  const { parts } = mirrors
+  const { metadata, random, clock, logger } = parts
+  const present = mirrorOf(metadata.image, name)
+  if (present === null) refuse([newMirrorRefusal(metadata.image, parts.voters())])
+  else if (!isRepeated(parts, present, settings, properties))
+    refuse([`mirror ${name} exists already; change it with 'moldau mirror update', or delete it`])
+  const preview = await look(mirrors, name, settings, properties, present?.sourceClusterId ?? null)
+  if (validateOnly || present !== null) return preview
+  const { secrets, security } = loginOf(parts, properties)
+  const { sourceClusterId } = preview
+  const mirror = {
+    name,
+    id: random.uuid(),
+    settings,
+    sourceClusterId,
+    security,
+    createdMs: Math.floor(clock.nowMs()),
+    promotedMs: -1
+  }
+  refuse(await takeStep(parts, { kind: 'create', mirror, secrets }))
+  logger.info({ mirror: name, sourceClusterId }, 'mirror-created')
+  return preview
+}
+
+function isRepeated(
+  parts: MirrorParts,
+  mirror: Mirror,
+  settings: MirrorSettings,
+  properties: SourceProperties
+): boolean {
+  const textOf = (object: object): string => JSON.stringify(Object.entries(object).sort())
+  return (
+    !isPromoted(mirror) &&
+    textOf(mirror.settings) === textOf(settings) &&
+    textOf(storedProperties(parts, mirror)) === textOf(properties)
+  )
+}
+
+async function update(mirrors: Mirrors, mirror: Mirror, { settings, properties }: Request<'update'>): Promise<Preview> {
+  const { parts } = mirrors
+  const { name, sourceClusterId } = mirror
+  if (isPromoted(mirror)) refuse([`mirror ${name} is promoted`])
+  // Otherwise, whoever may change a mirror could have its password sent to a host of their choice.
+  const hasLogin = usesSasl(mirror.security.split(' ')[0]!)
+  const isMoved = settings.from !== undefined && JSON.stringify(settings.from) !== JSON.stringify(mirror.settings.from)
+  if (isMoved && hasLogin && properties === null)
+    refuse(['the stored login is not sent to other addresses; give --config again'])
+  const preview =
+    isMoved || properties !== null
+      ? await look(
+          mirrors,
+          name,
+          { ...mirror.settings, ...settings },
+          properties ?? storedProperties(parts, mirror),
+          sourceClusterId
+        )
+      : { sourceClusterId, topics: [], notes: [] }
+  await take(parts, mirror, { kind: 'update', settings, login: properties && loginOf(parts, properties) })
+  return preview
+}
+
+async function promote(parts: MirrorParts, mirror: Mirror): Promise<void> {
+  await take(parts, mirror, { kind: 'promote', nowMs: Math.floor(parts.clock.nowMs()) })
+  if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
+}
+
+async function remove(parts: MirrorParts, mirror: Mirror, deletesTopics: boolean): Promise<void> {
+  while (mirrorOf(parts.metadata.image, mirror.name)?.id === mirror.id)
+    await take(parts, mirror, { kind: 'delete', deletesTopics })
+  parts.logger.info({ mirror: mirror.name }, 'mirror-deleted')
+}
+
+async function look(
+  mirrors: Mirrors,
+  name: string,
+  settings: MirrorSettings,
+  properties: SourceProperties,
+  clusterId: string | null
+): Promise<Preview> {
+  const { parts } = mirrors
+  const source = await Source.open({
+    name,
+    from: settings.from,
+    clusterId,
+    properties,
+    network: parts.network,
+    clock: parts.clock
+  })
+  try {
+    const metadata = await source.metadata(null).catch(error => withAdvice(error, properties))
+    if (isOwnCluster(parts, metadata))
+      refuse(['the source is this cluster itself; --from names the source, and -b the target'])
+    const own = mirrors.topicsOf(name)
+    const plan = await planTopics(parts, settings, source, metadata, () => own)
+    const acls = settings.copiesAcls ? await readAcls(source) : []
+    if (typeof acls === 'string') refuse([acls])
+    const copied = Array.from(own.values(), ({ topic }) => ({
+      name: topic.name,
+      partitionCount: topic.partitions.length
+    }))
+    const topics = [...copied, ...plan.created.map(({ name, partitionCount }) => ({ name, partitionCount }))]
+    return { sourceClusterId: metadata.clusterId ?? '', topics, notes: [...plan.obstacles, ...plan.notes] }
+  } finally {
+    source.close()
+  }
+}
+
+/** A listener that expects TLS or a login closes the connection without a reason. */
+function withAdvice(error: unknown, properties: SourceProperties): never {
+  if (!isFailure(error, 'ERR_DISCONNECTED') || error.message.includes('was refused')) throw error
+  const advice = `the brokers must reach the source, and --config must have its security.protocol (here: ${protocolOf(properties)})`
+  throw new MoldauError(error.code, `${error.message}; ${advice}`)
+}
+
+/** The id alone does not tell, because many clusters are formatted with the id from the same example. */
+function isOwnCluster({ metadata: { image } }: MirrorParts, { clusterId, brokers }: SourceMetadata): boolean {
+  const isOwn = ({ nodeId, host, port }: SourceMetadata['brokers'][number]) =>
+    image.brokers
+      .get(nodeId)
+      ?.endPoints.some(each => each.port === port && (each.host === host || brokers.length === 1))
+  return clusterId === clusterIdOf(image) && brokers.every(isOwn)
+}
+
+function protocolOf(properties: SourceProperties): string {
+  return (properties['security.protocol'] ?? 'PLAINTEXT').toUpperCase()
+}
+
+function loginOf({ config, random }: MirrorParts, properties: SourceProperties): Login {
+  const protocol = protocolOf(properties)
+  return {
+    security: usesSasl(protocol) ? `${protocol} ${properties['sasl.mechanism']}` : protocol,
+    secrets: seal(properties, config.get('moldau.mirror.secret') ?? '', random)
+  }
+}
+
+function storedProperties({ metadata, config }: MirrorParts, { name }: Mirror): SourceProperties {
+  return unseal(secretsOf(metadata.image, name)!, config.get('moldau.mirror.secret') ?? '')
+}
+
+async function take(parts: MirrorParts, mirror: Mirror, wanted: MirrorChange): Promise<void> {
+  refuse(await change(parts, mirror, wanted))
+}
+
+function refuse([refusal]: readonly (string | null)[]): void {
+  if (refusal) throw new MoldauError('ERR_REQUEST_FAILED', refusal)
+}

@@ -1,0 +1,259 @@
+// The steps by which brokers change mirrors and their topics (../metadata/mirror-state.ts). Each can be repeated, also by
+// two brokers at once. Nothing that comes from the source is taken after the promotion.
+import type { Acl } from '../../protocol/acls.ts'
+import type { Mirror, MirrorSettings, Stop } from '../../protocol/cluster/mirror.ts'
+import { ResourceType } from '../../protocol/constants.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import type { LeaderEpoch, TimestampMs, Uuid } from '../../protocol/types.ts'
+import type { MetadataImage } from '../metadata/image.ts'
+import {
+  isPromoted,
+  MIRROR_RESOURCE,
+  type MirroredTopic,
+  mirroredTopicOf,
+  mirrorOf,
+  mirrorsOf,
+  OF_MIRRORS,
+  OWN_PRODUCER_IDS,
+  SECRETS,
+  secretsOf,
+  secretsResource,
+  stopName,
+  stopOf,
+  TOPIC,
+  topicResource,
+  topicsAmong
+} from '../metadata/mirror-state.ts'
+import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../metadata/programs.ts'
+import type { MetadataRecord } from '../metadata/records.ts'
+import { ConfigOperation, decideIncrementalAlterConfigs } from './configs.ts'
+import { type Decision, type Outcome, RECORDS_MAX, type Rules, recordFor } from './decision.ts'
+import { decideCreateAcls } from './security/acls.ts'
+import { decideCreatePartitions, decideCreateTopics, mirrorEntryRemovals } from './topics.ts'
+
+export interface CopiedTopic extends Omit<MirroredTopic, 'mirror'> {
+  readonly name: string
+  readonly partitionCount: number
+}
+
+export interface Login extends Pick<Mirror, 'security'> {
+  readonly secrets: string
+}
+
+export type MirrorChange =
+  | { readonly kind: 'update'; readonly settings: Partial<MirrorSettings>; readonly login: Login | null }
+  | { readonly kind: 'create-topics'; readonly topics: readonly CopiedTopic[]; readonly replicationFactor: number }
+  | { readonly kind: 'follow-topic'; readonly topicId: Uuid; readonly topic: CopiedTopic }
+  | { readonly kind: 'acls'; readonly added: readonly (Acl & { id: Uuid })[]; readonly removed: readonly Uuid[] }
+  | {
+      readonly kind: 'stop'
+      readonly topicId: Uuid
+      readonly partition: number
+      readonly leaderEpoch: LeaderEpoch
+      readonly stop: Stop | null
+    }
+  | { readonly kind: 'accept-losses' }
+  | { readonly kind: 'promote'; readonly nowMs: TimestampMs }
+  /** With many topics, it has to be repeated until the mirror is gone. */
+  | { readonly kind: 'delete'; readonly deletesTopics: boolean }
+
+export type MirrorStep =
+  | { readonly kind: 'create'; readonly mirror: Mirror; readonly secrets: string }
+  | (MirrorChange & Pick<Mirror, 'name' | 'id'>)
+
+/** The response has a line for each refusal. */
+type Taken = Decision<string[]>
+
+const MIRRORS_MAX = 64
+/** A value of the metadata log has at most 32,767 bytes, and a list of authorities may have more. */
+const PIECE_CHARACTERS = 30_000
+const accept = (records: readonly MetadataRecord[]): Taken => ({ records, response: [] })
+const refuse = (reason: string): Taken => ({ records: [], response: [reason] })
+
+/** Only brokers send steps, so their fields are not checked. */
+export function parseMirrorStep(json: Buffer): MirrorStep {
+  try {
+    return { ...JSON.parse(json.toString()) }
+  } catch (cause) {
+    throw new MoldauError('ERR_MALFORMED', 'the step of the mirror is not JSON', { cause })
+  }
+}
+
+export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: Rules): Taken {
+  if (step.kind === 'create') return create(image, step.mirror, step.secrets, rules)
+  const mirror = mirrorOf(image, step.name)
+  if (mirror?.id !== step.id) return step.kind === 'delete' ? accept([]) : refuse(`there is no mirror ${step.name}`)
+  if (step.kind === 'delete') return remove(image, mirror, step.deletesTopics, rules)
+  if (isPromoted(mirror)) return step.kind === 'promote' ? accept([]) : refuse(`mirror ${mirror.name} is promoted`)
+  const secrets = (sealed: string) => secretsRecords(image, mirror.name, sealed)
+  switch (step.kind) {
+    case 'update': {
+      const settings = { ...mirror.settings, ...step.settings }
+      const changed = mirrorRecord(image, { ...mirror, settings, security: (step.login ?? mirror).security })
+      return accept(step.login ? [changed, ...secrets(step.login.secrets)] : [changed])
+    }
+    case 'create-topics':
+      return createTopics(image, mirror, step.topics, step.replicationFactor, rules)
+    case 'follow-topic':
+      return followTopic(image, mirror, step.topicId, step.topic, rules)
+    case 'acls':
+      return changeAcls(image, step.added, step.removed)
+    case 'stop': {
+      const { topicId, partition, leaderEpoch, stop } = step
+      if (image.partition(topicId, partition)?.leaderEpoch !== leaderEpoch) return refuse('the leader has changed')
+      return accept([entryRecord(image, topicResource(topicId), stopName(partition), stop)])
+    }
+    case 'accept-losses':
+      return accept(topicsOf(image, mirror).flatMap(topicId => acceptedStops(image, topicId)))
+    case 'promote':
+      return accept([mirrorRecord(image, { ...mirror, promotedMs: step.nowMs }), ...secrets('')])
+    default:
+      return refuse('the active controller does not know this step of a mirror; upgrade it')
+  }
+}
+
+/** Why the cluster cannot have a further mirror, or null. A node without mirrors would accept writes to their topics. */
+export function newMirrorRefusal(image: MetadataImage, voters: Rules['voters']): string | null {
+  const old = nodeWithout(KNOWS_MIRRORS, image, voters)
+  return (
+    kafkaNodeRefusal(image, voters) ??
+    (old && `${old} has no mirrors; upgrade it first, or unregister it if it is gone`) ??
+    (mirrorsOf(image).length < MIRRORS_MAX ? null : `a cluster can have ${MIRRORS_MAX} mirrors`)
+  )
+}
+
+function create(image: MetadataImage, mirror: Mirror, secrets: string, rules: Rules): Taken {
+  const present = mirrorOf(image, mirror.name)
+  if (present) return present.id === mirror.id ? accept([]) : refuse(`mirror ${mirror.name} exists already`)
+  const refusal = newMirrorRefusal(image, rules.voters)
+  if (refusal !== null) return refuse(refusal)
+  const records = [mirrorRecord(image, mirror), ...secretsRecords(image, mirror.name, secrets)]
+  // The random part keeps the ids apart from those of a source that has had a mirror itself.
+  const nextProducerId = OWN_PRODUCER_IDS + rules.random.below(2 ** 16) * 2 ** 30
+  if (image.nextProducerId < OWN_PRODUCER_IDS)
+    records.push(recordFor(image)('ProducerIdsRecord', { brokerId: -1, brokerEpoch: -1, nextProducerId }))
+  return accept(records)
+}
+
+function createTopics(
+  image: MetadataImage,
+  mirror: Mirror,
+  wanted: readonly CopiedTopic[],
+  replicationFactor: number,
+  rules: Rules
+): Taken {
+  const isCopied = ({ name }: CopiedTopic): boolean => {
+    const topic = image.topicsByName.get(name)
+    return topic !== undefined && mirroredTopicOf(image, topic.topicId)?.mirror === mirror.name
+  }
+  const missing = new Map(wanted.filter(each => !isCopied(each)).map(each => [each.name, each]))
+  const topics = Array.from(missing.values(), ({ name, partitionCount, settings }) => ({
+    name,
+    numPartitions: partitionCount,
+    replicationFactor,
+    assignments: [],
+    configs: Object.entries(settings).map(([name, value]) => ({ name, value }))
+  }))
+  const { records, response } = decideCreateTopics(image, { topics, validateOnly: false }, rules)
+  const created = response.filter(each => each.errorCode === ErrorCode.NONE)
+  return {
+    records: [...created.map(each => topicRecord(image, mirror, each.topicId, missing.get(each.name)!)), ...records],
+    response: response.flatMap(each => reasonsOf(each.name, each))
+  }
+}
+
+function followTopic(image: MetadataImage, mirror: Mirror, topicId: Uuid, wanted: CopiedTopic, rules: Rules): Taken {
+  const [topic, entry] = [image.topicsById.get(topicId), mirroredTopicOf(image, topicId)]
+  if (topic === undefined || entry?.mirror !== mirror.name) return accept([])
+  const { name, partitionCount: count, settings } = wanted
+  const topics = count > topic.partitions.length ? [{ name, count, assignments: null }] : []
+  const grown = decideCreatePartitions(image, { topics, validateOnly: false, isOfMirror: true }, rules)
+  const configs = Object.keys({ ...entry.settings, ...settings })
+    .filter(key => entry.settings[key] !== settings[key])
+    .map(key => ({
+      name: key,
+      value: settings[key] ?? null,
+      configOperation: key in settings ? ConfigOperation.SET : ConfigOperation.DELETE
+    }))
+  const resource = { resourceType: ResourceType.TOPIC, resourceName: name, configs }
+  const altered = decideIncrementalAlterConfigs(image, [resource], false, rules)
+  const isAltered = altered.response[0]!.errorCode === ErrorCode.NONE
+  const noted = isAltered ? [topicRecord(image, mirror, topicId, wanted)] : []
+  return {
+    records: [...grown.records, ...altered.records, ...noted],
+    response: [...grown.response, ...altered.response].flatMap(each => reasonsOf(name, each))
+  }
+}
+
+function changeAcls(image: MetadataImage, added: readonly (Acl & { id: Uuid })[], removed: readonly Uuid[]): Taken {
+  const missing = added.filter(each => !image.acls.has(each.id))
+  // Each record keeps the id that its ACL brings.
+  const { records, response } = decideCreateAcls(image, missing, { random: { below: () => 0, uuid: () => '' } })
+  const removals = removed
+    .filter(id => image.acls.has(id))
+    .map(id => recordFor(image)('RemoveAccessControlEntryRecord', { id }))
+  const refusals = response.flatMap((each, at) =>
+    each.errorCode === ErrorCode.NONE ? [] : `the ACL of ${missing[at]!.principal}: ${each.errorMessage}`
+  )
+  return { records: [...records, ...removals], response: refusals }
+}
+
+function acceptedStops(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
+  return (image.topicsById.get(topicId)?.partitions ?? []).flatMap((_, partition) => {
+    const stop = stopOf(image, topicId, partition)
+    if (stop?.reason !== 'dropped' && stop?.reason !== 'compacted') return []
+    return entryRecord(image, topicResource(topicId), stopName(partition), { ...stop, isAccepted: true })
+  })
+}
+
+function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, rules: Rules): Taken {
+  const { name } = mirror
+  const topicIds = topicsOf(image, mirror)
+  if (deletesTopics && isPromoted(mirror))
+    return refuse(
+      `mirror ${name} is promoted, and its topics are ordinary ones; delete them with 'moldau topic delete'`
+    )
+  if (deletesTopics && !rules.deleteTopicEnable) return refuse('topics cannot be deleted: delete.topic.enable=false')
+  if (!deletesTopics && !isPromoted(mirror) && topicIds.length > 0)
+    return refuse(`mirror ${name} has topics; promote it first to keep them, or add --with-topics to delete them`)
+  const records: MetadataRecord[] = []
+  for (const topicId of topicIds) {
+    if (records.length > RECORDS_MAX) return accept(records)
+    if (deletesTopics) records.push(recordFor(image)('RemoveTopicRecord', { topicId }))
+    for (const each of mirrorEntryRemovals(image, topicId)) records.push(each)
+  }
+  records.push(...secretsRecords(image, name, ''), entryRecord(image, OF_MIRRORS, name, null))
+  return accept(records)
+}
+
+function topicsOf(image: MetadataImage, { name }: Mirror): Uuid[] {
+  return [...topicsAmong(image.configResources())].filter(topicId => mirroredTopicOf(image, topicId)?.mirror === name)
+}
+
+function reasonsOf(topic: string, { errorCode, errorMessage }: Outcome): string[] {
+  return errorCode === ErrorCode.NONE ? [] : [`topic ${topic}: ${errorMessage}`]
+}
+
+function mirrorRecord(image: MetadataImage, mirror: Mirror): MetadataRecord {
+  return entryRecord(image, OF_MIRRORS, mirror.name, mirror)
+}
+
+/** Replaces all pieces. */
+function secretsRecords(image: MetadataImage, mirror: string, sealed: string): MetadataRecord[] {
+  const length = Math.max(sealed.length, secretsOf(image, mirror)?.length ?? 0)
+  return Array.from({ length: Math.ceil(length / PIECE_CHARACTERS) }, (_, at) => {
+    const piece = sealed.slice(at * PIECE_CHARACTERS, (at + 1) * PIECE_CHARACTERS)
+    return entryRecord(image, secretsResource(mirror, at), SECRETS, piece || null)
+  })
+}
+
+function topicRecord(image: MetadataImage, mirror: Mirror, topicId: Uuid, topic: CopiedTopic): MetadataRecord {
+  const entry: MirroredTopic = { mirror: mirror.name, sourceTopicId: topic.sourceTopicId, settings: topic.settings }
+  return entryRecord(image, topicResource(topicId), TOPIC, entry)
+}
+
+function entryRecord(image: MetadataImage, resourceName: string, name: string, entry: unknown): MetadataRecord {
+  const value = entry === null ? null : JSON.stringify(entry)
+  return recordFor(image)('ConfigRecord', { resourceType: MIRROR_RESOURCE, resourceName, name, value })
+}

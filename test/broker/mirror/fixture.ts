@@ -1,0 +1,77 @@
+// Two clusters in this process, and a mirror named `m` from one to the other, with rounds every few milliseconds.
+import type { Test } from 'tap'
+import type { MirrorReport, PartitionReport } from '../../../broker/mirror/reports.ts'
+import { promote } from '../../../clients/admin/mirror/promotion.ts'
+import { askAny, mirrorCluster } from '../../../clients/admin/mirror/requests.ts'
+import { parseAddresses } from '../../../clients/remote/addresses.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { Site, until } from '../backup/fixture.ts'
+
+export { Site, until }
+
+type Settings = Readonly<Record<string, string | number | boolean>>
+
+const QUICK = { 'moldau.mirror.refresh.interval.ms': 20 }
+
+export class Pair {
+  readonly source: Site
+  readonly target: Site
+
+  static async start(t: Test, o: { source?: Settings; target?: Settings; brokers?: number } = {}): Promise<Pair> {
+    const target = await Site.start(t, null, { ...QUICK, ...o.target }, o.brokers)
+    return new Pair(await Site.start(t, null, { ...QUICK, ...o.source }), target)
+  }
+
+  constructor(source: Site, target: Site) {
+    this.source = source
+    this.target = target
+  }
+
+  create(settings: Partial<MirrorSettings> = {}, properties = {}, name = 'm') {
+    const from = parseAddresses(this.source.cluster.bootstrap, 'test')
+    const all = { ...DEFAULT_MIRROR_SETTINGS, from, topics: '*', ...settings }
+    return askAny(this.target.remote, { action: 'create', name, settings: all, properties, validateOnly: false })
+  }
+
+  async update(settings: Partial<MirrorSettings>): Promise<void> {
+    await askAny(this.target.remote, { action: 'update', name: 'm', settings, properties: null })
+  }
+
+  promote(isForced = false) {
+    return promote(mirrorCluster(this.target.remote), 'm', { isForced, quietForMs: 1, timeoutMs: 60_000 })
+  }
+
+  /** Of a target with one broker, after it has asked the source again. */
+  async refreshed(): Promise<MirrorReport> {
+    return (await askAny(this.target.remote, { action: 'refresh', name: 'm' })).mirrors[0]!
+  }
+
+  partition(topic: string, index = 0): PartitionReport | undefined {
+    const all = this.target.all.flatMap(each => each.mirrors.reports()).flatMap(each => each.partitions)
+    return all.find(each => each.topic === topic && each.partition === index)
+  }
+
+  copied(topic: string, endOffset: number, index = 0): Promise<void> {
+    return until(`${topic} is copied up to ${endOffset}`, () => this.partition(topic, index)?.endOffset === endOffset)
+  }
+
+  async stopped(topic: string): Promise<PartitionReport> {
+    await until(`${topic} has stopped`, () => this.partition(topic)?.state === 'stopped')
+    return this.partition(topic)!
+  }
+}
+
+export async function deleteBefore({ remote }: Site, name: string, offset: number): Promise<number> {
+  const topics = [{ name, partitions: [{ partitionIndex: 0, offset }] }]
+  return (await remote.any(deleteRecords, { topics, timeoutMs: 30_000 })).topics[0]!.partitions[0]!.errorCode
+}
+
+export async function deleteTopic({ remote }: Site, name: string): Promise<void> {
+  await remote.any(deleteTopics, { topics: [{ name }], timeoutMs: 30_000 })
+}
+
+export function leaderOf(site: Site, topic: string) {
+  return site.all.map(each => each.partitions.locate(topic, null, 0).partition).find(each => each !== null)!
+}

@@ -1,0 +1,144 @@
+// The decisions about one mirrored partition that clusters seldom reach, and the small pure parts beside them.
+import { test } from 'tap'
+import { matcherOfList } from '../../../broker/mirror/patterns.ts'
+import { emptyBatch, receive, SPAN_MAX, summaryOf } from '../../../broker/mirror/records/batches.ts'
+import { Lag } from '../../../broker/mirror/records/lag.ts'
+import { beginCopy, type Copy, fetchOffsetOf, step } from '../../../broker/mirror/records/step.ts'
+import { seal, unseal } from '../../../broker/mirror/source/secrets.ts'
+import { systemRandom } from '../../../broker/runtime/clock.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
+import { checkBatch, partitionLeaderEpoch, producerId } from '../../../protocol/records/batch.ts'
+import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
+
+const HOUR_MS = 3_600_000
+
+/** Two offsets. */
+function batchAt(baseOffset: number, value = 'v', more: Partial<BatchDraft> = {}): Buffer {
+  const record = { timestamp: 1, key: null, value: Buffer.from(value) }
+  return buildBatch({ baseOffset, records: [record, record], ...more })
+}
+
+/** A copy whose last batch has the offsets 8 and 9. */
+const resumed = (): Copy => beginCopy({ endOffset: 10, last: summaryOf(batchAt(8), 0), stop: null, contactMs: 0 })
+
+function fetched(
+  copy: Copy,
+  batches: Buffer[],
+  { nowMs = 0, highWatermark = 100, tombstoneMs = HOUR_MS } = {}
+): string[] {
+  const received = receive(Buffer.concat(batches), 0)
+  return step(copy, { kind: 'fetched', received, highWatermark, nowMs, tombstoneMs }).map(each => each.kind)
+}
+
+function outOfRange(copy: Copy, startOffset: number, nowMs = 0): void {
+  step(copy, { kind: 'out-of-range' })
+  step(copy, { kind: 'located', startOffset, nowMs })
+}
+
+test('the last batch counts as the same after compaction, but not with other bytes or from another producer', async t => {
+  const oneLeft = { records: [{ timestamp: 1, key: null, value: null }], lastOffsetDelta: 1 }
+  const answers = [
+    batchAt(8),
+    batchAt(8, 'v', oneLeft),
+    batchAt(20),
+    batchAt(8, 'other'),
+    batchAt(9),
+    batchAt(8, 'v', { ...oneLeft, producerId: 1 })
+  ]
+  const outcomes = answers.map(batch => {
+    const copy = resumed()
+    fetched(copy, [batch])
+    return copy.stop?.reason ?? fetchOffsetOf(copy)
+  })
+  t.strictSame(outcomes, [10, 10, 10, 'truncated', 'truncated', 'truncated'])
+})
+
+test('a source that stays shorter stops the copy, which goes on only after an equal last batch', async t => {
+  const copy = resumed()
+  fetched(copy, [], { highWatermark: 9 })
+  t.equal(fetchOffsetOf(copy), 10, 'only the high watermark may be behind')
+  outOfRange(copy, 0)
+  t.equal(copy.stop, null, 'a replaced leader may have answered')
+  outOfRange(copy, 0, 5000)
+  t.equal(copy.stop?.reason, 'truncated')
+  fetched(copy, [batchAt(20)])
+  outOfRange(copy, 10)
+  t.strictSame([copy.stop?.reason, fetchOffsetOf(copy)], ['truncated', 9])
+  fetched(copy, [batchAt(8)])
+  t.strictSame([copy.stop, fetched(copy, [batchAt(10)])], [null, ['append']])
+})
+
+test('a start inside of the next batch is no loss, and neither is one that was not reached yet', async t => {
+  const inside = resumed()
+  outOfRange(inside, 11)
+  t.strictSame(fetched(inside, [batchAt(10)]), ['append'])
+  const begunAt = (endOffset: number) => {
+    const copy = beginCopy({ endOffset, last: summaryOf(emptyBatch(0, endOffset, 0), 0), stop: null, contactMs: 0 })
+    outOfRange(copy, 3 * SPAN_MAX)
+    return [...fetched(copy, [batchAt(3 * SPAN_MAX)]), copy.stop?.reason]
+  }
+  t.strictSame([begunAt(SPAN_MAX), begunAt(7)], [['skip', 'append', undefined], ['dropped']])
+})
+
+test('a gap stops the copy only after an absence longer than delete.retention.ms, also in a later answer', async t => {
+  const after = (nowMs: number, tombstoneMs: number, offsets: number[]) => {
+    const copy = resumed()
+    fetched(copy, [batchAt(8)], { nowMs })
+    for (const offset of offsets) fetched(copy, [batchAt(offset)], { nowMs, tombstoneMs, highWatermark: 14 })
+    return copy.stop?.reason ?? copy.endOffset
+  }
+  t.equal(after(HOUR_MS, HOUR_MS, [12]), 14)
+  t.equal(after(30_000, 1, [12]), 14, 'a restart')
+  t.equal(after(2 * HOUR_MS, HOUR_MS, [10, 13]), 'compacted')
+  t.equal(after(2 * HOUR_MS, HOUR_MS, [10, 12, 50]), 52, 'a gap in what was written after the return')
+})
+
+test('the copy ends before a batch of an old format, and takes no damaged one', async t => {
+  const [copy, old, damaged] = [resumed(), batchAt(12), batchAt(12)]
+  old[16] = 1
+  damaged[70]! ^= 1
+  fetched(copy, [batchAt(8)])
+  t.throws(() => fetched(copy, [batchAt(10), damaged]), /checksum/)
+  t.strictSame(
+    [fetched(copy, [batchAt(10), old]), fetched(copy, [old]), copy.stop?.reason],
+    [['append'], [], 'old-format']
+  )
+})
+
+test('a batch gets the leader epoch, and a producer id that no cluster gives out', async t => {
+  const ids = [-1, 0, 2 ** 62 + 2 ** 20].map(id => {
+    const { records } = receive(batchAt(0, 'v', { producerId: id, partitionLeaderEpoch: 9 }), 3)
+    checkBatch(records, 0)
+    t.equal(partitionLeaderEpoch(records, 0), 3)
+    return producerId(records, 0)
+  })
+  t.strictSame(ids, [-1, MIRRORED_PRODUCER_IDS, 2 ** 52 + 2 ** 20])
+})
+
+test('the lag in time counts from the last moment at which the copy had everything', async t => {
+  const lag = new Lag(0)
+  lag.heard(10, 1000, 0)
+  lag.heard(20, 5000, 0)
+  t.strictSame(
+    [lag.msAt(6000, 0), lag.msAt(6000, 15), lag.msAt(6000, 20), lag.msAt(60_000, 20)],
+    [6000, 5000, 0, 55_000]
+  )
+})
+
+test('patterns are names, names with stars, or regular expressions', async t => {
+  const names = ['a.b', 'aXb', 'a.bc', 'aa', 'b']
+  const lists = ['a.b', 'a.b*', 'a.*', '*', 'a{1,2}, b', 'b|aa', '']
+  t.strictSame(
+    lists.map(list => names.filter(matcherOfList(list)).join(' ')),
+    ['a.b', 'a.b a.bc', 'a.b aXb a.bc aa', names.join(' '), 'aa b', 'aa b', '']
+  )
+})
+
+test('a login opens only with its secret, or if it was stored without one', async t => {
+  const login = { 'sasl.password': 'pässword' }
+  t.strictSame(
+    [unseal(seal(login, 'one', systemRandom), 'one'), unseal(seal(login, '', systemRandom), 'one')],
+    [login, login]
+  )
+  t.throws(() => unseal(seal(login, 'one', systemRandom), ''), /another moldau.mirror.secret/)
+})
