@@ -221,6 +221,7 @@ program
   .option('--brokers <N>', 'number of brokers', '3')
   .option('--machines <N>', 'number of machines that the brokers share; by default each broker has its own')
   .option('--with <LIST>', 'a comma-separated list of voters, directories, throttles, racks and tiering, or all')
+  .option('--mirror', 'two clusters, of which the second mirrors the first and is promoted')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',

@@ -2,7 +2,7 @@
 // majority.
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
-import { describeQuorum } from '../remote/quorum.ts'
+import { describeQuorum, type QuorumDescription } from '../remote/quorum.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type PartitionInfo, topicsOf } from '../remote/topics.ts'
 import { namesText } from './balance/layout.ts'
@@ -18,22 +18,26 @@ const MIN_IN_SYNC = 'min.insync.replicas'
 const SILENT_MS = 2000
 
 export async function stopFactsOf(remote: Remote): Promise<StopFacts> {
-  const { voters, leaderId } = await remote.persist(() => describeQuorum(remote))
+  const quorum = await remote.persist(() => describeQuorum(remote))
   const topics = (await topicsOf(remote, null)).filter(topic =>
     topic.partitions.some(each => each.isr.length < each.replicas.length)
   )
   const resources = topics.map(each => ofTopic(each.name))
   const settings = await settingsOf(remote, resources, [MIN_IN_SYNC])
-  const latestMs = Math.max(...voters.map(each => each.lastFetchTimestamp))
   return {
     partitions: topics.flatMap(({ name, partitions }, index) =>
       partitions.map(each => ({ ...each, topic: name, minInSync: Number(settings[index]?.[0]?.value ?? 1) }))
     ),
-    voters: voters.map(({ nodeId, lastFetchTimestamp }) => ({
-      nodeId,
-      isRunning: nodeId === leaderId || latestMs - lastFetchTimestamp < SILENT_MS
-    }))
+    voters: runningVoters(quorum)
   }
+}
+
+export function runningVoters({ voters, leaderId }: QuorumDescription): StopFacts['voters'] {
+  const latestMs = Math.max(...voters.map(each => each.lastFetchTimestamp))
+  return voters.map(({ nodeId, lastFetchTimestamp }) => ({
+    nodeId,
+    isRunning: nodeId === leaderId || latestMs - lastFetchTimestamp < SILENT_MS
+  }))
 }
 
 /** Returns why these nodes cannot be restarted in this order, each back in sync before the next one stops; null if they

@@ -71,6 +71,11 @@ export const COMMANDS: readonly Definition[] = [
     load: () => import('./store/restore.ts')
   },
   {
+    name: 'mirror',
+    description: 'Copy topics from another cluster with their offsets, and take over from it.',
+    load: () => import('./mirror/mirror.ts')
+  },
+  {
     name: 'dump',
     description: 'Print the records of segment files, without a broker.',
     load: () => import('./records/dump.ts')
@@ -84,6 +89,11 @@ export const COMMANDS: readonly Definition[] = [
     name: 'features',
     description: 'List or upgrade the features of a cluster.',
     load: () => import('./cluster/features.ts')
+  },
+  {
+    name: 'move-in',
+    description: 'Check and follow the change of a running Kafka cluster to moldau, node by node, and back.',
+    load: () => import('./cluster/move-in.ts')
   },
   {
     name: 'doctor',

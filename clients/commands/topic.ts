@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { mirrorsOfTopics } from '../admin/mirror/requests.ts'
 import { completeReplicas } from '../admin/partitions/elections.ts'
 import { type Tiers, tiersOf } from '../admin/partitions/tiers.ts'
 import { ageText, bytesText, plural } from '../admin/quantities.ts'
@@ -73,20 +74,34 @@ function count(text: string): number {
 }
 
 async function list(flags: Flags & { internal?: boolean }): Promise<void> {
-  const topics = await withRemote(flags, remote => topicsOf(remote, null))
+  const [topics, mirrors] = await withRemote(
+    flags,
+    async remote => [await topicsOf(remote, null), await mirrorsOfTopics(remote)] as const
+  )
   const rows = topics
     .filter(each => !each.isInternal || flags.internal === true)
     .map(({ name, partitions }) => ({
       topic: name,
       partitions: partitions.length,
       replicas: partitions[0]?.replicas.length ?? 0,
-      outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length
+      outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length,
+      ...(mirrors.has(name) && { mirror: mirrors.get(name) })
     }))
   if (flags.output === 'json') return printJson(rows)
   if (rows.length === 0 && hasClientProperties(flags)) return printLine('There are no topics that this user may see.')
   if (rows.length === 0) return printLine('There are no topics yet. Create one: moldau topic create NAME')
-  const cells = rows.map(each => [each.topic, each.partitions, each.replicas, each.outOfSync])
-  printTable(['TOPIC', 'PARTITIONS', 'REPLICAS', 'OUT OF SYNC'], cells)
+  const headings = [
+    'TOPIC',
+    'PARTITIONS',
+    'REPLICAS',
+    'OUT OF SYNC',
+    ...(rows.some(each => each.mirror) ? ['MIRROR'] : [])
+  ]
+  const cells = rows.map(each => [each.topic, each.partitions, each.replicas, each.outOfSync, each.mirror])
+  printTable(
+    headings,
+    cells.map(row => row.slice(0, headings.length))
+  )
 }
 
 async function described(remote: Remote, names: readonly string[]) {
@@ -110,8 +125,10 @@ async function described(remote: Remote, names: readonly string[]) {
       return isTiered === false ? null : tiersOf(remote, each)
     })
   )
+  const mirrors = await mirrorsOfTopics(remote)
   return topics.map(({ name, partitions }, index) => ({
     topic: name,
+    ...(mirrors.has(name) && { mirror: mirrors.get(name) }),
     partitions: partitions.map(each => {
       const at = bounds.find(({ topic, partition }) => topic === name && partition === each.partition)
       const eligible = complete.get(keyOf({ topic: name, partition: each.partition }))
@@ -132,12 +149,13 @@ async function described(remote: Remote, names: readonly string[]) {
 async function describe(names: readonly string[], flags: Flags): Promise<void> {
   const found = await withRemote(flags, remote => described(remote, names))
   if (flags.output === 'json') return printJson(found)
-  for (const [index, { topic, partitions, settings }] of found.entries()) {
+  for (const [index, { topic, mirror, partitions, settings }] of found.entries()) {
     if (index > 0) printLine('')
     const set =
       settings?.map(({ name, value }) => `${name}=${value}`).join(', ') ??
       'showing its settings requires DESCRIBE_CONFIGS'
     printLine(`${topic}: ${set === '' ? 'all settings have their defaults' : set}`)
+    if (mirror !== undefined) printLine(`read-only: mirror ${mirror} copies it from another cluster`)
     const cells = partitions.map(({ partition, leader, replicas, isr, start, end }) => {
       return [partition, leader < 0 ? 'none' : `${leader}`, replicas.join(','), isr.join(','), start, end]
     })
@@ -231,9 +249,11 @@ async function remove(typed: readonly string[], flags: DeleteFlags): Promise<voi
     // Reports an unknown name before anything is deleted.
     const topics = await topicsOf(remote, names)
     await confirm(flags, () => topicLosses(remote, topics, flags))
+    const mirrors = await mirrorsOfTopics(remote)
     const failures: Error[] = []
     for (const { name, error } of await deleteEach(remote, names)) {
-      if (error === null) printLine(`deleted ${name}`)
+      const anew = mirrors.has(name) ? `; mirror ${mirrors.get(name)} copies it anew, unless you exclude it` : ''
+      if (error === null) printLine(`deleted ${name}${anew}`)
       else failures.push(error)
     }
     throwAll(failures)

@@ -1,6 +1,6 @@
 // The content of a segment file as JSON lines, for `moldau dump`. The file may be damaged in any way.
 import { decodeControlRecord } from '../../protocol/cluster/control.ts'
-import { decodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
+import { decodeMetadataRecord, type MetadataRecord } from '../../protocol/cluster/metadata.ts'
 import { decodeOffsetsRecord } from '../../protocol/cluster/offsets.ts'
 import { decodeShareRecord } from '../../protocol/cluster/share-log.ts'
 import { decodeTransactionRecord } from '../../protocol/cluster/transaction-log.ts'
@@ -15,7 +15,7 @@ type Decoder = (key: Buffer, value: Buffer | null) => unknown
 
 const EMPTY = Buffer.alloc(0)
 const DECODERS = new Map<string, Decoder>([
-  [METADATA_TOPIC, (_key, value) => decodeMetadataRecord(value ?? EMPTY)],
+  [METADATA_TOPIC, (_key, value) => withoutSecrets(decodeMetadataRecord(value ?? EMPTY))],
   [CONSUMER_OFFSETS, decodeOffsetsRecord],
   [TRANSACTION_STATE, decodeTransactionRecord],
   [SHARE_GROUP_STATE, decodeShareRecord]
@@ -52,6 +52,12 @@ export function recordLines(bytes: Buffer, { topic, partition }: TopicPartition)
     if (decoded === null) return jsonLineOf(topic, partition, record)
     return JSON.stringify({ topic, partition, offset: record.offset, timestamp: record.timestamp, decoded }, plainJson)
   })
+}
+
+/** The login of a mirror at its source. */
+function withoutSecrets(entry: MetadataRecord): MetadataRecord {
+  if (entry.type !== 'ConfigRecord' || entry.record.name !== 'secrets' || entry.record.value === null) return entry
+  return { ...entry, record: { ...entry.record, value: '(hidden)' } }
 }
 
 function decodedOrNull(decoder: Decoder, { key, value }: LogRecord): unknown {

@@ -90,7 +90,10 @@ export async function describeQuorum(remote: Remote): Promise<QuorumDescription>
 export async function upgradeQuorum(remote: Remote, leaving: readonly QuorumMember[] = []): Promise<void> {
   const upgradeType = leaving.some(each => each.lastFetchTimestamp < 0) ? UPGRADE_WITH_DEAD_VOTERS : UPGRADE
   const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType }]
-  check(await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 }), 'kraft.version')
+  const response = await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 })
+  if (upgradeType !== UPGRADE && response.errorMessage?.includes('upgrade type'))
+    fail('kraft.version: the active controller runs Apache Kafka, which raises it only while all voters run')
+  check(response, 'kraft.version')
 }
 
 /** Makes a running controller a voter. If a stopped voter has the same node id but another directory id, that voter is

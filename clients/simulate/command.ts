@@ -15,7 +15,7 @@ import {
   NEEDS_COPIES,
   parseKinds
 } from './world/fault-kinds.ts'
-import { FEATURES, type Feature, type LayoutOptions } from './world/layout.ts'
+import { FEATURES, type LayoutOptions } from './world/layout.ts'
 import { addUp, inFull, inOneLine, noStatistics, type Statistics } from './world/statistics.ts'
 
 export interface SimOptions extends LayoutOptions {
@@ -86,10 +86,13 @@ export function optionsFrom(texts: {
   readonly with?: string | undefined
   readonly machines?: string | undefined
   readonly only?: string | undefined
+  readonly mirror?: boolean | undefined
 }): SimOptions {
   const { clients = 'all' } = texts
   const brokers = wholeFrom('brokers', texts.brokers, 1)
   const features = texts.with === undefined ? [] : namesFrom('with', texts.with, FEATURES)
+  if (texts.mirror && (features.length > 0 || texts.machines !== undefined || clients !== 'all'))
+    throw refused('--mirror has its own clusters and clients, so it takes no --with, --machines or --clients')
   const runs = wholeFrom('runs', texts.runs, 1)
   const hours = numberFrom('hours', texts.hours, 0)
   if (hours > HOURS_MOST) throw refused(`--hours must be at most ${HOURS_MOST}, not ${texts.hours}`)
@@ -102,7 +105,8 @@ export function optionsFrom(texts: {
     brokers,
     ...(texts.machines === undefined ? {} : { machines: machinesFrom(texts.machines, brokers) }),
     ...(features.length === 0 ? {} : { features }),
-    kinds: kindsFrom(texts.faults, brokers, features),
+    ...(texts.mirror ? { hasMirror: true } : {}),
+    kinds: kindsFrom(texts.faults, brokers, kindsWith(features, texts.mirror)),
     ...(clients === 'all' ? {} : { clients: clientsFrom(clients) }),
     everyMs: 1000 * numberFrom('every', texts.every, 0.1),
     rest: numberFrom('rest', texts.rest, 1),
@@ -111,7 +115,7 @@ export function optionsFrom(texts: {
   }
 }
 
-function kindsFrom(text: string, brokers: number, features: readonly Feature[]): FaultKind[] {
+function kindsFrom(text: string, brokers: number, possible: FaultKind[]): FaultKind[] {
   const { kinds, unknown } = parseKinds(text)
   if (unknown.length > 0) {
     throw refused(`unknown kind of fault: ${unknown.join(', ')}; there are ${FAULT_KINDS.join(', ')}, all, none`)
@@ -119,9 +123,9 @@ function kindsFrom(text: string, brokers: number, features: readonly Feature[]):
   if (brokers < LEAST_FOR_LOSS && kinds.length > 0 && kinds.every(kind => NEEDS_COPIES.has(kind))) {
     throw refused(`--faults ${text}: no fault is left; losing a disk needs --brokers ${LEAST_FOR_LOSS} or more`)
   }
-  const possible = kindsWith(features)
   if (text === 'all') return possible
   const impossible = kinds.find(kind => !possible.includes(kind))
+  if (impossible === 'flipped-bit') throw refused('--faults flipped-bit cannot be used with --mirror')
   if (impossible !== undefined) throw refused(`--faults ${impossible} needs --with ${featureOf(impossible)}`)
   return kinds
 }

@@ -70,10 +70,11 @@ export function commandFor(
   const { seed, brokers, machines, features = [], kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS } = options
   const words = ['moldau sim', `--seed ${seed}`, `--hours ${hours}`]
   if (brokers !== 3) words.push(`--brokers ${brokers}`)
+  if (options.hasMirror) words.push('--mirror')
   if (machines !== undefined) words.push(`--machines ${machines}`)
   if (features.length > 0) words.push(`--with ${features.join(',')}`)
   if (clients.length < CLIENT_KINDS.length) words.push(`--clients ${clients.join(',')}`)
-  const possible = kindsWith(features)
+  const possible = kindsWith(features, options.hasMirror)
   const isNone = kinds.length === 0 || faults?.length === 0
   if (isNone) words.push('--faults none')
   else if (!possible.every(kind => kinds.includes(kind))) words.push(`--faults ${kinds.join(',')}`)

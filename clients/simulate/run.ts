@@ -1,8 +1,8 @@
 // One simulated run: a cluster, clients and faults, all determined by one seed. Checks run after every event. While
 // there are faults, no invariant may be violated. Then all faults are healed, and all work must finish. Two runs with
 // the same options have exactly the same events.
+
 import { METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
-import { MoldauError } from '../../protocol/failure.ts'
 import { Availability, type PartitionState } from './checkers/availability.ts'
 import { checkEndings } from './checkers/endings.ts'
 import { checkPlacement, type Placed } from './checkers/placement.ts'
@@ -15,53 +15,19 @@ import { scheduleFault } from './faults/at-commit.ts'
 import { Injector } from './faults/injector.ts'
 import { WorldArena } from './faults/world-arena.ts'
 import { PAIRS_TOPIC } from './models/admin/replica-adder.ts'
-import { CLIENT_KINDS, type ClientKind, copiesFor, kindsFor, SKEW_MS, settingsFor } from './workloads/run-settings.ts'
+import { chosen, EVERY_MS, type RunOptions, type RunResult } from './run-options.ts'
+import { TwoClusters } from './two-clusters/run.ts'
+import { CLIENT_KINDS, copiesFor, kindsFor, SKEW_MS, settingsFor } from './workloads/run-settings.ts'
 import { TOPIC, UNWATCHED, Workload } from './workloads/workload.ts'
-import { drawFaults, type Fault, type FaultKind, LEAST_FOR_LOSS, LOSES_A_COPY } from './world/fault-kinds.ts'
-import { type LayoutOptions, layoutOf } from './world/layout.ts'
-import type { LogLine } from './world/node.ts'
-import { addUnderLoad, countFaults, noStatistics, type Statistics, type Struck } from './world/statistics.ts'
+import { drawFaults, type Fault, LEAST_FOR_LOSS, LOSES_A_COPY } from './world/fault-kinds.ts'
+import { layoutOf } from './world/layout.ts'
+import { addUnderLoad, countFaults, noStatistics } from './world/statistics.ts'
 import { SimStore } from './world/store.ts'
-import { demand, Violation } from './world/violation.ts'
+import { demand, Violation, violationOf } from './world/violation.ts'
 import { SimulatedCluster } from './world/world.ts'
 
-export interface RunOptions extends LayoutOptions {
-  readonly seed: number
-  /** Duration of the phase with faults. The final phase, in which everything recovers, takes additional time. */
-  readonly ms: number
-  readonly kinds: readonly FaultKind[]
-  /** Average time between faults. */
-  readonly everyMs?: number
-  /** The pauses between busy phases are multiplied by this number. A number above 1 also lowers the load in most busy
-   *  phases. */
-  readonly rest?: number
-  /** Uses these faults instead of the faults of the seed. */
-  readonly faults?: readonly Fault[]
-  /** Injects only the faults with these numbers. Faults are numbered from 0. */
-  readonly only?: readonly number[]
-  /** By default, all kinds of clients run. */
-  readonly clients?: readonly ClientKind[]
-  /** Called twice in each simulated second, with the time since the faults began. It is no event of the run. */
-  readonly onTime?: (ms: number) => void
-}
+export type { RunOptions, RunResult }
 
-export interface RunResult {
-  readonly seed: number
-  readonly violation: Violation | null
-  /** Time of the violation, in milliseconds of the run. */
-  readonly atMs: number
-  readonly faults: readonly Fault[]
-  /** All faults that the seed determines. `faults` contains only those that were used. */
-  readonly drawn: readonly Fault[]
-  readonly statistics: Statistics
-  /** A hash of all events. Two runs with the same options have the same hash. */
-  readonly traceHash: string
-  /** The faults that had an effect, and the newest log lines. */
-  readonly struck: readonly Struck[]
-  readonly lines: readonly LogLine[]
-}
-
-const EVERY_MS = 20_000
 const START_LIMIT_MS = 60_000
 /** Time limit for each step of the final phase. */
 const HEAL_LIMIT_MS = 180_000
@@ -73,7 +39,7 @@ const TICK_MS = 500
 const ACK_GAP_MS = 5000
 
 export async function simulate(options: RunOptions): Promise<RunResult> {
-  const run = new Run(options)
+  const run = options.hasMirror ? new TwoClusters(options) : new Run(options)
   return await run.run()
 }
 
@@ -344,8 +310,7 @@ class Run {
   #fail(error: unknown): void {
     if (this.#failure !== null) return
     this.#atMs = this.#world.nowMs
-    this.#failure =
-      error instanceof Violation ? error : new Violation('healthy-broker', String((error as Error)?.stack ?? error))
+    this.#failure = violationOf(error)
   }
 
   #count(cpuMs: number): void {
@@ -381,10 +346,4 @@ class Run {
     s.disksReplaced = this.#injector?.disksReplaced ?? 0
     countFaults(s, this.#injector?.struck ?? [])
   }
-}
-
-function chosen(drawn: readonly Fault[], only: readonly number[] | undefined): readonly Fault[] {
-  const missing = only?.find(each => drawn[each] === undefined)
-  if (missing === undefined) return drawn.filter((_, number) => only === undefined || only.includes(number))
-  throw new MoldauError('ERR_CONFIG', `there is no fault ${missing}: this seed has ${drawn.length}, numbered from 0`)
 }

@@ -151,7 +151,9 @@ function ofBroker(survey: Survey, { id, reach, view }: Visit, isFenced: boolean,
   const isServing = hasController && !isFenced
   if (hasSignOfLife(survey, id)) {
     const isAnswering = statusesOf(survey).some(each => each.nodeId === id)
-    return reach === 'refused' && !isServing && !isAnswering ? 'starting' : 'not reachable from here'
+    // A node that the others cannot connect to is fenced only when the session of its earlier process ends.
+    const isShutOut = outcomesOf(survey, id).includes('rejected') && !isHeard(survey.quorum, id)
+    return reach === 'refused' && (!isServing || isShutOut) && !isAnswering ? 'starting' : 'not reachable from here'
   }
   const outcomes = outcomesOf(survey, id)
   const hasWitness = silentMs !== null || outcomes.length > 0

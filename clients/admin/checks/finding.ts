@@ -27,9 +27,19 @@ export function unchecked(check: string, reason: string): Finding {
 }
 
 /** A fault in one of these can cause the faults in the following ones. */
-const PROBLEMS = ['certificates', 'store', 'disks', 'voters', 'partitions', 'transactions', 'queues']
+const PROBLEMS = ['certificates', 'store', 'disks', 'voters', 'partitions', 'transactions', 'queues', 'mirrors']
 /** What holds clients back already comes before what may do so later. */
-const WARNINGS = ['voters', 'transactions', 'queues', 'partitions', 'groups', 'store', 'disks', 'certificates']
+const WARNINGS = [
+  'voters',
+  'transactions',
+  'queues',
+  'partitions',
+  'groups',
+  'mirrors',
+  'store',
+  'disks',
+  'certificates'
+]
 
 /** Returns the causes, then problems, warnings, what was not checked, and what is in order. */
 export function ordered(causes: readonly NamedFinding[], others: readonly NamedFinding[]): readonly NamedFinding[] {

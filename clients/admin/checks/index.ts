@@ -10,6 +10,7 @@ import { type Nodes, nodesOf } from './conditions.ts'
 import { checkDisks } from './disks.ts'
 import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
 import { checkGroups } from './groups.ts'
+import { checkMirrors } from './mirrors.ts'
 import { type Survey, statusesOf } from './observations.ts'
 import { checkPartitions } from './partitions.ts'
 import { checkQueues } from './queues.ts'
@@ -35,6 +36,7 @@ const CHECKS = {
   partitions: checkPartitions,
   disks: checkDisks,
   store: (_, { survey }) => storeFindings(statusesOf(survey)),
+  mirrors: (remote, { survey }) => checkMirrors(remote, survey),
   groups: checkGroups,
   queues: (remote: Remote) => checkQueues(remote),
   transactions: checkTransactions

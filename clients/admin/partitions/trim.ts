@@ -12,6 +12,7 @@ import { boundsOf, offsetsOf, type Place } from '../../remote/places.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { checkWritable, keyOf, leaderOf, topicsOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
+import { mirrorsOfTopics } from '../mirror/requests.ts'
 import { partitionsIn, type TopicChoice } from './choice.ts'
 
 export interface Trim extends TopicPartition {
@@ -86,9 +87,17 @@ export async function applyTrim(remote: Remote, trims: readonly Trim[]): Promise
       for (const { name, partitions } of response.topics) {
         const failed = partitions.find(each => each.errorCode !== ErrorCode.NONE)
         if (failed === undefined) continue
-        if (failed.errorCode === ErrorCode.POLICY_VIOLATION) throw onlyCompacted(name)
+        if (failed.errorCode === ErrorCode.POLICY_VIOLATION) throw await policyRefusal(remote, name)
         throw new ResponseError(failed.errorCode, `topic ${name}, partition ${failed.partitionIndex}`, null, 'DELETE')
       }
     }
   })
+}
+
+/** The response has no message that tells the two causes apart. */
+async function policyRefusal(remote: Remote, topic: string): Promise<MoldauError> {
+  const mirror = (await mirrorsOfTopics(remote)).get(topic)
+  if (mirror === undefined) return onlyCompacted(topic)
+  const message = `topic ${topic} is read-only; trim it at the source, and mirror ${mirror} follows`
+  return new MoldauError('ERR_REQUEST_FAILED', message)
 }

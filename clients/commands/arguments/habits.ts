@@ -36,6 +36,12 @@ export const COMMAND_HABITS = table({
   'kafka-avro-console-consumer': write('consume TOPIC --decode'),
   'kafka-avro-console-producer': write('produce TOPIC --schema FILE'),
   profiles: ['profile'],
+  mirrors: ['mirror'],
+  'mirror ls': ['mirror', 'list'],
+  'mirror describe': ['mirror', 'status'],
+  'mirror alter': ['mirror', 'update'],
+  'mirror failover': write('mirror promote MIRROR --now'),
+  'kafka-mirror-maker, connect-mirror-maker': write('mirror create'),
   'brokers, cluster info, cluster metadata, cluster status, cluster describe': ['cluster'],
   'cluster health': ['doctor'],
   // rpk reads a topic from its start.
@@ -126,6 +132,13 @@ export const CONNECTION_HABITS = table({
 
 const FORMAT = "use --format, such as --format '%k %v'; %v is the value and %T the topic"
 
+/** Here --config is the source's file, and the login for this cluster must not go to the source. */
+const MIRROR_HABITS = table({
+  '--command-config, --producer.config': ['--target-config', VALUE],
+  '--topic, --include, --whitelist': ['--topics', VALUE],
+  '--replicas': ['--replication-factor', VALUE]
+})
+
 /** By command. They apply only where the command has no flag of that name. */
 export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> = {
   consume: table({
@@ -185,6 +198,8 @@ export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> =
   'schema diff': table({ '--version': write('schema diff SUBJECT OLD NEW') }),
   'schema register': table({ '--version': 'the registry chooses the version' }),
   'schema config': table({ '--level': ['--compatibility', VALUE] }),
+  'mirror create': MIRROR_HABITS,
+  'mirror update': MIRROR_HABITS,
   'quorum describe': table({ '--status, --replication': [] }),
   'group list': table({ '--state': 'the list shows the state of every group' }),
   'group describe': table({

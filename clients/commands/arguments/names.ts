@@ -1,6 +1,7 @@
-// The names that a shell offers for the word at the cursor: topics, groups and subjects of the cluster that the typed flags name,
-// profiles, and the choices of a flag.
+// The names that a shell offers for the word at the cursor: topics, groups, mirrors and subjects of the cluster that
+// the typed flags name, profiles, and the choices of a flag.
 import type { Command } from 'commander'
+import { askAny } from '../../admin/mirror/requests.ts'
 import { groupNames } from '../../remote/groups.ts'
 import { topicsOf } from '../../remote/topics.ts'
 import { type ConnectionFlags, withRemote } from '../base/connection-flags.ts'
@@ -71,12 +72,19 @@ function wantedAt(command: Command, words: readonly string[]): Wanted {
       kind = command.name() === 'create' ? [] : (argument?.argChoices ?? argument?.name() ?? [])
     } else if (!word.startsWith('-')) position++
   }
+  // In `mirror update`, --config is the source's file.
+  if (command.parent?.name() === 'mirror' && command.name() === 'update') delete flags.config
+  if (flags.targetConfig !== undefined) flags.config = flags.targetConfig
   return { kind, flags }
 }
 
 async function namesOfKind(kind: string, begun: string, flags: ConnectionFlags): Promise<readonly string[]> {
   if (kind === 'PROFILE') return new Profiles().names()
   if (kind === 'GROUP') return await withRemote(flags, remote => groupNames(remote))
+  if (kind === 'MIRROR') {
+    const { mirrors } = await withRemote(flags, remote => askAny(remote, { action: 'status', name: null }))
+    return mirrors.map(each => each.mirror.name)
+  }
   if (kind === 'SUBJECT') {
     const { withRegistry } = await import('../base/registry-flags.ts')
     return await withRegistry(flags, client => client.subjects())

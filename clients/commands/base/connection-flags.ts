@@ -92,7 +92,7 @@ let isProfileShown = false
 export async function withRemote<T>(
   flags: ConnectionFlags,
   action: (remote: Remote, properties: ClientProperties) => Promise<T>,
-  limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs'> = {}
+  limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs' | 'securityOrigin'> = {}
 ): Promise<T> {
   const profile = chosenProfile(flags)
   const { properties, origin } = connectionOf(flags)

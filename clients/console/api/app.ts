@@ -25,6 +25,7 @@ import { brokerRoutes } from './routes/broker-routes.ts'
 import { clusterRoutes } from './routes/cluster-routes.ts'
 import { Download } from './routes/download.ts'
 import { groupRoutes } from './routes/group-routes.ts'
+import { mirrorRoutes } from './routes/mirror-routes.ts'
 import { moveRoutes } from './routes/move-routes.ts'
 import { recordRoutes } from './routes/record-routes.ts'
 import { replayRoutes } from './routes/replay-routes.ts'
@@ -41,6 +42,7 @@ const ROUTES = [
   ...clusterRoutes,
   ...brokerRoutes,
   ...moveRoutes,
+  ...mirrorRoutes,
   ...topicRoutes,
   ...recordRoutes,
   ...subjectRoutes,

@@ -95,9 +95,14 @@ export const Overview = Type.Object({
   behind: Type.Array(Type.Object({ group: Type.String(), lag: count(), behindMs: nullable(count()) }))
 })
 
+const mirror = Type.Optional(
+  Type.String({ description: 'The mirror that copies this read-only topic; needs Describe on the cluster' })
+)
+
 export const TopicRow = Type.Object({
   topic: Type.String(),
   isInternal: Type.Boolean(),
+  mirror,
   partitions: count(),
   replicas: count('Of each partition'),
   outOfSync: count('Partitions with a replica out of sync'),
@@ -155,6 +160,7 @@ export const Partition = Type.Object({
 export const Topic = Type.Object({
   topic: Type.String(),
   isInternal: Type.Boolean(),
+  mirror,
   partitions: Type.Array(Partition),
   bytes: nullable(count('Total size of all replicas; null without Describe on the cluster')),
   ...Traffic,

@@ -5,6 +5,7 @@ import { ClusterPage } from './cluster/cluster.tsx'
 import { Empty, Loading } from './components/ui.tsx'
 import { GroupPage } from './groups/group.tsx'
 import { GroupsPage } from './groups/groups.tsx'
+import { MirrorsPage } from './mirrors.tsx'
 import { Outage } from './outage.tsx'
 import { OverviewPage } from './overview.tsx'
 import { SubjectPage } from './schemas/subject.tsx'
@@ -26,6 +27,7 @@ const SECTIONS = [
   ['topics', 'Topics'],
   ['groups', 'Groups'],
   ['schemas', 'Schemas'],
+  ['mirrors', 'Mirrors'],
   ['cluster', 'Cluster'],
   ['security', 'Security']
 ] as const
@@ -98,6 +100,7 @@ function View({ place, overview }: { place: Place; overview: ReturnType<typeof u
   if (section === 'schemas' && name === undefined) return <SubjectsPage place={place} bootstrap={bootstrap} />
   if (section === 'schemas' && name !== undefined)
     return <SubjectPage key={name} subject={name} place={place} bootstrap={bootstrap} />
+  if (section === 'mirrors') return <MirrorsPage bootstrap={bootstrap} />
   if (section === 'cluster') return <ClusterPage place={place} bootstrap={bootstrap} />
   if (section === 'security') return <SecurityPage place={place} bootstrap={bootstrap} />
   return (

@@ -30,6 +30,8 @@ export function OverviewPage({ data, error }: Data<Overview>) {
 function Figures({ data, problem, isOutdated }: { data: Overview; problem?: string | null; isOutdated?: boolean }) {
   const isUnread = data.old.some(each => each.part === 'brokers' && each.readAtMs === null)
   const missing = data.brokers.filter(each => each.state !== 'running' && each.condition !== 'unknown')
+  const withFigures = data.brokers.some(each => each.version !== null)
+  const silent = data.brokers.filter(each => withFigures && each.state === 'running' && each.version === null)
   return (
     <>
       <Title text="Overview" />
@@ -43,6 +45,12 @@ function Figures({ data, problem, isOutdated }: { data: Overview; problem?: stri
         <p class="old">
           Traffic and sizes lack {missing.length === 1 ? 'broker' : 'brokers'} {missing.map(each => each.id).join(', ')}
           .
+        </p>
+      )}
+      {silent.length > 0 && (
+        <p class="old">
+          No traffic is known of {silent.length === 1 ? 'broker' : 'brokers'} {silent.map(each => each.id).join(', ')}.
+          Only brokers that run moldau report it.
         </p>
       )}
       {data.mayDescribeCluster ? (

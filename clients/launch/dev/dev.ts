@@ -70,8 +70,10 @@ async function run(nodes: readonly NodeLayout[], secured: SecuredCluster | null,
   const startedAt = performance.now()
   try {
     const started = cluster.start()
-    if ((await Promise.race([started.then(() => 'ready'), failed, ended.asked])) === 'ready') {
+    const outcome = await Promise.race([started.then(() => cluster.inSync()), failed, ended.asked])
+    if (outcome !== 'asked') {
       isReady = true
+      if (!outcome) say('has replicas that are not in sync yet; status shows more')
       greet(cluster, secured, options, performance.now() - startedAt)
       listen(orders, ended.ask)
     }

@@ -8,6 +8,7 @@ import type { Kafka, KafkaConfig } from 'kafkajs'
 import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
 import { freePorts } from '../processes/free-ports.ts'
+import { becomesInSync, type PartitionsOfNode } from '../processes/in-sync.ts'
 import { checkBrokers } from '../processes/layout.ts'
 import { START_RULES, warnOfOptions } from './arguments.ts'
 import type { GivenSchemas } from './given-schemas.ts'
@@ -72,8 +73,8 @@ const NOTICE_ROUNDS = 100
 const NOTICE_PAUSE_MS = 5
 const HOST = '127.0.0.1'
 
-/** Resolves when all brokers are ready. Rejects with a MoldauError for an invalid number of brokers, invalid settings
- *  or an unusable directory. */
+/** Resolves when all brokers are ready and their replicas are in sync. Rejects with a MoldauError for an invalid number
+ *  of brokers, invalid settings or an unusable directory. */
 export async function startCluster(options: StartClusterOptions = {}): Promise<RunningCluster> {
   warnOfOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
   const brokers = options.brokers ?? 3
@@ -109,6 +110,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
   }
   try {
     await Promise.all(nodes.map(each => each.start()))
+    await becomesInSync(() => nodes.map(partitionsAt))
     await createTopicsIn(accessOf(nodes), options.topics ?? [])
     await registerSchemasIn(accessOf(nodes), options.schemas)
     const registry = await serveRegistryOf(() => nodes.find(each => each.state === 'running')?.broker ?? null)
@@ -118,6 +120,10 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
     if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
     throw error
   }
+}
+
+function partitionsAt({ broker }: InProcessNode): PartitionsOfNode {
+  return broker && [...broker.services.metadata.image.topicsById.values()].flatMap(topic => topic.partitions)
 }
 
 function accessOf(nodes: readonly InProcessNode[]): Access {

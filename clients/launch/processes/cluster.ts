@@ -2,6 +2,7 @@
 // through this file. The code here prints nothing.
 
 import type { Network } from '../../../broker/net/network.ts'
+import { becomesInSync } from './in-sync.ts'
 import type { NodeLayout } from './layout.ts'
 import { NodeProcess } from './node-process.ts'
 import { type ClusterView, type Place, Watch } from './watch.ts'
@@ -83,6 +84,12 @@ export class LocalCluster {
       return view !== null && places.every(({ nodeId }) => view.brokers.includes(nodeId))
     }
     for (const place of places) await until(() => isWhole(place), limitMs, `node ${place.nodeId} to know all brokers`)
+  }
+
+  /** Waits until all running nodes report all replicas as in sync. Returns false if that takes too long. */
+  inSync(): Promise<boolean> {
+    const partitionsAt = async (place: Place) => (await this.watch.view(place))?.partitions ?? null
+    return becomesInSync(() => Promise.all(this.places().map(partitionsAt)))
   }
 
   /** The cluster as the first responding node sees it. */

@@ -12,7 +12,7 @@ import { WindowsFiles } from '../../../storage/files/files-windows.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import type { Agenda } from './agenda.ts'
 import { DurableJournals } from './durable-journal.ts'
-import type { SimProcess } from './process.ts'
+import { EPOCH_MS, type SimProcess } from './process.ts'
 import type { Dice } from './random.ts'
 import type { Trace } from './trace.ts'
 
@@ -60,7 +60,7 @@ export class SimDisk {
       system: system ?? 'linux',
       later: (complete, operation) => this.#later(complete, operation),
       maySyncBlock: () => this.#maySyncBlock(),
-      nowMs: () => Math.floor(this.#o.agenda.nowUs / 1000)
+      nowMs: () => EPOCH_MS + Math.floor(this.#o.agenda.nowUs / 1000)
     })
     this.#listen(files)
     return files

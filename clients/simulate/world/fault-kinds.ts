@@ -27,7 +27,7 @@ export const FAULTS = {
   'flipped-bit': 'a node dies, and one bit of its log has changed when it returns',
   'clock-jump': 'the wall clock of a node jumps, and jumps back later',
   'failed-directory': 'one of several log directories fails; it is repaired or replaced, and its broker is restarted',
-  'unclean-election': 'the follower of a tiered partition is killed, and returns when its leader is killed',
+  'unclean-election': 'the follower of a partition with two replicas is killed, and returns when its leader is killed',
   'store-slow': 'requests to the object store take seconds, and overtake each other',
   'store-down': 'the object store refuses all requests, or does not answer',
   'store-lost-answers': 'requests to the object store take effect, but fail',
@@ -49,8 +49,9 @@ export function featureOf(kind: FaultKind): Feature | null {
   return kind === 'failed-directory' ? 'directories' : null
 }
 
-export function kindsWith(features: readonly Feature[]): FaultKind[] {
-  return FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
+export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
+  const possible = FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
+  return hasMirror ? [...possible.filter(kind => kind !== 'flipped-bit'), 'unclean-election'] : possible
 }
 
 /** The faults that can occur in any cluster. */

@@ -28,6 +28,8 @@ export interface NodePlan {
   /** True if the node's settings list the voters. Otherwise they list bootstrap servers from which the node learns the
    *  voters. */
   readonly listsVoters: boolean
+  /** Only with two clusters: the voters of this node's one. */
+  readonly voters?: readonly number[]
   /** The same number for all nodes of a machine. */
   readonly machine: number
   readonly directories: readonly string[]
@@ -37,6 +39,8 @@ export interface LayoutOptions {
   readonly brokers: number
   readonly machines?: number
   readonly features?: readonly Feature[]
+  /** Two clusters with `brokers` nodes each. The second one mirrors the first. */
+  readonly hasMirror?: boolean
   /** Whose rules the disks follow. By default the seed decides. */
   readonly system?: System
 }
@@ -78,7 +82,27 @@ export function layoutOf({ brokers, machines = brokers, features = [], ...o }: L
     directories: [DATA_DIRECTORY, ...(id <= brokers && features.includes('directories') ? FURTHER_DIRECTORIES : [])]
   }))
   const partitions = brokers <= SMALL ? USUAL_COPIES : brokers
-  return { nodes, features, system, sharesMachines, firstVoters, candidates, replicationFactor, partitions }
+  return {
+    nodes: o.hasMirror ? twice(nodes, firstVoters) : nodes,
+    features,
+    system,
+    sharesMachines,
+    firstVoters,
+    candidates,
+    replicationFactor,
+    partitions
+  }
+}
+
+function twice(nodes: readonly NodePlan[], voters: readonly number[]): NodePlan[] {
+  return [0, nodes.length].flatMap(shift =>
+    nodes.map(each => ({
+      ...each,
+      id: each.id + shift,
+      machine: each.machine + shift,
+      voters: voters.map(id => id + shift)
+    }))
+  )
 }
 
 export function hostOf(id: number): string {
@@ -102,7 +126,7 @@ export function placeOf(layout: Layout, node: NodePlan): Record<string, string |
     'moldau.http.listener': 'off',
     ...(node.isBroker ? { 'inter.broker.listener.name': 'PLAINTEXT' } : {}),
     ...(node.listsVoters
-      ? { 'controller.quorum.voters': firstVoters.map(id => `${id}@${addressOf(id)}`).join() }
+      ? { 'controller.quorum.voters': (node.voters ?? firstVoters).map(id => `${id}@${addressOf(id)}`).join() }
       : { 'controller.quorum.bootstrap.servers': candidates.map(addressOf).join() }),
     ...(features.includes('racks') ? { 'broker.rack': RACKS[node.machine % RACKS.length]! } : {}),
     ...(sharesMachines ? { 'moldau.machine': `machine-${node.machine}` } : {})

@@ -55,6 +55,10 @@ export interface Statistics {
   /** How often a leader began its log at the end of the remote log, and appended the markers that it lacked. */
   leadersFromStore: number
   lostMarkers: number
+  /** Counted on each replica. */
+  mirroredRecords: number
+  /** How often a stopped partition of a mirror was copied anew, or its loss accepted. */
+  mirrorRemedies: number
   /** How often a broker got an empty disk because a flipped bit kept it from starting. */
   disksReplaced: number
   /** Metadata snapshots written by all brokers. */
@@ -103,6 +107,8 @@ export function noStatistics(): Statistics {
     remoteSegments: 0,
     leadersFromStore: 0,
     lostMarkers: 0,
+    mirroredRecords: 0,
+    mirrorRemedies: 0,
     snapshotsWritten: 0,
     snapshotsFetched: 0,
     faults: Object.fromEntries(FAULT_KINDS.map(kind => [kind, 0])) as Record<FaultKind, number>,
@@ -147,8 +153,11 @@ export function countOf(statistics: Statistics): number {
 /** Returns the statistics of one run in one line. */
 export function inOneLine(s: Statistics): string {
   const seconds = s.simulatedMs / 1000
+  const head = `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, `
+  if (s.mirroredRecords > 0)
+    return `${head}${s.transactions} transactions, ${s.mirrorRemedies} stopped partitions mended`
   return (
-    `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, ` +
+    head +
     `${percent(s.underLoadMs, s.simulatedMs)} under load, ${s.elections} elections, ${s.quorumEpochs} quorum epochs, ` +
     `${s.generations} generations, ${s.operations} operations, ${s.snapshotsWritten} snapshots written and ${s.snapshotsFetched} fetched, ` +
     `${s.transactions} transactions, ${s.assignments} assignments, ${s.deliveries} deliveries, ` +
@@ -180,6 +189,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
     `${s.remoteSegments} segments uploaded; ${s.leadersFromStore} leaders began from the store, ${s.lostMarkers} lacked markers`,
+    `${s.mirroredRecords} mirrored records checked, ${s.mirrorRemedies} stopped partitions mended`,
     `${countOf(s)} fault${countOf(s) === 1 ? '' : 's'}:`
   ].filter(line => /[1-9]/.test(line))
   for (const kind of kinds) {

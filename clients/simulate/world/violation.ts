@@ -59,6 +59,9 @@ export const INVARIANTS = {
   'retention-kept': 'the start of a tiered log passes only records that were deleted or are beyond its total retention',
   'objects-unchanged': 'no object is written again with other bytes',
   'store-settles': 'without faults, closed segments are uploaded, and no object outlives its retention or its topic',
+  'mirror-prefix': "the committed records of a mirrored topic are a prefix of the source's, at the same offsets",
+  'mirror-stops': 'a mirrored partition stops for good only if its source has lost records',
+  'mirror-whole': 'a promotion that waits for the source loses no acknowledged record and no committed offset',
   'answered-soon': 'whatever other clients do, a well-behaved client is answered within a second',
   'bounded-memory': 'whatever clients do, the memory for requests and responses stays near its limits',
   'quick-stop': 'a clean stop does not wait for clients that do not read',
@@ -78,4 +81,9 @@ export class Violation extends Error {
 
 export function demand(condition: boolean, invariant: Invariant, message: () => string): asserts condition {
   if (!condition) throw new Violation(invariant, message())
+}
+
+/** Any other error is a bug of a broker. */
+export function violationOf(error: unknown): Violation {
+  return error instanceof Violation ? error : new Violation('healthy-broker', String((error as Error)?.stack ?? error))
 }

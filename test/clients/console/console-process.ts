@@ -14,6 +14,7 @@ export interface ConsoleProcess {
   readonly bootstrap: string
   /** http://localhost:PORT */
   readonly address: string
+  readonly directory: string
   readonly remote: Remote
   readonly child: ChildProcess
   /** Everything that the broker has printed and logged so far. */
@@ -53,5 +54,5 @@ export async function startProcess(
   })
   const [, bootstrap = ''] = await broker.prints(/ready on (\S+?),?\s/)
   const [, address = ''] = await broker.prints(hasConsole ? /console (https?:\S+)/ : /http {4}(http:\S+)\/readyz/)
-  return { child: broker.child, bootstrap, address, output: () => broker.output }
+  return { child: broker.child, bootstrap, address, directory, output: () => broker.output }
 }

@@ -59,7 +59,7 @@ export async function startSecured(t: Test, more: readonly string[] = []) {
     const response = await ask(ADMIN, 'POST /api/acls', { acls })
     assert.equal(response.status, 200, response.text)
   }
-  return { ...started, authority, renew, ask, addUser, addAcls }
+  return { ...started, settings, authority, renew, ask, addUser, addAcls }
 }
 
 export function allow(

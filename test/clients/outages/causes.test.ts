@@ -207,3 +207,12 @@ test('a controller that still answers without its majority counts as none', asyn
   const { hasController, nodes } = nodesOf(surveyOf({ reach: TWO_REFUSED, unheard: { 2: 900, 3: 900 } }))
   t.strictSame([hasController, nodes.some(each => each.isController)], [false, false])
 })
+
+test('a node that returns with an expired certificate before it is fenced has no wrong address', async t => {
+  const survey = surveyOf({
+    reach: { 3: 'refused' },
+    unheard: { 3: 3000 },
+    probes: { 3: ['rejected', 'certificate has expired'] }
+  })
+  t.equal(nodesOf(survey).nodes[2]?.condition, 'starting')
+})

@@ -13,6 +13,7 @@ import type { Invariant } from '../../../clients/simulate/world/violation.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
+import { MIRROR_PLANTS } from './planted-mirror.ts'
 import { QUEUE_PLANTS } from './planted-queues.ts'
 import { SCHEMA_PLANTS } from './planted-schemas.ts'
 import { TIERING_PLANTS } from './planted-tiering.ts'
@@ -25,7 +26,8 @@ export const ALL_PLANTS: readonly Plant[] = [
   ...QUEUE_PLANTS,
   ...SCHEMA_PLANTS,
   ...CHANGE_PLANTS,
-  ...TIERING_PLANTS
+  ...TIERING_PLANTS,
+  ...MIRROR_PLANTS
 ]
 
 export interface Caught {

@@ -9,6 +9,8 @@ import { diskFindings, diskForecasts } from '../../../admin/checks/disks.ts'
 import { expiryFindings } from '../../../admin/checks/expiry.ts'
 import { type NamedFinding, named, unchecked } from '../../../admin/checks/finding.ts'
 import { type CheckName, runChecks } from '../../../admin/checks/index.ts'
+import { mirrorsIfAny } from '../../../admin/checks/mirrors.ts'
+import { mirrorsOfTopics } from '../../../admin/mirror/requests.ts'
 import { Remote } from '../../../remote/remote.ts'
 import { topicsOf } from '../../../remote/topics.ts'
 import type { Certificate } from '../../contract/security.ts'
@@ -54,7 +56,7 @@ const FIRST_PAUSE_MS = 1000
 const UNWATCHED_MS = 30_000
 const REQUEST_TIMEOUT_MS = 10_000
 const API_TIMEOUT_MS = 15_000
-const CHECKS: readonly CheckName[] = ['addresses', 'voters', 'partitions', 'store', 'queues', 'transactions']
+const CHECKS: readonly CheckName[] = ['addresses', 'voters', 'partitions', 'store', 'mirrors', 'queues', 'transactions']
 
 export class ClusterAccess {
   readonly options: ConsoleOptions
@@ -79,6 +81,11 @@ export class ClusterAccess {
   )
   readonly disks = new Cached(30_000, async () =>
     this.mayDescribeCluster ? await diskForecasts(await this.reader()) : []
+  )
+  readonly mirrors = new Cached(1000, async () => await mirrorsIfAny(await this.reader()))
+  /** By topic. Empty if the caller may not describe the cluster. */
+  readonly mirrorNames = new Cached<ReadonlyMap<string, string>>(5000, async () =>
+    this.mayDescribeCluster ? await mirrorsOfTopics(await this.reader()) : new Map()
   )
   /** The last hour of traffic, as the brokers have recorded it. */
   readonly history = new Cached(
@@ -204,7 +211,8 @@ export class ClusterAccess {
 
   /** Invalidates cached data after a change, so that the next request shows the change. */
   changed(): void {
-    for (const each of [this.state, this.topics, this.sizes, this.#checked, this.#lagging]) each.forget()
+    const cached = [this.state, this.topics, this.sizes, this.mirrors, this.mirrorNames, this.#checked, this.#lagging]
+    for (const each of cached) each.forget()
   }
 
   close(): void {

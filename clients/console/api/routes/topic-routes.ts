@@ -48,8 +48,9 @@ export const topicRoutes: readonly Route[] = [
     response: TopicList,
     handle: async ({ query }, cluster) => {
       const { search = '', internal = false, sort = 'name', offset = 0, limit = 100 } = query
-      const [topics, sizes, lags] = await Promise.all([
+      const [topics, mirrors, sizes, lags] = await Promise.all([
         cluster.topics.get(),
+        cluster.mirrorNames.get(),
         cluster.sizes.get(),
         cluster.measuredLags()
       ])
@@ -78,7 +79,7 @@ export const topicRoutes: readonly Route[] = [
       return {
         total: rows.length,
         hasController,
-        topics: shown.map((each, index) => ({ ...each, ...contents[index]! }))
+        topics: shown.map((each, index) => ({ ...each, ...contents[index]!, ...mirrorOf(each.topic, mirrors) }))
       }
     }
   }),
@@ -161,17 +162,23 @@ function rowOf(
   }
 }
 
+function mirrorOf(topic: string, mirrors: ReadonlyMap<string, string>): { mirror?: string } {
+  const mirror = mirrors.get(topic)
+  return mirror === undefined ? {} : { mirror }
+}
+
 async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
   const remote = await cluster.remote()
   const [info] = (await topicsOf(remote, [name])) as [TopicInfo]
   const led = info.partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic: name, partition }))
-  const [bounds, [settings = null], sizes, lags, oldest, replicas] = await Promise.all([
+  const [bounds, [settings = null], sizes, lags, oldest, replicas, mirrors] = await Promise.all([
     boundsOf(remote, led),
     unlessDenied(settingsOf(remote, [ofTopic(name)]), []),
     cluster.sizes.get(),
     cluster.measuredLags(),
     oldestTimeIfAtHand(cluster, led),
-    cluster.mayDescribeCluster ? leaderReplicas(cluster, info) : null
+    cluster.mayDescribeCluster ? leaderReplicas(cluster, info) : null,
+    cluster.mirrorNames.get()
   ])
   const tiers = tiersIn(replicas ?? [])
   const segments = replicas && oldestSegments(replicas, oldest ?? Date.now())
@@ -180,6 +187,7 @@ async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
   return {
     topic: name,
     isInternal: info.isInternal,
+    ...mirrorOf(name, mirrors),
     partitions: info.partitions.map(({ partition, leader, replicas, isr }) => ({
       partition,
       leader,

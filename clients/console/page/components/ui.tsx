@@ -118,8 +118,8 @@ export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TablePro
 }
 
 /** Shows the equivalent `moldau` command, with a button that copies it. */
-export function Terminal({ command }: { command: string }) {
-  const whole = useContext(CallerContext) === null ? command : `${command} --config client.properties`
+export function Terminal({ command, configFlag = '--config' }: { command: string; configFlag?: string }) {
+  const whole = useContext(CallerContext) === null ? command : `${command} ${configFlag} client.properties`
   return (
     <div class="terminal">
       <span class="label">In the terminal</span>

@@ -42,7 +42,9 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
         <a href={linkTo(['topics'])}>Topics</a>
       </p>
       <Title text={topic}>
-        {may.topic(topic, 'WRITE') && <button onClick={() => setDialog('produce')}>Write a record</button>}
+        {may.topic(topic, 'WRITE') && data?.mirror === undefined && (
+          <button onClick={() => setDialog('produce')}>Write a record</button>
+        )}
         {mayRead && may.someTopic('WRITE') && <button onClick={() => setDialog('replay')}>Replay</button>}
         {may.topic(topic, 'DELETE') && (
           <button class="danger" onClick={() => setDialog('delete')}>
@@ -51,6 +53,14 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
         )}
       </Title>
       {error !== null && <Problem text={error} />}
+      {data?.mirror !== undefined && (
+        <p class="notice mirrored">
+          <span>
+            This topic is read-only: mirror <a href={linkTo(['mirrors'])}>{data.mirror}</a> copies it from another
+            cluster.
+          </span>
+        </p>
+      )}
       {data !== null && <Facts data={data} />}
       <nav class="tabs" aria-label="Parts of the topic">
         {TABS.map(each => (

@@ -30,10 +30,15 @@ const COLUMNS: readonly Column<TopicRow>[] = [
 const STATE: Column<TopicRow> = { name: 'State', cell: each => <State topic={each} /> }
 const UNKNOWN_STATE: Column<TopicRow> = { name: 'State', cell: () => <span class="state">unknown</span> }
 
-function Name({ row: { topic, isCompacted } }: { row: TopicRow }) {
+function Name({ row: { topic, isCompacted, mirror } }: { row: TopicRow }) {
   return (
     <>
-      <a href={linkTo(['topics', topic])}>{topic}</a> {isCompacted && <span class="tag">compacted</span>}
+      <a href={linkTo(['topics', topic])}>{topic}</a> {isCompacted && <span class="tag">compacted</span>}{' '}
+      {mirror !== undefined && (
+        <span class="tag" title={`Read-only: mirror ${mirror} copies it`}>
+          mirrored
+        </span>
+      )}
     </>
   )
 }

@@ -13,7 +13,7 @@ export async function balance(courier: Courier): Promise<void> {
   await rebalance(access, { goal: { kind: 'balance' }, runId: 'simulated', rate: 100_000, measureMs: 500 })
 }
 
-function requestsOf(courier: Courier): Requests {
+export function requestsOf(courier: Courier): Requests {
   const bootstrapId = courier.anyNode()
   const to: Requests['to'] = async (nodeId, api, request, { upTo = api.versions[1] } = {}) => {
     const answer = await courier.ask(nodeId, api, upTo, request, RESPONSE_TIMEOUT_MS)

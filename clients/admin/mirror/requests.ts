@@ -1,0 +1,98 @@
+// Asks brokers about mirrors. Each broker knows only its own share of a mirror's work, so a survey asks all of them.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { BrokerMirrors, MirrorRequest, Preview } from '../../../broker/mirror/reports.ts'
+import { AclOperation } from '../../../protocol/acls.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { FAILURES, type FailureCode, isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import { type Requests, ResponseError } from '../../remote/remote.ts'
+import type { Survey } from './status.ts'
+
+type AnswerTo<R extends MirrorRequest> = R extends { action: 'create' | 'update' } ? Preview : BrokerMirrors
+
+/** All that a promotion needs of the world, so that the simulator can run it. */
+export interface MirrorCluster {
+  liveBrokers(): Promise<readonly BrokerId[]>
+  ask(nodeId: BrokerId, request: MirrorRequest): Promise<BrokerMirrors>
+  sleep(ms: number): Promise<void>
+  /** Never goes back. */
+  nowMs(): number
+}
+
+type Time = Pick<MirrorCluster, 'sleep' | 'nowMs'>
+
+const REAL_TIME: Time = { sleep: ms => sleep(ms), nowMs: () => performance.now() }
+
+export function mirrorCluster(remote: Pick<Requests, 'to' | 'metadata'>, time: Time = REAL_TIME): MirrorCluster {
+  return {
+    ...time,
+    liveBrokers: async () => (await remote.metadata([])).brokers.map(each => each.nodeId).sort((a, b) => a - b),
+    ask: async (nodeId, request) => answerIn(await remote.to(nodeId, describeCluster, fieldsOf(request)), request)
+  }
+}
+
+/** Asks any broker. A change is answered when that broker has applied it. */
+export async function askAny<R extends MirrorRequest>(remote: Pick<Requests, 'any'>, request: R): Promise<AnswerTo<R>> {
+  return answerIn(await remote.any(describeCluster, fieldsOf(request)), request)
+}
+
+/** The mirror of each read-only topic. Empty if this user or this broker cannot tell. */
+export async function mirrorsOfTopics(remote: Pick<Requests, 'any'>): Promise<ReadonlyMap<string, string>> {
+  try {
+    // A denied request would be logged and counted, though the user has only asked about topics.
+    const rights = await remote.any(describeCluster, { includeClusterAuthorizedOperations: true })
+    if ((rights.clusterAuthorizedOperations & (1 << AclOperation.DESCRIBE)) === 0) return new Map()
+    const { mirrors } = await askAny(remote, { action: 'status', name: null })
+    const running = mirrors.filter(each => each.mirror.promotedMs < 0)
+    return new Map(running.flatMap(({ mirror, topics }) => topics.map(each => [each.name, mirror.name])))
+  } catch (error) {
+    if (isFailure(error)) return new Map()
+    throw error
+  }
+}
+
+/** Asks all live brokers. Throws only if none of them answers. */
+export async function surveyMirrors(
+  cluster: Pick<MirrorCluster, 'liveBrokers' | 'ask'>,
+  request: MirrorRequest = { action: 'status', name: null }
+): Promise<Survey> {
+  const nodeIds = await cluster.liveBrokers()
+  const results = await Promise.all(
+    nodeIds.map(nodeId =>
+      cluster.ask(nodeId, request).catch(error => {
+        if (!isFailure(error)) throw error
+        return { nodeId, error }
+      })
+    )
+  )
+  const answers = results.filter(each => 'mirrors' in each)
+  const failed = results.filter(each => 'error' in each)
+  if (answers.length === 0) throw failed[0]?.error ?? new MoldauError('ERR_DISCONNECTED', 'no broker is running')
+  return { answers, silent: failed.map(({ nodeId, error }) => ({ nodeId, reason: error.message })) }
+}
+
+function fieldsOf(request: MirrorRequest): { mirrorRequest: Buffer } {
+  return { mirrorRequest: Buffer.from(JSON.stringify(request)) }
+}
+
+function answerIn<Answer>(response: ResponseOf<typeof describeCluster>, { action }: MirrorRequest): Answer {
+  const { errorCode, errorMessage, mirrorResponse } = response
+  if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
+    const rights = action === 'status' ? 'the right DESCRIBE' : 'one of the rights ALTER, ALTER_CONFIGS and CREATE'
+    const denial = new ResponseError(errorCode, 'mirrors')
+    denial.message = `this user lacks ${rights} on the cluster; see 'moldau acl allow'`
+    throw denial
+  }
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'mirrors', errorMessage)
+  const [answer] = mirrorResponse
+  if (answer === undefined)
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without mirrors')
+  if (answer.failure === null) return JSON.parse(answer.report.toString())
+  // A broker that is stopping counts as one that is gone.
+  if (answer.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', answer.message)
+  const isAboutSource = (action === 'create' || action === 'update') && !answer.failure.match(/USAGE|CONFIG|NAME/)
+  const isKnown = Object.hasOwn(FAILURES, answer.failure) && !isAboutSource
+  throw new MoldauError(isKnown ? (answer.failure as FailureCode) : 'ERR_REQUEST_FAILED', answer.message)
+}

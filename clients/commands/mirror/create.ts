@@ -1,0 +1,173 @@
+// moldau mirror create and update.
+
+import { type Command, InvalidArgumentError, type Option } from 'commander'
+import { plainBytes } from '../../../broker/config/units.ts'
+import type { Preview, SourceProperties } from '../../../broker/mirror/reports.ts'
+import { someOf } from '../../../broker/mirror/reports.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { askAny } from '../../admin/mirror/requests.ts'
+import { sum } from '../../admin/mirror/status.ts'
+import { plural } from '../../admin/quantities.ts'
+import { addressText, parseAddresses } from '../../remote/addresses.ts'
+import type { Remote } from '../../remote/remote.ts'
+import { commandText } from '../../shell-command.ts'
+import { type ClientProperties, SERVERS } from '../base/connection-flags.ts'
+import { hint, note, printable, printJson, printLine, printTable } from '../base/print.ts'
+import { readSourceFile } from './source-file.ts'
+import { mirrorNamed, type TargetFlags, withTarget, withTargetRemote } from './target.ts'
+
+interface Flags extends TargetFlags {
+  readonly from?: string
+  readonly topics?: string
+  readonly exclude?: string
+  readonly groups?: string
+  readonly acls?: boolean
+  readonly schemas?: boolean
+  readonly rate?: number
+  readonly replicationFactor?: number
+  readonly dryRun?: boolean
+}
+
+const HELP = `
+A PATTERN is a list with commas. Each entry is a name, a name with *, or a
+regular expression for the whole name. Quote it, so that the shell keeps the *.
+
+--config is the file of a Java or librdkafka client of the SOURCE. Its TLS and
+SASL settings and the stores that it names are sent to the brokers, which keep
+them as secrets. The file for this cluster goes into --target-config.`
+
+const EXAMPLES = `
+
+Examples:
+  moldau mirror create old --from kafka:9092 --topics '*' --dry-run
+  moldau mirror create cloud --config client.properties --topics 'orders.*'`
+
+export function defineCreate(command: Command): void {
+  withSettings(command.argument('<NAME>', 'a name for the mirror'), true)
+    .description('Begin to copy topics of another cluster, with their offsets.')
+    .option('--dry-run', 'only connect to the source, and list the topics that match')
+    .addHelpText('after', HELP + EXAMPLES)
+    .action(create)
+}
+
+export function defineUpdate(command: Command): void {
+  withSettings(command.argument('<MIRROR>'), false)
+    .description("Change a mirror's patterns, rate, addresses or login.")
+    .option('--no-acls', 'stop copying ACLs')
+    .option('--no-schemas', 'stop copying schemas')
+    .addHelpText('after', HELP)
+    .action(update)
+}
+
+function withSettings(command: Command, isNew: boolean): Command {
+  const unless = (text: string): string => (isNew ? ` (default: ${text})` : '')
+  withTarget(command)
+    .option('--from <HOST:PORT>', `brokers of the source (default: ${SERVERS} of --config)`)
+    .addOption(
+      command.createOption('--topics <PATTERN>', 'the topics to copy').argParser(patterns).makeOptionMandatory(isNew)
+    )
+    .option('--exclude <PATTERN>', 'topics to leave out', patterns)
+    .option('--groups <PATTERN>', `the groups whose offsets are copied; '' for none${unless('all')}`, patterns)
+    .option('--acls', 'also copy the ACLs of these topics, of groups and of transactional ids')
+    .option('--schemas', "also copy the schema registry's topic")
+    .option('--rate <SIZE>', `bytes per second for all brokers together, such as 50MB, or none${unless('none')}`, rate)
+    .option('--replication-factor <N>', `replicas of new topics${unless('as for the offsets of groups')}`, replicas)
+  const config = command.options.find(each => each.long === '--config') as Option
+  config.description = "a client's Kafka properties for the source, such as security.protocol"
+  return command
+}
+
+function patterns(text: string, earlier: string | undefined): string {
+  return earlier ? `${earlier},${text}` : text
+}
+
+function rate(text: string): number {
+  if (/^(none|unlimited|-1)$/i.test(text)) return -1
+  const bytes = plainBytes(text.replace(/\/s$/, '').replace(/(?<=^\d+) ?B$/, ''))
+  if (!/^[1-9]\d{0,14}$/.test(bytes)) throw new InvalidArgumentError('It must be a size such as 50MB, or none.')
+  return Number(bytes)
+}
+
+function replicas(text: string): number {
+  if (!/^[1-9]\d{0,3}$/.test(text)) throw new InvalidArgumentError('It must be a number of at least 1.')
+  return Number(text)
+}
+
+interface Given {
+  readonly settings: Partial<MirrorSettings>
+  readonly properties: SourceProperties | null
+  readonly target: TargetFlags
+}
+
+async function givenBy({ config, ...flags }: Flags): Promise<Given> {
+  if (flags.topics?.trim() === '') throw new MoldauError('ERR_USAGE', "--topics is empty; '*' stands for all topics")
+  const file = config === undefined ? null : await readSourceFile(config)
+  const [servers, origin] =
+    flags.from === undefined ? [file?.servers, `${SERVERS} in ${config}`] : [flags.from, '--from']
+  if (servers?.includes('@'))
+    throw new MoldauError('ERR_USAGE', `${origin}: write only HOST:PORT; a login belongs into the file of --config`)
+  const all = {
+    from: servers === undefined ? undefined : parseAddresses(servers, origin),
+    topics: flags.topics,
+    excludedTopics: flags.exclude,
+    groups: flags.groups,
+    copiesAcls: flags.acls,
+    copiesSchemas: flags.schemas,
+    rate: flags.rate,
+    replicationFactor: flags.replicationFactor
+  }
+  const settings = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined))
+  return { settings, properties: file?.properties ?? null, target: flags }
+}
+
+async function create(name: string, flags: Flags): Promise<void> {
+  const { settings: given, properties, target } = await givenBy(flags)
+  const { from, topics = '' } = given
+  if (from === undefined)
+    throw new MoldauError('ERR_USAGE', `name the source with --from HOST:PORT, or with ${SERVERS} in --config FILE`)
+  const settings = { ...DEFAULT_MIRROR_SETTINGS, ...given, from, topics }
+  const validateOnly = flags.dryRun === true
+  const preview = await withTargetRemote(target, (remote, ofTarget) => {
+    warnOfPlainText(remote, ofTarget, properties)
+    return askAny(remote, { action: 'create', name, settings, properties: properties ?? {}, validateOnly })
+  })
+  if (flags.output === 'json') return printJson({ name, isChanged: !validateOnly, settings, ...preview })
+  const source = `cluster ${printable(preview.sourceClusterId)} at ${from.map(addressText).join(',')}`
+  if (validateOnly && preview.topics.length > 0)
+    printTable(
+      ['TOPIC', 'PARTITIONS'],
+      preview.topics.map(each => [each.name, each.partitionCount])
+    )
+  printLine(`${validateOnly ? 'would create' : 'created'} mirror ${name} of ${source}: ${topicsText(preview)}`)
+  for (const each of preview.notes) printLine(`note: ${printable(each)}`)
+  if (validateOnly) note('nothing was changed')
+  else hint(`'${commandText(['mirror', 'status'], [name])}' shows how far it is`)
+}
+
+async function update(name: string, flags: Flags, command: Command): Promise<void> {
+  const { settings, properties, target } = await givenBy(flags)
+  if (Object.keys(settings).length === 0 && properties === null)
+    command.error('error: nothing to change: give --topics, --rate, --config or another setting')
+  const preview = await withTargetRemote(target, async (remote, ofTarget) => {
+    await mirrorNamed(remote, name)
+    warnOfPlainText(remote, ofTarget, properties)
+    return await askAny(remote, { action: 'update', name, settings, properties })
+  })
+  if (flags.output === 'json') return printJson({ name, isChanged: true, settings, ...preview })
+  printLine(`changed mirror ${name}`)
+  for (const each of preview.notes) printLine(`note: ${printable(each)}`)
+}
+
+function topicsText({ topics }: Preview): string {
+  if (topics.length === 0) return 'no topic to copy so far; the source lists only those that its user may describe'
+  const partitions = plural(sum(topics.map(each => each.partitionCount)), 'partition')
+  return `${plural(topics.length, 'topic')} with ${partitions} (${printable(someOf(topics.map(each => each.name)))})`
+}
+
+function warnOfPlainText({ address }: Remote, ofTarget: ClientProperties, sent: SourceProperties | null): void {
+  const hasSecrets = sent !== null && ('sasl.mechanism' in sent || 'ssl.keystore.key' in sent)
+  const isSafe =
+    /SSL$/i.test(ofTarget.get('security.protocol') ?? '') || /^(localhost|127\.[\d.]+|::1)$/.test(address.host)
+  if (hasSecrets && !isSafe) note(`moldau: warning: the source's login goes to ${addressText(address)} without TLS`)
+}

@@ -1,0 +1,54 @@
+// The connection of the mirror commands to the cluster that has the mirror. `create` and `update` use --config for the
+// source, so all of them have another flag for this cluster's file.
+import type { Command } from 'commander'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { mirrorCluster, surveyMirrors } from '../../admin/mirror/requests.ts'
+import { type MirrorStatus, statusesOf } from '../../admin/mirror/status.ts'
+import type { Remote } from '../../remote/remote.ts'
+import { hintFor } from '../../remote/topics.ts'
+import {
+  type ClientProperties,
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from '../base/connection-flags.ts'
+
+export interface TargetFlags extends ConnectionFlags, OutputFlags {
+  readonly targetConfig?: string
+}
+
+export function withTarget(command: Command): Command {
+  return withOutput(withConnection(command)).option(
+    '--target-config <FILE>',
+    "a client's Kafka properties for this cluster, which has the mirror"
+  )
+}
+
+export function targetOf({ config, targetConfig, ...flags }: TargetFlags): ConnectionFlags {
+  if (config !== undefined && targetConfig !== undefined)
+    throw new MoldauError('ERR_USAGE', "--config is the source's file only in 'create' and 'update'; leave it out here")
+  const file = targetConfig ?? config
+  return { ...flags, ...(file !== undefined && { config: file }) }
+}
+
+export function withTargetRemote<T>(
+  flags: TargetFlags,
+  action: (remote: Remote, properties: ClientProperties) => Promise<T>,
+  limits: { readonly requestTimeoutMs?: number } = {}
+): Promise<T> {
+  return withRemote(targetOf(flags), action, { ...limits, securityOrigin: '--target-config FILE' })
+}
+
+export async function allMirrors(remote: Remote): Promise<MirrorStatus[]> {
+  return statusesOf(await surveyMirrors(mirrorCluster(remote)))
+}
+
+export async function mirrorNamed(remote: Remote, name: string): Promise<MirrorStatus> {
+  const all = await allMirrors(remote)
+  const found = all.find(each => each.mirror.name === name)
+  if (found !== undefined) return found
+  const names = all.map(each => each.mirror.name)
+  throw new MoldauError('ERR_UNKNOWN_NAME', `there is no mirror '${name}'${hintFor(name, names)}`)
+}

@@ -1,0 +1,45 @@
+// The console's page of mirrors in Chromium.
+import { test } from 'tap'
+import { Value } from 'typebox/value'
+import { askAny } from '../../../clients/admin/mirror/requests.ts'
+import { MirrorList } from '../../../clients/console/contract/mirrors.ts'
+import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/cluster/mirror.ts'
+import { brokerWith } from '../commands/command-process.ts'
+import { LONG_IN_CHROMIUM, openPage } from '../console/chromium.ts'
+import { startConsole } from '../console/console-process.ts'
+import { has, QUICK, trim, until } from './clusters.ts'
+
+const TOPIC = `orders-${'x'.repeat(200)}`
+
+test('the page shows a stopped partition with its remedy, and its topic is marked', LONG_IN_CHROMIUM, async t => {
+  const settings = Object.entries(QUICK).map(each => each.join('='))
+  const [{ broker: source, remote: ofSource }, { address, remote }] = await Promise.all([
+    brokerWith(t, { [TOPIC]: 1 }),
+    startConsole(t, settings)
+  ])
+  const mirror = { ...DEFAULT_MIRROR_SETTINGS, from: [{ host: '127.0.0.1', port: source.port }], topics: '*' }
+  const setPaused = (isPaused: boolean) =>
+    askAny(remote, { action: 'update', name: 'old', settings: { isPaused }, properties: null })
+  await source.produce(TOPIC, ['a'])
+  await askAny(remote, { action: 'create', name: 'old', settings: mirror, properties: {}, validateOnly: false })
+  await until(remote, has(1))
+  await setPaused(true)
+  await until(remote, each => each.topics[0]?.state === 'paused')
+  await source.produce(TOPIC, ['b', 'c'])
+  await trim(ofSource, TOPIC, 3)
+  await setPaused(false)
+  await until(remote, each => each.state === 'stopped')
+
+  t.strictSame([...Value.Errors(MirrorList, await (await fetch(`${address}/api/mirrors`)).json())], [])
+  const page = await openPage(t, `${address}/#/mirrors`, 375)
+  await page.getByText('moldau mirror resume old --accept-losses').waitFor()
+  t.equal(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), true, 'long names fit a phone')
+  await page
+    .getByRole('row', { name: /stopped$/ })
+    .getByRole('link')
+    .click()
+  await page.getByText('This topic is read-only: mirror old').waitFor()
+  t.equal(await page.getByRole('button', { name: 'Write a record' }).count(), 0)
+  await page.goto(`${address}/#/topics`)
+  await page.getByRole('row', { name: /^orders-x+ mirrored/ }).waitFor()
+})

@@ -1,0 +1,62 @@
+// Bugs in mirrors. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
+import { one, type Plant } from './planted.ts'
+
+const STEP = 'broker/mirror/records/step.js'
+const PARTITION = 'broker/partitions/partition/partition.js'
+
+const BUGS: readonly Plant[] = [
+  {
+    name: 'mirror: the last batch is not compared with the source',
+    expected: ['mirror-prefix'],
+    changes: one(
+      STEP,
+      "copy.phase = copy.last === null ? 'copying' : 'comparing'",
+      "copy.phase = 'copying', copy.doubtedMs = null"
+    ),
+    kinds: ['unclean-election']
+  },
+  {
+    name: 'mirror: records that the source has dropped are passed over',
+    expected: ['mirror-prefix'],
+    changes: one(STEP, 'resumesAt > endOffset && copy.hasBegun', 'false'),
+    kinds: ['cut']
+  },
+  {
+    name: 'mirror: a promotion leaves transactions open',
+    expected: ['progress'],
+    changes: one(PARTITION, 'abortMirroredTransactions(this, this.#o.clock.nowMs())', '')
+  },
+  {
+    name: 'mirror: a promotion commits the open transactions',
+    expected: ['mirror-prefix', 'isolation'],
+    changes: one('broker/partitions/partition/mirrored.js', 'commits: false', 'commits: true')
+  },
+  {
+    name: "mirror: a group's offset is copied before its records",
+    expected: ['group-offsets'],
+    changes: one(
+      'broker/mirror/rounds/own-groups.js',
+      'const offset = Math.min(wanted.offset, end)',
+      'const offset = wanted.offset'
+    ),
+    kinds: ['pause']
+  },
+  {
+    name: 'mirror: a restarted broker takes a mirrored topic for an ordinary one',
+    expected: ['mirror-prefix'],
+    changes: one(
+      'broker/partitions/open-partitions.js',
+      'partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))',
+      'if (log.logEndOffset === 0) partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))'
+    ),
+    kinds: ['restart-all']
+  },
+  {
+    name: 'mirror: a promotion does not wait for the records',
+    expected: ['mirror-whole'],
+    changes: one('clients/admin/mirror/promotion.js', 'isForced ? null : judge(', 'true ? null : judge('),
+    kinds: ['cut']
+  }
+]
+
+export const MIRROR_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, layout: { hasMirror: true } }))
