@@ -22,6 +22,7 @@ import {
   runningAt,
   type Subject
 } from './bench/subjects/subject.ts'
+import { downloadProgram } from './kafka/downloads.ts'
 
 if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
   await (process.argv[2] === 'cluster' ? benchCluster : benchGoals)(process.argv.slice(3))
@@ -135,6 +136,11 @@ const options: RunOptions = {
 }
 
 if (!(options.warmMemoryBytes >= 0)) failWith(`--warm-memory takes a number of gigabytes, not ${values['warm-memory']}`)
+
+// MirrorMaker is downloaded first, because the network namespace reaches no other machine.
+const isMirrorChosen =
+  positionals.length === 0 && rowsOf(ROWS, values.only, ALIASES).some(row => row.group === 'mirror')
+if (isMirrorChosen) await downloadProgram('connect')
 
 // A network namespace would not reach a broker that already runs.
 const hasRunningBroker = values.bootstrap !== undefined || /:\d+$/.test(values.against ?? '')

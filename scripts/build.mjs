@@ -122,7 +122,10 @@ async function compile() {
   const require = createRequire(join(root, 'package.json'))
   const typescript = require.resolve('typescript/package.json')
   const tsc = join(dirname(typescript), require(typescript).bin.tsc)
-  execFileSync(process.execPath, [tsc, '-p', root, '--outDir', aside], { cwd: root, stdio: 'inherit' })
+  // Whoever installs the package cannot mend a type error, and checking takes most of the compiler's time. In a
+  // clone the types are always checked, because later builds of the same sources do nothing.
+  const unchecked = process.argv.includes('--prepare') && !isNpmInClone() ? ['--noCheck'] : []
+  execFileSync(process.execPath, [tsc, '-p', root, '--outDir', aside, ...unchecked], { cwd: root, stdio: 'inherit' })
   const { build } = await import('esbuild')
   await build({
     absWorkingDir: aside, // Keeps the directory's name out of the output, so equal sources give equal files.

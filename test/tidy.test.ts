@@ -96,13 +96,13 @@ const ORDERS: Record<string, readonly string[]> = {
   storage: ['files', 'store', 'journal', 'log', 'remote', 'cleaner', 'catalog'],
   broker: [
     ...['version.ts', 'runtime', 'net', 'config', 'limits', 'security', 'quotas', 'quorum', 'partitions', 'controller'],
-    ...['tiering', 'coordination', 'fetch', 'shares', 'groups', 'transactions', 'schemas', 'backup', 'handlers'],
-    ...['startup', 'broker.ts', 'metrics', 'http', 'start.ts']
+    ...['tiering', 'coordination', 'fetch', 'shares', 'groups', 'transactions', 'schemas', 'backup', 'mirror'],
+    ...['handlers', 'startup', 'broker.ts', 'metrics', 'http', 'start.ts']
   ],
   'clients/console/api': ['records', 'moves', 'cluster', 'schemas', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
   'clients/console/page': [
     ...['text', 'state', 'components', 'schemas', 'records', 'topics', 'groups', 'security', 'cluster'],
-    ...['outage.tsx', 'overview.tsx', 'main.tsx']
+    ...['outage.tsx', 'mirrors.tsx', 'overview.tsx', 'main.tsx']
   ],
   // dev comes last, so that production code does not import it.
   'clients/launch': ['processes', 'in-process', 'machine', 'dev']

@@ -3,9 +3,9 @@
 // machine affects all subjects, and none of them always comes first. A row that fails is left out, and the reason is
 // printed.
 import { execFile } from 'node:child_process'
-import { constants, setPriority } from 'node:os'
 import { promisify } from 'node:util'
-import { threadSecondsOf, threadsOf } from './accounts.ts'
+import { threadSecondsOf } from './accounts.ts'
+import { compilersOf, withPriority } from './compilers.ts'
 import { Loader } from './load/loader.ts'
 import { measured, NOT_MEASURED } from './load/measure.ts'
 import { warmMemory } from './load/warm-memory.ts'
@@ -37,7 +37,6 @@ const VIRTUAL_MACHINE_FACTOR = 3
 const COLD_FACTOR = 3
 /** The part of the warm-up's limit that a process gets which has run another row. */
 const USED_SHARE = 0.25
-const JVM_COMPILERS = /^C[12] Compiler/
 const NOT_STARTED = 'cannot run: the benchmark has not started this broker'
 
 interface Runner {
@@ -51,19 +50,6 @@ interface Runner {
 
 /** The processes that have run a row. */
 const used = new Set<string>()
-
-/** On busy cores, a JVM warms up several times sooner if its compilers run before its other threads. */
-async function withPriority<T>(threads: readonly number[], work: () => Promise<T>): Promise<T> {
-  const setAll = (priority: number) => {
-    for (const id of threads) {
-      try {
-        setPriority(id, priority)
-      } catch {} // Only root may raise a priority, and the thread may have ended.
-    }
-  }
-  setAll(constants.priority.PRIORITY_HIGH)
-  return await work().finally(() => setAll(constants.priority.PRIORITY_NORMAL))
-}
 
 /** Returns the notes about the warm-up. */
 async function warm(
@@ -83,7 +69,7 @@ async function warm(
   }
   const next = async () => {
     options.progress(`${row.name}: ${subject.name} warms up`)
-    const compilers = threadsOf(pids, JVM_COMPILERS)
+    const compilers = compilersOf(pids)
     const [startedMs, compilerBefore] = [performance.now(), threadSecondsOf(compilers)]
     const result = await withPriority(compilers, () => measure(1))
     return {

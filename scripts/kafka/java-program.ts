@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { delimiter, resolve } from 'node:path'
 import { launch, run } from './process.ts'
-import type { Tools } from './tools.ts'
+import { SHORT_LIVED_JVM, type Tools } from './tools.ts'
 
 let jars: Promise<string[]> | undefined
 
@@ -25,6 +25,6 @@ export function launchJava(
   args: string[],
   options: { output?: string } = {}
 ): ChildProcess {
-  const flags = ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-cp', classPath.join(delimiter)]
+  const flags = [...SHORT_LIVED_JVM.split(' '), '-cp', classPath.join(delimiter)]
   return launch('java', [...flags, resolve(`test/interop/programs/${name}.java`), ...args], options)
 }

@@ -38,6 +38,9 @@ const mainClasses = {
   'kafka-verifiable-producer': 'org.apache.kafka.tools.VerifiableProducer'
 } as const
 
+/** Flags for a JVM that runs too briefly to gain from the optimizing compiler. They halve the time of a start. */
+export const SHORT_LIVED_JVM = '-Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+
 const ownPrograms = ['ToolServer', 'VerifiableConsumers'] as const
 
 export type ToolName = keyof typeof mainClasses
@@ -49,6 +52,10 @@ export function findTools(): string | undefined {
   process.env.KAFKA_VERSION ??= '4.4.0'
   const named = process.env.MOLDAU_KAFKA_TOOLS
   return which(named ?? resolve('../shared/peers/kafka/kafka'))
+}
+
+function shortLived(flags = ''): Record<string, string> {
+  return { KAFKA_OPTS: `${SHORT_LIVED_JVM} ${flags} ${process.env.KAFKA_OPTS ?? ''}` }
 }
 
 interface Waiting {
@@ -98,14 +105,14 @@ export class Tools {
   /** Like `ok`, but in a process of its own. Needed for tools that finish their work only when their JVM
    *  ends. */
   async alone(tool: ToolName, args: string[], limitMs = 60_000): Promise<string> {
-    const outcome = await run(this.program, [mainClasses[tool], ...args], { limitMs })
+    const outcome = await run(this.program, [mainClasses[tool], ...args], { limitMs, env: shortLived() })
     if (outcome.code === 0) return outcome.stdout
     throw new Error(`${tool} ${args.join(' ')}: status ${outcome.code}\n${outcome.stdout}\n${outcome.stderr}`)
   }
 
   /** Starts a tool that runs until it is stopped, in a process of its own. */
   launch(tool: ToolName, args: string[]): ChildProcess {
-    return launch(this.program, [mainClasses[tool], ...args])
+    return launch(this.program, [mainClasses[tool], ...args], { env: shortLived() })
   }
 
   stop(): void {
@@ -132,8 +139,9 @@ export class Tools {
   async launchOwn(name: (typeof ownPrograms)[number]): Promise<ChildProcess> {
     this.#classes ??= compile()
     const classes = await this.#classes
-    const options = `-Xmx512m -XX:TieredStopAtLevel=1 -Xbootclasspath/a:${classes} ${process.env.KAFKA_OPTS ?? ''}`
-    const child = launch(this.program, [`org.apache.kafka.interop.${name}`], { env: { KAFKA_OPTS: options } })
+    const child = launch(this.program, [`org.apache.kafka.interop.${name}`], {
+      env: shortLived(`-Xbootclasspath/a:${classes}`)
+    })
     child.stderr?.setEncoding('utf8').on('data', (text: string) => process.stderr.write(text))
     return child
   }
@@ -174,7 +182,7 @@ export class Tools {
 async function compile(): Promise<string> {
   const classes = mkdtempSync(join(tmpdir(), 'moldau-tools-'))
   const sources = ownPrograms.map(name => resolve(`test/interop/programs/${name}.java`))
-  const outcome = await run('javac', ['-d', classes, ...sources])
+  const outcome = await run('javac', ['-J-XX:TieredStopAtLevel=1', '-d', classes, ...sources])
   if (outcome.code !== 0) throw new Error(`javac: ${outcome.stderr}`)
   return classes
 }

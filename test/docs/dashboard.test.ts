@@ -8,6 +8,7 @@ import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
 import { commit } from '../broker/http/commit.ts'
 import { queueOf } from '../broker/shares/fixture.ts'
 import { securedSettings } from '../clients/console/secured-console.ts'
+import { reportOf } from '../clients/mirror/reports.ts'
 
 interface Panel {
   readonly id: number
@@ -44,7 +45,7 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     memory,
     connections: 1,
     httpLogins,
-    replicas: services
+    replicas: { ...services, mirrors: { reports: () => [reportOf(1)] } }
   }).read()
   const names = new Set(pieces.join('').match(/^[a-z_]+/gm))
 

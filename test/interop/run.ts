@@ -18,6 +18,7 @@ import {
   librdkafkaConsumer,
   librdkafkaConsumerAcls,
   librdkafkaNoAutoCreate,
+  librdkafkaProducerAcls,
   librdkafkaShare,
   librdkafkaThree,
   librdkafkaThreeNoAutoCreate
@@ -27,6 +28,8 @@ import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
 import { upgrade, upgradeFromFirst } from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
+import { connect } from './connect/connect.ts'
+import { mirrorMaker } from './connect/mirror-maker.ts'
 import { alerts } from './container/alerts.ts'
 import { container } from './container/container.ts'
 import { differential } from './differential/differential.ts'
@@ -43,6 +46,8 @@ import { javaFiles } from './java/files.ts'
 import { javaGroups } from './java/groups.ts'
 import { javaTools } from './java/tools.ts'
 import { manual } from './manual/manual.ts'
+import { mirror } from './mirror/mirror.ts'
+import { mixed } from './move/mixed/mixed.ts'
 import { move } from './move/move.ts'
 import { moveIn } from './move/move-in.ts'
 import { avroJava } from './schemas/avro-java.ts'
@@ -88,6 +93,9 @@ const suites: Suite[] = [
   tiering,
   security,
   streams,
+  connect,
+  mirrorMaker,
+  mirror,
   schemas,
   avroJava,
   protoc,
@@ -95,6 +103,7 @@ const suites: Suite[] = [
   differentialRights,
   move,
   moveIn,
+  mixed,
   upgrade,
   upgradeFromFirst,
   securing,
@@ -111,26 +120,43 @@ const suites: Suite[] = [
   librdkafkaShare,
   librdkafkaAcls,
   librdkafkaConsumerAcls,
+  librdkafkaProducerAcls,
   nodeRdkafka
 ]
 
-/** These suites mostly wait for the timers of their clients. The fast run executes `WAITING_AT_ONCE` of them at a time,
- *  the longest first, and never together with a suite that keeps the processor busy. */
-const waitingSuites: Suite[] = [
-  librdkafkaConsumer,
-  librdkafka,
-  librdkafkaShare,
-  nodeRdkafka,
-  queueClient,
-  librdkafkaThreeNoAutoCreate,
-  librdkafkaNoAutoCreate,
-  kafkajs,
-  librdkafkaThree,
-  kcat
+/** Suites that the fast run executes beside each other, `atOnce` at a time and in this order: the longest first. All
+ *  other suites run alone, because they keep two cores busy or compare what happens within a time. */
+const OVERLAPPING: readonly { atOnce: number; suites: Suite[] }[] = [
+  // These leave one of two cores unused for much of their time, and the fast run asserts none of their times.
+  {
+    atOnce: 2,
+    suites: [
+      ...[manual, chart, wine, streams, testKit, move, tiering, moveIn, container, securing, javaGroups, upgrade],
+      ...[upgradeFromFirst, schemas, commands, groupProtocolsThree, transactions, javaTools, security, runningGroups],
+      ...[groupProtocols, mirrorMaker, javaCluster, connect, avroJava, compression, alerts, protoc, python, replicas],
+      ...[voters, javaFiles, javaTransactions]
+    ]
+  },
+  // These mostly wait for the timers of their clients.
+  {
+    atOnce: 5,
+    suites: [
+      librdkafkaAcls,
+      librdkafkaConsumerAcls,
+      librdkafka,
+      librdkafkaConsumer,
+      nodeRdkafka,
+      librdkafkaShare,
+      queueClient,
+      librdkafkaThreeNoAutoCreate,
+      librdkafkaNoAutoCreate,
+      kafkajs,
+      librdkafkaThree,
+      librdkafkaProducerAcls,
+      kcat
+    ]
+  }
 ]
-const WAITING_AT_ONCE = 3
-/** These wait too, but start a Java tool for each step. They run one after the other, beside `waitingSuites`. */
-const aclSuites: Suite[] = [librdkafkaAcls, librdkafkaConsumerAcls]
 
 interface Options {
   fast?: boolean
@@ -178,7 +204,8 @@ async function runSuite(
   const checks = new Checks(suite.name, options.check)
   const begin = performance.now()
   try {
-    const broker = await startBroker(kind, join(folder, suite.name), suite.settings, options.nodes ?? suite.nodes)
+    const count = options.nodes ?? suite.nodes
+    const broker = await startBroker(kind, join(folder, suite.name), suite.settings, count, suite.responseDelayMs)
     const { bootstrap, controllers, dataDirectory, nodes } = broker
     const scratch = mkdtempSync(join(folder, `${suite.name}-scratch-`))
     const tag = `i${Math.floor(performance.timeOrigin + performance.now()).toString(36)}`
@@ -221,23 +248,26 @@ export async function interop(): Promise<number> {
   const kind = brokerKind(options, program)
   const chosen = suites.filter(suite => options.only?.includes(suite.name) ?? true)
   if (chosen.length === 0) throw new Error(`--only: the suites are ${suites.map(suite => suite.name).join(', ')}`)
-  const tools = program === undefined ? undefined : new Tools(program)
-  if (options.build === true) await Promise.all([buildSuites(), tools?.install()])
+  const newTools = () => (program === undefined ? undefined : new Tools(program))
+  if (options.build === true) await Promise.all([buildSuites(), newTools()?.install()])
   const folder = mkdtempSync(join(tmpdir(), 'moldau-interop-'))
   const done: Checks[] = []
-  const mayOverlap = options.fast === true && kind.kind === 'moldau'
-  const overlapping = (list: Suite[]): Suite[] => list.filter(suite => mayOverlap && chosen.includes(suite))
-  const [waiting, acls] = [overlapping(waitingSuites), overlapping(aclSuites)]
+  // Each lane has tools of its own, because their calls run one after the other.
   const lane = async (queue: Suite[]): Promise<void> => {
+    const tools = newTools()
     for (let suite = queue.shift(); suite !== undefined; suite = queue.shift()) {
       done.push(await runSuite(suite, kind, folder, options, tools))
     }
-  }
-  try {
-    await lane(chosen.filter(suite => ![...waiting, ...acls].includes(suite)))
-    await Promise.all([lane(acls), ...Array.from({ length: WAITING_AT_ONCE }, () => lane(waiting))])
-  } finally {
     tools?.stop()
+  }
+  const overlapping = options.fast === true && kind.kind === 'moldau' ? OVERLAPPING : []
+  try {
+    await lane(chosen.filter(suite => !overlapping.some(each => each.suites.includes(suite))))
+    for (const each of overlapping) {
+      const queue = each.suites.filter(suite => chosen.includes(suite))
+      await Promise.all(Array.from({ length: each.atOnce }, () => lane(queue)))
+    }
+  } finally {
     endAll()
   }
   const sum = (key: 'passed' | 'failed' | 'skipped') => done.reduce((total, checks) => total + checks[key], 0)

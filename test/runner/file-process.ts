@@ -15,8 +15,9 @@ export interface FileOptions {
 
 const PRELOAD = new URL('./preload.js', import.meta.url).href
 const FIXED_SEED = new URL('./fixed-seed.js', import.meta.url).href
-/** Saves a fifth of the processor time of tests that allocate much. */
-const LARGE_YOUNG_GENERATION = '--min-semi-space-size=16'
+/** A large young generation saves a fifth of the processor time of tests that allocate much. The collector's helper
+ *  threads only cost time, because other files keep all cores busy. */
+const COLLECTOR_FLAGS = ['--min-semi-space-size=16', '--single-threaded-gc']
 /** tap's own timeout comes first, because it names the test that hangs. It cannot end a loop that never yields. */
 const TAP_SHARE_OF_TIMEOUT = 0.95
 
@@ -27,7 +28,7 @@ export async function runFile(file: string, outputFile: string, options: FileOpt
   const { isLong, seed, timeoutSeconds } = options
   const imports = /['"]fast-check['"]/.test(readFileSync(file, 'utf8')) ? [PRELOAD, FIXED_SEED] : [PRELOAD]
   const output = openSync(outputFile, 'a')
-  const child = spawn(process.execPath, [LARGE_YOUNG_GENERATION, ...imports.flatMap(url => ['--import', url]), file], {
+  const child = spawn(process.execPath, [...COLLECTOR_FLAGS, ...imports.flatMap(url => ['--import', url]), file], {
     stdio: ['ignore', output, output],
     detached: !isWindows, // Makes a process group.
     env: {

@@ -133,4 +133,6 @@ test('the prepare script builds the package if it is installed as a dependency, 
   rmSync(join(root, 'build'), { recursive: true })
   t.equal(await build(root, ['--prepare'], { ...install, npm_command: 'pack' }), 0)
   t.equal(said(root), 'one')
+  writeFileSync(join(root, 'clients', 'word.ts'), "export const word: number = 'two'\n")
+  t.equal(await build(root, ['--prepare'], { ...install, npm_command: 'link' }), 1, 'a clone has its types checked')
 })

@@ -6,6 +6,7 @@ import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, liveLightTraffic, livePartitions, liveStart } from './lives.ts'
+import { MIRROR } from './mirror.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
 import { QUEUES } from './queues.ts'
 import { REAL_CLIENTS } from './real-clients.ts'
@@ -409,6 +410,7 @@ export const ROWS: readonly Row[] = [
   ...REAL_CLIENTS,
   ...CORES,
   ...TIERING,
+  ...MIRROR,
   ...TENFOLD
 ]
 

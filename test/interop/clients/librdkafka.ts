@@ -5,6 +5,7 @@ import { basename, join, resolve } from 'node:path'
 import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts'
 import { kafkaJars } from '../../../scripts/kafka/java-program.ts'
 import { type Outcome, run } from '../../../scripts/kafka/process.ts'
+import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
 import { librdkafkaTests } from '../frame/cache.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 
@@ -76,6 +77,15 @@ export const librdkafkaConsumerAcls: Suite = {
   run: (target, checks) => runAll(target, checks, 'consumer-acls')
 }
 
+/** Test 0115 asserts that two calls of produce() return before the response to the first arrives. On loopback, a
+ *  response can be faster than a thread that waits for a core. */
+export const librdkafkaProducerAcls: Suite = {
+  ...librdkafkaAcls,
+  name: 'librdkafka-producer-acls',
+  responseDelayMs: 200,
+  run: (target, checks) => runAll(target, checks, 'producer-acls')
+}
+
 /** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
  *  tests that are flagged with the name of that pass. */
 const PASSES = {
@@ -84,6 +94,7 @@ const PASSES = {
   consumer: { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
   acls: {},
   'consumer-acls': { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
+  'producer-acls': {},
   share: { TEST_KAFKA_VERSION: '4.3.0' }
 }
 type Pass = keyof typeof PASSES
@@ -102,7 +113,9 @@ function entriesOf(pass: Pass, { fast, bootstrap }: Target): Entry[] {
   return rowsOf('librdkafka-allow.txt')
     .map(entryOf)
     .filter(({ flags }) =>
-      pass === 'classic' ? !['noautocreate', 'share', 'acls'].some(flag => flags.includes(flag)) : flags.includes(pass)
+      pass === 'classic'
+        ? !['noautocreate', 'share', 'acls', 'producer-acls'].some(flag => flags.includes(flag))
+        : flags.includes(pass)
     )
     .filter(({ flags }) => !fast || flags.includes(isCluster && pass === 'classic' ? 'cluster' : 'fast'))
     .filter(({ flags }) => isCluster || !flags.includes('three'))
@@ -158,14 +171,14 @@ async function prepare(target: Target): Promise<Record<string, string>> {
   mkdirSync(join(shim, 'bin'), { recursive: true })
   for (const tool of ['kafka-topics', 'kafka-acls']) {
     const script = join(shim, 'bin', `${tool}.sh`)
-    writeFileSync(script, `#!/bin/sh\nexec ${target.tools.program} ${tool} "$@"\n`)
+    writeFileSync(script, `#!/bin/sh\nKAFKA_OPTS='${SHORT_LIVED_JVM}' exec ${target.tools.program} ${tool} "$@"\n`)
     chmodSync(script, 0o755)
   }
   // The tests compile their Java programs against libs/, and put the folder of the classes into CLASSPATH.
   const libs = join(shim, 'libs')
   mkdirSync(libs)
   for (const jar of new Set(await kafkaJars(target.tools))) symlinkSync(jar, join(libs, basename(jar)))
-  const runClass = `#!/bin/sh\nexec java -Xmx512m -XX:TieredStopAtLevel=1 -cp "$CLASSPATH:${libs}/*" "$@"\n`
+  const runClass = `#!/bin/sh\nexec java ${SHORT_LIVED_JVM} -cp "$CLASSPATH:${libs}/*" "$@"\n`
   writeFileSync(join(shim, 'bin', 'kafka-run-class.sh'), runClass, { mode: 0o755 })
   return { ...common, KAFKA_PATH: shim }
 }

@@ -44,6 +44,10 @@ const EXPIRY = 'moldau_certificate_expiry_timestamp_seconds{listener="SSL"}'
 const CHANGE_REFUSED = 'moldau_security_change_refused{listener="SSL"}'
 const FAILING_UPLOADS = 'moldau_upload_failing_partitions'
 const DISK_LASTS = 'moldau_store_disk_full_seconds'
+const MIRROR_STOPPED = 'moldau_mirror_partitions{mirror="old",state="stopped"}'
+const MIRROR_LAG = 'moldau_mirror_lag_seconds{mirror="old",topic="orders"}'
+const MIRROR_FAILING = 'moldau_mirror_round_failing{mirror="old",of="groups"}'
+const MIRROR_OBSTACLES = 'moldau_mirror_obstacles{mirror="old"}'
 
 /** The values are near the thresholds of the rules, on the healthy side. */
 const HEALTHY: Series = {
@@ -59,6 +63,11 @@ const HEALTHY: Series = {
   [DISK_LASTS]: always(60),
   'moldau_http_logins_total{result="succeeded"}': perSecond(5),
   'moldau_share_events_total{consumergroup="mail",topic="jobs",event="accepted"}': perSecond(5),
+  'moldau_mirror_partitions{mirror="old",state="copying"}': always(3),
+  [MIRROR_STOPPED]: always(0),
+  [MIRROR_LAG]: always(299),
+  [MIRROR_FAILING]: always(0),
+  [MIRROR_OBSTACLES]: always(0),
   [CONTROLLERS]: always(0),
   [FENCED]: always(0),
   [OFFLINE]: always(0),
@@ -127,6 +136,10 @@ const SCENES: readonly Scene[] = [
     fires: ['MoldauDiskFillsWithoutUploads', 'MoldauUploadsFail']
   },
   { name: 'a late back-up', first: { moldau_backup_age_seconds: always(181) }, fires: ['MoldauBackupLate'] },
+  { name: 'a stopped mirror', first: { [MIRROR_STOPPED]: always(1) }, fires: ['MoldauMirrorStopped'] },
+  { name: 'a mirror behind', first: { [MIRROR_LAG]: always(301) }, fires: ['MoldauMirrorBehind'] },
+  { name: 'a mirror without offsets', first: { [MIRROR_FAILING]: always(1) }, fires: ['MoldauMirrorIncomplete'] },
+  { name: 'a mirror with an obstacle', first: { [MIRROR_OBSTACLES]: always(1) }, fires: ['MoldauMirrorIncomplete'] },
   { name: 'a busy node', first: { [IDLE]: always(0.09) }, fires: ['MoldauBusy'] },
   { name: 'a group behind', first: { [LAG]: always(601) }, fires: ['MoldauGroupBehind'] },
   {

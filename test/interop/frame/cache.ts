@@ -3,11 +3,11 @@
 // interop -- --build` builds what is missing, which takes some minutes.
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { cache, downloadProgram, JAVA_PROGRAM_NAMES } from '../../../scripts/kafka/downloads.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 
-export const cache = process.env.MOLDAU_INTEROP_CACHE ?? join(homedir(), '.cache', 'moldau-interop')
+export { cache }
 
 /** The tests of librdkafka. The npm package of its JavaScript client contains them. */
 export const librdkafkaTests = join(cache, 'rdk/node_modules/@confluentinc/kafka-javascript/deps/librdkafka/tests')
@@ -82,33 +82,41 @@ interface Step {
 /** The tests spend most of their time waiting, so an optimized build of librdkafka would only take longer. */
 const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
 
-/** The steps need g++, make, python3 and the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
-const steps: Step[] = [
-  ...Object.values(RELEASES).map(commit => ({
-    done: programOf(commit),
-    folder: folderOf(commit),
-    command:
-      `git -C '${repository}' archive ${commit} | tar -x` +
-      ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
-  })),
+const librdkafka = dirname(librdkafkaTests)
+const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each)).join(':')
+
+/** These run one after the other, because node-rdkafka uses the librdkafka of the first. They need g++, make, python3 and
+ *  the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
+const nativeSteps: Step[] = [
   {
     done: join(librdkafkaTests, 'test-runner'),
     folder: join(cache, 'rdk'),
     // The tests need librdkafka itself, but not its Node binding.
     command:
       'npm init -y >/dev/null && npm i @confluentinc/kafka-javascript@1.10.0 --ignore-scripts --no-audit' +
-      ` && cd '${librdkafkaTests}/..' && ./configure ${UNOPTIMIZED}` +
+      ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED}` +
       ' && make -j2 libs && make -j2 -C tests build'
   },
   {
     done: join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'),
     folder: join(cache, 'nrd'),
     command:
-      'npm init -y >/dev/null && npm i node-rdkafka@3.6.1 mocha@10 bluebird --ignore-scripts --no-audit' +
-      ` && sed -i.orig 's/configure --prefix/configure ${UNOPTIMIZED} --prefix/' '${nodeRdkafkaFolder}/util/configure.js'` +
+      'npm init -y >/dev/null && npm i node-rdkafka@3.6.1 mocha@10 bluebird --ignore-scripts --no-audit &&' +
+      ['CPATH', 'LIBRARY_PATH', 'LD_RUN_PATH'].map(name => ` ${name}='${librdkafkaFolders}'`).join('') +
       // The headers of the running Node.js, which node-gyp would download otherwise.
-      ` && npm_config_nodedir='${resolve(process.execPath, '../..')}' CXXFLAGS=-O0 npm rebuild node-rdkafka`
-  },
+      ` npm_config_nodedir='${resolve(process.execPath, '../..')}' BUILD_LIBRDKAFKA=0 CXXFLAGS=-O0 npm rebuild node-rdkafka`
+  }
+]
+
+const steps: Step[] = [
+  ...Object.values(RELEASES).map(commit => ({
+    done: programOf(commit),
+    folder: folderOf(commit),
+    command:
+      `git -C '${repository}' archive ${commit} | tar -x` +
+      ` && sed -i.orig 's/"compilerOptions": {/& "noCheck": true,/' tsconfig.json` +
+      ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
+  })),
   {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),
@@ -132,10 +140,11 @@ const steps: Step[] = [
     command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${Object.entries(TEST_RUNNERS)
       .map(each => each.join('@'))
       .join(' ')}`
-  },
-  download(streamsFolder, STREAMS_ARTIFACTS),
-  download(avroFolder, AVRO_ARTIFACTS)
+  }
 ]
+
+/** These run one after the other, because they share Maven's local repository. */
+const mavenSteps: Step[] = [download(streamsFolder, STREAMS_ARTIFACTS), download(avroFolder, AVRO_ARTIFACTS)]
 
 function download(folder: string, artifacts: readonly string[]): Step {
   const commands = artifacts.map(each => `mvn -q -B dependency:copy -Dartifact=${each} -DoutputDirectory=. >&2`)
@@ -145,10 +154,18 @@ function download(folder: string, artifacts: readonly string[]): Step {
 /** Builds what is missing. If a step fails, the reason is printed here, and the suite that needs the result is
  *  skipped. */
 export async function buildSuites(): Promise<void> {
-  await Promise.all(steps.filter(({ done }) => !existsSync(done)).map(build))
+  const inTurn = async (some: readonly Step[]): Promise<void> => {
+    for (const step of some) await build(step)
+  }
+  const withMaven = async (): Promise<void> => {
+    await inTurn(mavenSteps)
+    for (const name of JAVA_PROGRAM_NAMES) await downloadProgram(name)
+  }
+  await Promise.all([withMaven(), inTurn(nativeSteps), ...steps.map(build)])
 }
 
 async function build({ done, folder, command }: Step): Promise<void> {
+  if (existsSync(done)) return
   console.log(`# building ${done}`)
   mkdirSync(folder, { recursive: true })
   const outcome = await run('sh', ['-c', command], { cwd: folder, limitMs: 1_800_000 })

@@ -10,7 +10,7 @@ export class Silences {
   readonly #longestMs: number[]
   readonly #delay = monitorEventLoopDelay({ resolution: 20 })
 
-  constructor(notes: Notes, partitions: number) {
+  constructor(notes: Pick<Notes, 'onAck'>, partitions: number) {
     this.#lastAckMs = new Array<number>(partitions).fill(0)
     this.#longestMs = new Array<number>(partitions).fill(0)
     this.#delay.enable()

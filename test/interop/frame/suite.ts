@@ -37,6 +37,8 @@ export interface Suite {
   settings: Record<string, string>
   /** The number of brokers; 1 by default. */
   nodes?: number
+  /** Clients reach moldau through a proxy that holds each response back for this time. */
+  responseDelayMs?: number
   run(target: Target, checks: Checks): Promise<void>
 }
 

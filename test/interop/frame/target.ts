@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { CONTROLLER_STEP, reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { end, launch, run } from '../../../scripts/kafka/process.ts'
+import { Links } from './links.ts'
 import { type Node, until } from './suite.ts'
 
 export interface RunningBroker {
@@ -29,11 +30,12 @@ export async function startBroker(
   which: BrokerKind,
   folder: string,
   settings: Record<string, string>,
-  count = 1
+  count = 1,
+  responseDelayMs = 0
 ): Promise<RunningBroker> {
   switch (which.kind) {
     case 'moldau':
-      return await startMoldau(folder, settings, count)
+      return await startMoldau(folder, settings, count, responseDelayMs)
     case 'kafka':
       return await startKafka(which.program, folder, settings, count)
     case 'given':
@@ -100,9 +102,19 @@ class MoldauNode implements Node {
   }
 }
 
-async function startMoldau(folder: string, settings: Record<string, string>, count: number): Promise<RunningBroker> {
+async function startMoldau(
+  folder: string,
+  settings: Record<string, string>,
+  count: number,
+  responseDelayMs: number
+): Promise<RunningBroker> {
   const ports = await freePorts(2 * count)
   const clientPorts = ports.slice(0, count)
+  const links = new Links(responseDelayMs)
+  const advertisedPorts =
+    responseDelayMs > 0
+      ? await Promise.all(clientPorts.map((port, index) => links.proxy(index + 1, port)))
+      : clientPorts
   const voters = ports.slice(count).map((port, index) => `${index + 1}@127.0.0.1:${port}`)
   const nodes = clientPorts.map((port, index) => {
     const properties = {
@@ -110,7 +122,7 @@ async function startMoldau(folder: string, settings: Record<string, string>, cou
       'node.id': String(index + 1),
       'controller.quorum.voters': voters.join(','),
       listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${ports[count + index]}`,
-      'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}`,
+      'advertised.listeners': `PLAINTEXT://127.0.0.1:${advertisedPorts[index]}`,
       'controller.listener.names': 'CONTROLLER',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
       'offsets.topic.replication.factor': String(count),
@@ -120,7 +132,7 @@ async function startMoldau(folder: string, settings: Record<string, string>, cou
   })
   await Promise.all(nodes.map(node => node.start()))
   return {
-    bootstrap: clientPorts.map(port => `127.0.0.1:${port}`).join(','),
+    bootstrap: advertisedPorts.map(port => `127.0.0.1:${port}`).join(','),
     controllers: ports
       .slice(count)
       .map(port => `127.0.0.1:${port}`)
@@ -129,12 +141,16 @@ async function startMoldau(folder: string, settings: Record<string, string>, cou
     nodes,
     stop: async () => {
       for (const node of nodes) await node.stop()
+      links.close()
     },
     kill: async () => {
       await Promise.all(nodes.map(node => node.kill()))
     }
   }
 }
+
+/** A broker of a suite runs too briefly to gain from the optimizing compiler. */
+const KAFKA_ENV = { KAFKA_HEAP: '1g', JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' }
 
 async function startKafka(
   program: string,
@@ -147,13 +163,13 @@ async function startKafka(
   const port = await reserveRange(count)
   const sets = Object.entries(settings).flatMap(([key, value]) => ['-s', `${key}=${value}`])
   const outcome = await run(program, ['start', folder, '-n', String(count), '-p', String(port), ...sets], {
-    env: { KAFKA_HEAP: '1g' },
+    env: KAFKA_ENV,
     limitMs: 120_000
   })
   if (outcome.code !== 0) throw new Error(`Apache Kafka did not start: ${outcome.stdout}${outcome.stderr}`)
   const ids = Array.from({ length: count }, (_, index) => String(index + 1))
   const call = async (...words: string[]): Promise<void> => {
-    await run(program, words)
+    await run(program, words, { env: KAFKA_ENV })
   }
   return {
     bootstrap: ids.map((_, index) => `127.0.0.1:${port + index}`).join(','),

@@ -174,6 +174,22 @@ export const SCENES: Readonly<Record<string, Scene>> = {
   },
   'docs/filters.md': { prepare: terminal => withOrders(terminal) },
   'docs/metrics.md': { prepare: startSecured },
+  'docs/moving.md': {
+    async prepare(terminal) {
+      terminal.start(
+        'source',
+        'moldau start --set listeners=PLAINTEXT://kafka-2:9092 --set log.dirs=./source --set moldau.http.listener=off'
+      )
+      await terminal.prints('source', READY)
+      await startBroker(terminal, '--set listeners=PLAINTEXT://localhost:9092')
+      await terminal.run(`export MOLDAU_BOOTSTRAP=kafka-2:9092; ${ORDERS} && ${BILLING}`)
+    },
+    before: { 'moldau mirror status': terminal => terminal.waitFor('moldau topic describe orders') },
+    async after(terminal) {
+      await terminal.run('echo 10 | moldau produce orders')
+      await terminal.run('[ "$(moldau consume orders -g billing --from start --exit)" = 10 ]')
+    }
+  },
   'docs/operating.md': {
     prepare: terminal => startSecured(terminal).then(() => terminal.run('cp moldau-secrets/admin.properties .'))
   },

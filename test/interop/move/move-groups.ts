@@ -1,4 +1,4 @@
-// The consumer, share and streams groups of the suite `move`. Each broker must accept the members that the previous
+// The consumer, share and streams groups of the suites that change the program. Each broker must accept the members that the previous
 // broker has stored. It must also read that broker's share state, and load the tombstones of deleted groups.
 
 import assert from 'node:assert/strict'
@@ -30,14 +30,21 @@ const JOINING = {
   warmupTasks: []
 }
 
+/** Sends a request to every broker. Only the coordinator carries it out. */
+type SendToAll = <A extends Api>(api: A, request: RequestDraft<A>) => Promise<ResponseOf<A>[]>
+
 export class MovedGroups {
-  #bootstrap = ''
+  #sendToAll!: SendToAll
   readonly #epochs = new Map<string, number>()
   #topicId = ''
   #writes = 0
 
-  async continueOn(bootstrap: string): Promise<void> {
-    this.#bootstrap = bootstrap
+  continueOn(bootstrap: string): Promise<void> {
+    return this.continueWith((api, request) => sendToEach(bootstrap, api, api.versions[1], request))
+  }
+
+  async continueWith(sendToAll: SendToAll): Promise<void> {
+    this.#sendToAll = sendToAll
     await this.#continueQueue()
     for (const api of HEARTBEATS) {
       const beat = (groupId: string, memberEpoch: number) =>
@@ -74,8 +81,9 @@ export class MovedGroups {
   /** Repeats the request while its coordinator is loading. */
   #send<A extends Api>(api: A, request: RequestDraft<A>): Promise<ResponseOf<A>> {
     return until(api.name, 30_000, async () => {
-      const [response] = await sendToEach(this.#bootstrap, api, api.versions[1], request)
-      if (errorsIn(response).some(name => name.includes('COORDINATOR'))) return undefined
+      const responses = await this.#sendToAll(api, request)
+      const response = responses.find(each => !errorsIn(each).some(name => name.includes('COORDINATOR')))
+      if (response === undefined) return undefined
       assert.deepEqual(errorsIn(response), [], `${api.name}: ${JSON.stringify(response)}`)
       return response
     })

@@ -29,7 +29,6 @@ const LAYOUTS: Record<string, Layout> = {
   'three nodes': { ...SINGLE, roles: [BOTH, BOTH, BOTH], directories: ['a', 'b'] },
   'separate roles': { ...SINGLE, roles: ['controller', 'broker', 'broker'] }
 }
-const FAST_LAYOUTS = ['several directories', 'separate roles']
 
 export const moveIn: Suite = {
   name: 'move-in',
@@ -38,8 +37,7 @@ export const moveIn: Suite = {
     const { tools, kind } = target
     if (tools === undefined) return checks.skip('all', noTools)
     if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
-    for (const [name, layout] of Object.entries(LAYOUTS)) {
-      if (target.fast && !FAST_LAYOUTS.includes(name)) continue
+    for (const [name, layout] of Object.entries(LAYOUTS).slice(0, target.fast ? 1 : undefined)) {
       const scratch = join(target.scratch, name.replace(/\W+/g, '-'))
       await checks.check(name, () => moveInAndBack({ ...target, scratch }, tools, layout), { limitMs: 400_000 })
     }
@@ -58,16 +56,14 @@ function settingsOf({ roles }: Layout): Record<string, string> {
     'share.coordinator.state.topic.min.isr': '1',
     'metadata.log.max.record.bytes.between.snapshots': '4096',
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'super.users': 'User:ANONYMOUS',
-    'sasl.enabled.mechanisms': 'SCRAM-SHA-256',
-    'listener.name.sasl.scram-sha-256.sasl.jaas.config':
-      'org.apache.kafka.common.security.scram.ScramLoginModule required;'
+    'super.users': 'User:ANONYMOUS'
   }
 }
 
 async function moveInAndBack(target: Target, tools: Tools, layout: Layout): Promise<void> {
   const nodes = new MovedNodes(tools.program, target.scratch, layout)
-  await nodes.format(settingsOf(layout))
+  await nodes.configure(settingsOf(layout))
+  await nodes.format()
   const { bootstrap } = nodes
   // These checks expect a single broker with all features and the newest versions of requests.
   const hasAll =

@@ -1,106 +1,199 @@
-// A cluster whose directories Apache Kafka formats. Apache Kafka and moldau run it in turns, with the same settings.
+// A cluster whose directories Apache Kafka formats. Apache Kafka and moldau run its nodes in turns, with the same settings.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { end, launch, run } from '../../../scripts/kafka/process.ts'
+import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
+import { CLI } from '../../harness/processes.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 
-const MOLDAU = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
+/** A broker loads many classes, and starts sooner if they are not verified. */
+const JVM_OPTIONS = `${SHORT_LIVED_JVM} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote`
+const LISTENERS = ['MAIN', 'SASL', 'CONTROLLER']
+
+export type Program = 'kafka' | 'moldau'
 
 export interface Layout {
   readonly kafkaVersion: string
-  /** process.roles of each node. */
+  /** process.roles of each node. The ids of the nodes begin with 1. */
   readonly roles: readonly string[]
   readonly directories: readonly string[]
   readonly metadataDirectory?: string
+  /** The log names the voters (kraft.version 1), and the settings do not. */
+  readonly hasDynamicVoters?: boolean
   /** Further arguments of kafka-storage format. */
   readonly format?: readonly string[]
 }
 
+/** Returns the port that a node advertises for the port on which it listens. */
+export type Advertise = (nodeId: number, port: number) => Promise<number>
+
+interface Running {
+  readonly program: Program
+  readonly child: ChildProcess
+  readonly ended: Promise<unknown>
+  readonly output: string
+}
+
+export function propertiesText(settings: Record<string, string>): string {
+  return Object.entries(settings)
+    .map(([key, value]) => `${key}=${value}\n`)
+    .join('')
+}
+
 export class MovedNodes {
-  readonly brokers: { readonly nodeId: number; readonly address: string; readonly saslAddress: string }[] = []
+  readonly ids: readonly number[]
   readonly #program: string
   readonly #home: string
   readonly #layout: Layout
   readonly #env: Record<string, string>
-  readonly #files: string[] = []
-  #running: { readonly child: ChildProcess; readonly ended: Promise<unknown>; readonly output: string }[] = []
+  /** The ports of all nodes, for each node in the order of LISTENERS. */
+  #ports: number[] = []
+  #advertised: number[] = []
+  readonly #running = new Map<number, Running>()
 
   constructor(program: string, home: string, layout: Layout) {
+    this.ids = layout.roles.map((_, index) => index + 1)
     this.#program = program
     this.#home = home
     this.#layout = layout
-    this.#env = { KAFKA_VERSION: layout.kafkaVersion, KAFKA_OPTS: '-Xmx512m -XX:TieredStopAtLevel=1' }
+    this.#env = { KAFKA_VERSION: layout.kafkaVersion, KAFKA_OPTS: JVM_OPTIONS }
+  }
+
+  get brokers(): { readonly nodeId: number; readonly address: string; readonly saslAddress: string }[] {
+    return this.withRole('broker').map(nodeId => ({
+      nodeId,
+      address: this.#address(nodeId, 'MAIN'),
+      saslAddress: this.#address(nodeId, 'SASL')
+    }))
   }
 
   get bootstrap(): string {
     return this.brokers.map(each => each.address).join(',')
   }
 
-  directoriesOf(nodeId: number): string[] {
-    return this.#layout.directories.map(name => join(this.#home, `${nodeId}-${name}`))
+  withRole(role: 'broker' | 'controller'): number[] {
+    return this.ids.filter(nodeId => this.#layout.roles[nodeId - 1]?.includes(role))
   }
 
-  async format(settings: Record<string, string>): Promise<void> {
-    const { roles, metadataDirectory, format = [] } = this.#layout
+  /** Undefined if the node does not run. */
+  programOf(nodeId: number): Program | undefined {
+    return this.#running.get(nodeId)?.program
+  }
+
+  /** Contains all directories of the node. */
+  folderOf(nodeId: number): string {
+    return join(this.#home, String(nodeId))
+  }
+
+  directoriesOf(nodeId: number): string[] {
+    return this.#layout.directories.map(name => join(this.folderOf(nodeId), name))
+  }
+
+  /** Writes the settings files. */
+  async configure(settings: Record<string, string>, advertise: Advertise = async (_, port) => port): Promise<void> {
     mkdirSync(this.#home, { recursive: true })
-    const ports = await freePorts(3 * roles.length)
-    const at = (index: number, listener: number): string => `127.0.0.1:${ports[3 * index + listener]}`
-    const voters = roles.flatMap((each, index) => (each.includes('controller') ? [`${index + 1}@${at(index, 2)}`] : []))
-    for (const [index, role] of roles.entries()) {
-      const nodeId = index + 1
-      if (role.includes('broker')) this.brokers.push({ nodeId, address: at(index, 0), saslAddress: at(index, 1) })
-      const listeners = [
-        ...(role.includes('broker') ? [`PLAINTEXT://${at(index, 0)}`, `SASL://${at(index, 1)}`] : []),
-        ...(role.includes('controller') ? [`CONTROLLER://${at(index, 2)}`] : [])
-      ]
-      const lines = [
-        `process.roles=${role}`,
-        `node.id=${nodeId}`,
-        format.includes('--standalone')
-          ? `controller.quorum.bootstrap.servers=${at(0, 2)}`
-          : `controller.quorum.voters=${voters}`,
-        `listeners=${listeners}`,
-        'controller.listener.names=CONTROLLER',
-        'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
-        `log.dirs=${this.directoriesOf(nodeId)}`,
-        ...(metadataDirectory ? [`metadata.log.dir=${join(this.#home, `${nodeId}-${metadataDirectory}`)}`] : []),
-        ...Object.entries(settings).map(([key, value]) => `${key}=${value}`)
-      ]
-      const file = join(this.#home, `${nodeId}.properties`)
-      writeFileSync(file, `${lines.join('\n')}\n`)
-      this.#files.push(file)
-      const words = ['kafka.tools.StorageTool', 'format', '-t', 'bW92ZWQtY2x1c3Rlci0wMQ', '-c', file, ...format]
-      const { code, stdout, stderr } = await run(this.#program, words, { env: this.#env, limitMs: 300_000 })
-      assert.equal(code, 0, stdout + stderr)
+    this.#ports = await freePorts(LISTENERS.length * this.ids.length)
+    const nodeAt = (index: number): number => Math.floor(index / LISTENERS.length) + 1
+    this.#advertised = await Promise.all(this.#ports.map((port, index) => advertise(nodeAt(index), port)))
+    for (const nodeId of this.ids) {
+      writeFileSync(this.#fileOf(nodeId), propertiesText({ ...this.#settingsOf(nodeId), ...settings }))
     }
   }
 
+  #settingsOf(nodeId: number): Record<string, string> {
+    const { roles, metadataDirectory, hasDynamicVoters, format } = this.#layout
+    const role = roles[nodeId - 1] ?? ''
+    const names = LISTENERS.filter(name => role.includes(name === 'CONTROLLER' ? 'controller' : 'broker'))
+    const listeners = (ports: number[]) => names.map(name => `${name}://${this.#address(nodeId, name, ports)}`).join()
+    const voters = this.withRole('controller')
+    return {
+      'process.roles': role,
+      'node.id': String(nodeId),
+      ...(hasDynamicVoters || format?.includes('--standalone')
+        ? { 'controller.quorum.bootstrap.servers': voters.map(id => this.#address(id, 'CONTROLLER')).join() }
+        : { 'controller.quorum.voters': voters.map(id => `${id}@${this.#address(id, 'CONTROLLER')}`).join() }),
+      listeners: listeners(this.#ports),
+      'advertised.listeners': listeners(this.#advertised),
+      'controller.listener.names': 'CONTROLLER',
+      'inter.broker.listener.name': 'MAIN',
+      'listener.security.protocol.map': 'MAIN:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+      'sasl.enabled.mechanisms': 'SCRAM-SHA-256',
+      'listener.name.sasl.scram-sha-256.sasl.jaas.config':
+        'org.apache.kafka.common.security.scram.ScramLoginModule required;',
+      'log.dirs': this.directoriesOf(nodeId).join(),
+      ...(metadataDirectory ? { 'metadata.log.dir': join(this.folderOf(nodeId), metadataDirectory) } : {})
+    }
+  }
+
+  #address(nodeId: number, listener: string, ports = this.#advertised): string {
+    return `127.0.0.1:${ports[LISTENERS.length * (nodeId - 1) + LISTENERS.indexOf(listener)]}`
+  }
+
+  #fileOf(nodeId: number): string {
+    return join(this.#home, `${nodeId}.properties`)
+  }
+
+  async format(ids = this.ids): Promise<void> {
+    const { hasDynamicVoters, format = [] } = this.#layout
+    const voters = this.withRole('controller').map(
+      id => `${id}@${this.#address(id, 'CONTROLLER')}:${String(id).repeat(21)}A`
+    )
+    const kafka = async (...words: string[]): Promise<void> => {
+      const { code, stdout, stderr } = await run(this.#program, words, { env: this.#env, limitMs: 300_000 })
+      assert.equal(code, 0, stdout + stderr)
+    }
+    // The first call for a version of Kafka may download it, which two calls must not do at once.
+    await run(this.#program, ['kafka.Kafka'], { env: { ...this.#env, KAFKA_OPTS: '--dry-run' }, limitMs: 600_000 })
+    const words = ['kafka.tools.StorageTool', 'format', '-t', 'bW92ZWQtY2x1c3Rlci0wMQ', ...format]
+    if (hasDynamicVoters) words.push('--initial-controllers', voters.join())
+    await Promise.all(ids.map(nodeId => kafka(...words, '-c', this.#fileOf(nodeId))))
+  }
+
   async checkData(): Promise<void> {
-    for (const file of this.#files) {
-      const { stdout, stderr } = await run(process.execPath, [MOLDAU, 'check-data', file])
+    for (const nodeId of this.ids) {
+      const { stdout, stderr } = await run(process.execPath, [CLI, 'check-data', this.#fileOf(nodeId)])
       assert.match(stdout + stderr, /^moldau can start .*ACLs: [1-9]/)
     }
   }
 
-  /** Resolves when every broker answers and all replicas are in sync. */
-  async start(kind: 'kafka' | 'moldau'): Promise<void> {
-    this.#running = this.#files.map(file => {
-      const output = `${file}.${kind}.out`
-      const child =
-        kind === 'kafka'
-          ? launch(this.#program, ['kafka.Kafka', file], { env: this.#env, output })
-          : launch(process.execPath, [MOLDAU, 'start', file], { output })
-      return { child, ended: once(child, 'exit'), output }
-    })
+  /** Does not wait for the node. */
+  startNode(nodeId: number, program: Program): void {
+    const file = this.#fileOf(nodeId)
+    const output = `${file}.${program}.out`
+    const child =
+      program === 'kafka'
+        ? launch(this.#program, ['kafka.Kafka', file], { env: this.#env, output })
+        : launch(process.execPath, [CLI, 'start', file], { output })
+    this.#running.set(nodeId, { program, child, ended: once(child, 'exit'), output })
+  }
+
+  async endNode(nodeId: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const node = this.#running.get(nodeId)
+    if (node === undefined) return
+    this.#running.delete(nodeId)
+    end(node.child, signal)
+    await node.ended
+  }
+
+  /** Throws the last output of a node that has ended by itself. */
+  checkRunning(): void {
+    for (const [nodeId, { program, child, output }] of this.#running) {
+      if (child.exitCode === null && child.signalCode === null) continue
+      throw new Error(`${program} has ended on node ${nodeId}:\n${readFileSync(output, 'utf8').slice(-3000)}`)
+    }
+  }
+
+  /** Starts all nodes. Resolves when every broker answers and all replicas are in sync. */
+  async start(program: Program): Promise<void> {
+    for (const nodeId of this.ids) this.startNode(nodeId, program)
     for (const { address } of this.brokers) {
-      await until(`${kind} answers`, 120_000, async () => {
-        const failed = this.#running.find(({ child }) => child.exitCode !== null)
-        if (failed) throw new Error(readFileSync(failed.output, 'utf8').slice(-3000))
+      await until(`${program} answers`, 120_000, async () => {
+        this.checkRunning()
         return (await this.#isComplete(address)) || undefined
       })
     }
@@ -122,10 +215,8 @@ export class MovedNodes {
 
   /** Stops the nodes that are only controllers last, because brokers need them for an orderly stop. */
   async stop(): Promise<void> {
-    for (const isBroker of [true, false]) {
-      const nodes = this.#running.filter((_, index) => this.#layout.roles[index]?.includes('broker') === isBroker)
-      for (const { child } of nodes) end(child, 'SIGTERM')
-      await Promise.all(nodes.map(each => each.ended))
+    for (const ids of [this.withRole('broker'), this.ids]) {
+      await Promise.all(ids.map(nodeId => this.endNode(nodeId, 'SIGTERM')))
     }
   }
 }

@@ -1,4 +1,4 @@
-// The application that runs while a cluster is secured: a kafkajs producer with acks=all and a member of a group. It
+// The application that runs while a cluster is secured: kafkajs producers with acks=all and a member of a group. It
 // records events in the same way as the soak test's clients, but can also log in, which those clients cannot.
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Consumer, type Kafka, Partitioners, type Producer } from 'kafkajs'
@@ -9,7 +9,9 @@ const PAUSE_MS = 50
 export class Application {
   readonly #index: number
   readonly #notes: Notes
-  readonly #producer: Producer
+  /** One for each partition. A producer of kafkajs with concurrent sends can confuse two brokers when a connection ends,
+   *  and then sends nothing to one of them (docs/compatibility.md). */
+  readonly #producers: readonly Producer[]
   readonly #consumer: Consumer
   #producing: Promise<unknown> = Promise.resolve()
   #isProducing = true
@@ -20,7 +22,8 @@ export class Application {
     this.#index = index
     this.#notes = notes
     // A failed record is not sent again, so no record may be stored twice.
-    this.#producer = kafka.producer({ retry: { retries: 0 }, createPartitioner: Partitioners.DefaultPartitioner })
+    const options = { retry: { retries: 0 }, createPartitioner: Partitioners.DefaultPartitioner }
+    this.#producers = notes.acked.map(() => kafka.producer(options))
     this.#consumer = kafka.consumer({
       groupId: GROUP,
       sessionTimeout: 10_000,
@@ -33,8 +36,8 @@ export class Application {
 
   async start(): Promise<void> {
     const notes = this.#notes
-    await this.#producer.connect()
-    this.#producing = Promise.all(notes.acked.map((_, partition) => this.#produce(partition)))
+    await Promise.all(this.#producers.map(each => each.connect()))
+    this.#producing = Promise.all(this.#producers.map((each, partition) => this.#produce(each, partition)))
     this.#consumer.on(this.#consumer.events.CRASH, ({ payload }) => {
       if (!payload.restart && this.#isConsuming) notes.wrong.push(`the consumer has ended: ${payload.error.message}`)
     })
@@ -53,7 +56,7 @@ export class Application {
   async stopProducing(): Promise<void> {
     this.#isProducing = false
     await this.#producing
-    await this.#producer.disconnect()
+    await Promise.all(this.#producers.map(each => each.disconnect()))
   }
 
   async stop(): Promise<void> {
@@ -61,18 +64,18 @@ export class Application {
     await Promise.all([this.stopProducing(), this.#consumer.disconnect()])
   }
 
-  async #produce(partition: number): Promise<void> {
+  async #produce(producer: Producer, partition: number): Promise<void> {
     while (this.#isProducing) {
       const firstId = idOf(this.#index, this.#count++)
       try {
         const messages = [{ partition, value: String(firstId) }]
-        const [response] = await this.#producer.send({ topic: TOPIC, acks: -1, messages })
-        // kafkajs returns no response and no error if the partition has no leader.
+        const [response] = await producer.send({ topic: TOPIC, acks: -1, messages })
         if (response !== undefined) {
           this.#notes.ack(partition, { baseOffset: Number(response.baseOffset), firstId, count: 1 })
-        }
+        } else this.#notes.error(`partition ${partition}: no response`)
       } catch (error) {
         const { message } = error as Error
+        this.#notes.error(`partition ${partition}: ${message}`)
         if (/authoriz/i.test(message)) this.#notes.wrong.push(`the producer was refused: ${message}`)
       }
       await pause(PAUSE_MS)

@@ -126,7 +126,14 @@ export class Stage {
   async everyPartitionWorks(): Promise<void> {
     const { notes, silences } = this
     const sinceMs = performance.now()
-    await until(async () => silences.haveEndedSince(sinceMs), WAIT_LIMIT_MS, 'an acknowledgement in every partition')
+    await until(
+      async () => silences.haveEndedSince(sinceMs),
+      WAIT_LIMIT_MS,
+      'an acknowledgement in every partition'
+    ).catch(error => {
+      const counts = { acknowledged: notes.acked.map(each => each.length), errors: [...notes.errors] }
+      throw new Error(`${error.message}: ${JSON.stringify(counts)}`)
+    })
     const offsets = notes.acked.map(batches => batches.at(-1)?.baseOffset ?? 0)
     const isRead = async (): Promise<boolean> => {
       assert.deepEqual(notes.wrong, [])

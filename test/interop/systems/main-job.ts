@@ -299,6 +299,9 @@ async function localCluster(programs: Programs, checks: Checks): Promise<void> {
   await check('the next start has the records, and its brokers end when moldau dev is killed', async () => {
     dev = start()
     await dev.prints(/is ready: 3 brokers/)
+    const { topics } = await withAdmin(kafka, admin => admin.fetchTopicMetadata())
+    const sizes = new Set(topics.flatMap(topic => topic.partitions.map(each => each.isr.length)))
+    assert.deepEqual([...sizes], [3], 'all replicas are in sync when the cluster is called ready')
     assert.deepEqual(await valuesIn(kafka, 'orders', ORDERS.length), ORDERS)
     const status = await typeInto(dev, 'status', /node 3 .*pid \d+/)
     const pids = Array.from(status.matchAll(/pid (\d+)/g), ([, pid]) => Number(pid))

@@ -1,7 +1,8 @@
 // Runs the checks of main-job.ts with the Windows build of Node.js under Wine. Wine allows some file operations that
 // Windows refuses; the memory disk has Windows' rules for those.
 import { createHash } from 'node:crypto'
-import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cp } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import { cache } from '../frame/cache.ts'
@@ -33,7 +34,8 @@ export const wine: Suite = {
       const output = join(scratch, 'output')
       // Node.js for Windows cannot use a Unix pipe as standard input or output.
       const command = `wine "$0" ${JOB} </dev/null >"$1" 2>&1`
-      await run('sh', ['-c', command, node, output], { cwd: copyOfProgram(scratch, packages), env, limitMs: JOB_MS })
+      const cwd = await copyOfProgram(scratch, packages)
+      await run('sh', ['-c', command, node, output], { cwd, env, limitMs: JOB_MS })
       report(readFileSync(output, 'utf8'), checks)
     } finally {
       // Ends the server of this prefix and every Windows process that is left.
@@ -76,11 +78,11 @@ function preparePrefix(env: Record<string, string> & { WINEPREFIX: string }): Pr
 }
 
 /** Node.js looks for packages above the program's files, so these must be beside the packages for Windows. */
-function copyOfProgram(scratch: string, packages: string): string {
+async function copyOfProgram(scratch: string, packages: string): Promise<string> {
   const folder = join(scratch, 'moldau')
   const filter = (path: string): boolean => !/\.(map|d\.ts|test\.js)$/.test(path)
   for (const name of ['build', 'package.json'])
-    cpSync(join(CLONE, name), join(folder, name), { recursive: true, filter })
+    await cp(join(CLONE, name), join(folder, name), { recursive: true, filter })
   symlinkSync(packages, join(folder, 'node_modules'))
   return folder
 }

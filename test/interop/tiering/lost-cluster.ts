@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
 import { previewRestore } from '../../../clients/admin/store/restore.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
@@ -11,12 +11,11 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { end, launch, run } from '../../../scripts/kafka/process.ts'
 import { optionsOf, QUICK } from '../../broker/backup/fixture.ts'
 import { TransactionalLoad, UNDER_LOAD } from '../../broker/backup/transactional-load.ts'
+import { CLI } from '../../harness/processes.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
 import { S3Server } from './s3-servers.ts'
-
-const MOLDAU = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
 
 export async function loseAndRestore(folder: string): Promise<void> {
   const server = await S3Server.start('minio', join(folder, 'store'))
@@ -40,7 +39,7 @@ export async function loseAndRestore(folder: string): Promise<void> {
     rmSync(join(folder, 'old'), { recursive: true })
 
     const { cluster, remote } = await start('new')
-    const words = [MOLDAU, 'restore', '--from', url, '--take-over', '-o', 'json', '-b', cluster.bootstrap]
+    const words = [CLI, 'restore', '--from', url, '--take-over', '-o', 'json', '-b', cluster.bootstrap]
     const preview = (await previewRestore(remote, optionsOf({ url }))) as RestoreReport
     const first = launch(process.execPath, words)
     const hasEnded = once(first, 'exit')

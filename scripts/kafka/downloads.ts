@@ -1,0 +1,45 @@
+// Programs of Apache Kafka that Maven downloads once, into the cache of the interop tests.
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { run, which } from './process.ts'
+
+export const cache = process.env.MOLDAU_INTEROP_CACHE ?? join(homedir(), '.cache', 'moldau-interop')
+
+/** Each program gets a folder with these artifacts and all that they need. */
+const JAVA_PROGRAMS = {
+  connect: [
+    ...['runtime', 'json', 'file', 'mirror'].map(name => `org.apache.kafka:connect-${name}:4.3.1`),
+    ...['core', 'slf4j-impl'].map(name => `org.apache.logging.log4j:log4j-${name}:2.25.4`)
+  ],
+  'kafka-2.8': ['org.apache.kafka:kafka_2.13:2.8.2', 'org.slf4j:slf4j-simple:1.7.30'],
+  'kafka-3.6': ['org.apache.kafka:kafka_2.13:3.6.2', 'org.slf4j:slf4j-simple:1.7.36']
+}
+export type JavaProgram = keyof typeof JAVA_PROGRAMS
+export const JAVA_PROGRAM_NAMES = Object.keys(JAVA_PROGRAMS) as JavaProgram[]
+
+const javaFolder = (name: JavaProgram): string =>
+  join(cache, `${name}-${createHash('sha256').update(String(JAVA_PROGRAMS[name])).digest('hex').slice(0, 12)}`)
+
+/** The class path of a program, or undefined if it has not been downloaded. */
+export function classPathOf(name: JavaProgram): string[] | undefined {
+  return existsSync(join(javaFolder(name), 'installed')) ? [join(javaFolder(name), '*')] : undefined
+}
+
+/** Does nothing if the program is there, or if Maven is missing. Prints the reason of a failure. */
+export async function downloadProgram(name: JavaProgram): Promise<void> {
+  if (classPathOf(name) !== undefined || which('mvn') === undefined) return
+  const cwd = javaFolder(name)
+  console.error(`# downloading ${cwd}`)
+  const coordinates = (artifact: string): string =>
+    artifact.replace(/(.*):(.*):(.*)/, '<groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version>')
+  const dependencies = JAVA_PROGRAMS[name].map(each => `<dependency>${coordinates(each)}</dependency>`).join('')
+  const project = `<modelVersion>4.0.0</modelVersion>${coordinates('moldau:interop:1')}`
+  mkdirSync(cwd, { recursive: true })
+  writeFileSync(join(cwd, 'pom.xml'), `<project>${project}<dependencies>${dependencies}</dependencies></project>`)
+  const words = ['-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=.']
+  const { code, stdout } = await run('mvn', words, { cwd, limitMs: 1_800_000 })
+  if (code === 0) writeFileSync(join(cwd, 'installed'), '')
+  else console.error(`# mvn: status ${code}\n${stdout.slice(-4000)}`)
+}
