@@ -81,6 +81,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has completed no back-up for {{ $value | humanizeDuration }}. moldau doctor has the cause."
+      - alert: MoldauMirrorStopped
+        expr: sum by (job, namespace, mirror) (moldau_mirror_partitions{state="stopped"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} partitions of mirror {{ $labels.mirror }} have stopped. moldau mirror status has the remedy."
+      - alert: MoldauMirrorBehind
+        expr: max by (job, namespace, mirror) (moldau_mirror_lag_seconds) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source. moldau mirror status has the cause.
+      - alert: MoldauMirrorIncomplete
+        expr: max by (job, namespace, mirror) (moldau_mirror_round_failing) > 0 or max by (job, namespace, mirror) (moldau_mirror_obstacles) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Topics or offsets of groups do not follow the source of mirror {{ $labels.mirror }}. moldau mirror status has the cause.
       - alert: MoldauBusy
         expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.1
         for: 10m
