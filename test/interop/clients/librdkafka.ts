@@ -1,6 +1,6 @@
 // Runs librdkafka's own tests, each in a process of its own. librdkafka-allow.txt lists them. Their quick mode (-Q) is
 // not used, because it skips tests and reports them as passed.
-import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts'
 import { kafkaJars } from '../../../scripts/kafka/java-program.ts'
@@ -8,6 +8,7 @@ import { type Outcome, run } from '../../../scripts/kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
 import { librdkafkaTests } from '../frame/cache.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
+import { serveToolScripts } from '../frame/tool-scripts.ts'
 
 interface Entry {
   number: string
@@ -132,9 +133,24 @@ async function runAll(target: Target, checks: Checks, pass: Pass): Promise<void>
   if (!existsSync(join(librdkafkaTests, 'test-runner'))) {
     return checks.skip('all', `librdkafka's tests are not built in ${librdkafkaTests}: npm run interop -- --build`)
   }
-  const environment = { ...(await prepare(target)), ...PASSES[pass] }
   const entries = entriesOf(pass, target).filter(entry => checks.wants(entry.title))
   if (entries.length === 0) return checks.skip('all', 'the options select no test of this suite')
+  const environment = { ...(await prepare(target)), ...PASSES[pass] }
+  const { tools } = target
+  const close = tools && (await serveToolScripts(tools, join(kafkaPath(target), 'bin'), ['kafka-topics', 'kafka-acls']))
+  try {
+    await runEntries(entries, target, environment, checks)
+  } finally {
+    close?.()
+  }
+}
+
+async function runEntries(
+  entries: readonly Entry[],
+  target: Target,
+  environment: Record<string, string>,
+  checks: Checks
+): Promise<void> {
   // The tests spend most of their time waiting, so several of them run at the same time. The tests that are marked
   // `alone` must run on their own.
   const together = entries.filter(entry => !entry.flags.includes('alone'))
@@ -155,10 +171,13 @@ async function runAll(target: Target, checks: Checks, pass: Pass): Promise<void>
   }
 }
 
-/** Prepares the environment of the tests, and the scripts that some of them call. */
+/** The folder that the tests take for an installation of Kafka. */
+const kafkaPath = (target: Target): string => join(target.scratch, 'kafka')
+
+/** Prepares the environment of the tests, and what those with Java programs need. */
 async function prepare(target: Target): Promise<Record<string, string>> {
   const conf = join(target.scratch, 'test.conf')
-  const shim = join(target.scratch, 'kafka')
+  const shim = kafkaPath(target)
   writeFileSync(conf, `bootstrap.servers=${target.bootstrap}\n`)
   const common = {
     LD_LIBRARY_PATH: '../src:../src-cpp',
@@ -169,11 +188,6 @@ async function prepare(target: Target): Promise<Record<string, string>> {
   }
   if (target.tools === undefined) return common
   mkdirSync(join(shim, 'bin'), { recursive: true })
-  for (const tool of ['kafka-topics', 'kafka-acls']) {
-    const script = join(shim, 'bin', `${tool}.sh`)
-    writeFileSync(script, `#!/bin/sh\nKAFKA_OPTS='${SHORT_LIVED_JVM}' exec ${target.tools.program} ${tool} "$@"\n`)
-    chmodSync(script, 0o755)
-  }
   // The tests compile their Java programs against libs/, and put the folder of the classes into CLASSPATH.
   const libs = join(shim, 'libs')
   mkdirSync(libs)
