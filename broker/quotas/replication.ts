@@ -43,6 +43,14 @@ export class ByteLimit {
     return bytes
   }
 
+  /** Like `reserve`, but takes all that the rate allows now, so that a slow round trip does not lower the rate. */
+  reserveAll(wanted: number): number {
+    if (!Number.isFinite(this.perSecond)) return wanted
+    let bytes = 0
+    for (let more = 1; more > 0 && bytes < wanted; bytes += more) more = this.reserve(wanted - bytes)
+    return bytes
+  }
+
   /** Resolves when the rate has allowed these bytes. `rateNow` is asked between the waits, and ends them by throwing. */
   async pace(
     bytes: number,

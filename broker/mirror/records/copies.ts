@@ -140,6 +140,7 @@ export class Copies {
       topic?.partitions[index]?.partitionIndex === index
         ? topic.partitions[index]
         : topic?.partitions.find(each => each.partitionIndex === index)
+    if (found) copy.sawEpoch(found.leaderEpoch)
     if (found && copy.isOutdated(found.leaderEpoch)) return
     const address = found && source.brokers.get(found.leaderId)
     copy.isDeleted = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

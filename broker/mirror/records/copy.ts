@@ -137,12 +137,15 @@ export class PartitionCopy {
     this.#step({ kind: 'interrupted' })
   }
 
+  /** The source's metadata has named this leader epoch. */
+  sawEpoch(sourceEpoch: LeaderEpoch): void {
+    if (sourceEpoch >= this.sourceEpoch) this.#epochSeenMs = this.#owner.clock.monotonicMs()
+  }
+
   /** Whether this epoch comes from a broker with old metadata. Its leader could miss records, and look quiet. A lower epoch
    *  that lasts is that of a source that was restored. */
   isOutdated(sourceEpoch: LeaderEpoch): boolean {
-    const nowMs = this.#owner.clock.monotonicMs()
-    if (sourceEpoch >= this.sourceEpoch) this.#epochSeenMs = nowMs
-    return nowMs - this.#epochSeenMs < OUTDATED_MS && sourceEpoch < this.sourceEpoch
+    return sourceEpoch < this.sourceEpoch && this.#owner.clock.monotonicMs() - this.#epochSeenMs < OUTDATED_MS
   }
 
   /** The source's partition has another leader or epoch. */

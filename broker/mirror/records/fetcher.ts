@@ -109,18 +109,9 @@ export class Fetcher {
     return pauseMs
   }
 
-  /** All that the rate allows now, so that a slow round trip does not lower it. */
-  #reserve(): number {
-    if (!Number.isFinite(this.#limit.perSecond)) return this.#bytesMax
-    let bytes = 0
-    for (let more = 1; more > 0 && bytes < this.#bytesMax; bytes += more)
-      more = this.#limit.reserve(this.#bytesMax - bytes)
-    return bytes
-  }
-
   async #fetch(copies: readonly PartitionCopy[], maxWaitMs: number): Promise<number> {
     const { clock } = this.#o
-    const maxBytes = this.#reserve()
+    const maxBytes = this.#limit.reserveAll(this.#bytesMax)
     if (maxBytes === 0) return Math.max(1, this.#limit.waitMs)
     const turns = new Map(copies.map(copy => [copy, copy.turn]))
     const byTopic = grouped(copies, copy => copy.partition.topicPartition.topic)
