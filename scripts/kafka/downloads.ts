@@ -1,4 +1,4 @@
-// Programs of Apache Kafka that Maven downloads once, into the cache of the interop tests.
+// Java programs and libraries that Maven downloads once, into the cache of the interop tests.
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -14,8 +14,18 @@ const JAVA_PROGRAMS = {
     ...['core', 'slf4j-impl'].map(name => `org.apache.logging.log4j:log4j-${name}:2.25.4`)
   ],
   'kafka-2.8': ['org.apache.kafka:kafka_2.13:2.8.2', 'org.slf4j:slf4j-simple:1.7.30'],
-  'kafka-3.6': ['org.apache.kafka:kafka_2.13:3.6.2', 'org.slf4j:slf4j-simple:1.7.36']
+  'kafka-3.6': ['org.apache.kafka:kafka_2.13:3.6.2', 'org.slf4j:slf4j-simple:1.7.36'],
+  streams: ['org.apache.kafka:kafka-streams:4.4.0', 'org.rocksdb:rocksdbjni:10.1.3'],
+  avro: [
+    'org.apache.avro:avro:1.12.2',
+    'com.fasterxml.jackson.core:jackson-annotations:2.22',
+    ...['core', 'databind'].map(name => `com.fasterxml.jackson.core:jackson-${name}:2.22.0`),
+    'org.slf4j:slf4j-api:1.7.36'
+  ]
 }
+/** These get only the named artifacts. Kafka Streams runs with the libraries of Kafka's tools, and Avro only parses. */
+const WITHOUT_DEPENDENCIES: readonly JavaProgram[] = ['streams', 'avro']
+const NO_DEPENDENCIES = '<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>'
 export type JavaProgram = keyof typeof JAVA_PROGRAMS
 export const JAVA_PROGRAM_NAMES = Object.keys(JAVA_PROGRAMS) as JavaProgram[]
 
@@ -34,7 +44,10 @@ export async function downloadProgram(name: JavaProgram): Promise<void> {
   console.error(`# downloading ${cwd}`)
   const coordinates = (artifact: string): string =>
     artifact.replace(/(.*):(.*):(.*)/, '<groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version>')
-  const dependencies = JAVA_PROGRAMS[name].map(each => `<dependency>${coordinates(each)}</dependency>`).join('')
+  const exclusions = WITHOUT_DEPENDENCIES.includes(name) ? NO_DEPENDENCIES : ''
+  const dependencies = JAVA_PROGRAMS[name]
+    .map(each => `<dependency>${coordinates(each)}${exclusions}</dependency>`)
+    .join('')
   const project = `<modelVersion>4.0.0</modelVersion>${coordinates('moldau:interop:1')}`
   mkdirSync(cwd, { recursive: true })
   writeFileSync(join(cwd, 'pom.xml'), `<project>${project}<dependencies>${dependencies}</dependencies></project>`)

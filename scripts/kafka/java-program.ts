@@ -18,13 +18,23 @@ export function kafkaJars({ program }: Pick<Tools, 'program'>): Promise<string[]
   return jars
 }
 
-/** The output goes to the file `output`, or to pipes. */
+const sourceOf = (name: string): string => resolve(`test/interop/programs/${name}.java`)
+
+/** Compiles a program into the folder `classes`, which saves two seconds of processor time at each of its starts. */
+export async function compileJava(name: string, classPath: string[], classes: string): Promise<void> {
+  const flags = SHORT_LIVED_JVM.split(' ').map(flag => `-J${flag}`)
+  const words = [...flags, '-proc:none', '-cp', classPath.join(delimiter), '-d', classes, sourceOf(name)]
+  const { code, stderr } = await run('javac', words, { limitMs: 300_000 })
+  if (code !== 0) throw new Error(`javac: ${stderr}`)
+}
+
+/** Starts the program from its source, or from the folder `classes` of `compileJava`. The output goes to the file `output`, or to pipes. */
 export function launchJava(
   name: string,
   classPath: string[],
   args: string[],
-  options: { output?: string } = {}
+  { classes, ...options }: { classes?: string; output?: string } = {}
 ): ChildProcess {
-  const flags = [...SHORT_LIVED_JVM.split(' '), '-cp', classPath.join(delimiter)]
-  return launch('java', [...flags, resolve(`test/interop/programs/${name}.java`), ...args], options)
+  const [paths, main] = classes === undefined ? [classPath, sourceOf(name)] : [[classes, ...classPath], name]
+  return launch('java', [...SHORT_LIVED_JVM.split(' '), '-cp', paths.join(delimiter), main, ...args], options)
 }

@@ -38,8 +38,10 @@ const mainClasses = {
   'kafka-verifiable-producer': 'org.apache.kafka.tools.VerifiableProducer'
 } as const
 
-/** Flags for a JVM that runs too briefly to gain from the optimizing compiler. They halve the time of a start. */
-export const SHORT_LIVED_JVM = '-Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+/** Flags for a JVM that runs too briefly to gain from the optimizing compiler, and whose classes need no
+ *  verification. They halve the time of a start. */
+export const SHORT_LIVED_JVM =
+  '-Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote'
 
 const ownPrograms = ['ToolServer', 'VerifiableConsumers'] as const
 

@@ -124,38 +124,54 @@ const suites: Suite[] = [
   nodeRdkafka
 ]
 
-/** Suites that the fast run executes beside each other, `atOnce` at a time and in this order: the longest first. All
- *  other suites run alone, because they keep two cores busy or compare what happens within a time. */
-const OVERLAPPING: readonly { atOnce: number; suites: Suite[] }[] = [
-  // These leave one of two cores unused for much of their time, and the fast run asserts none of their times.
-  {
-    atOnce: 2,
-    suites: [
-      ...[manual, chart, wine, streams, testKit, move, tiering, moveIn, container, securing, javaGroups, upgrade],
-      ...[upgradeFromFirst, schemas, commands, groupProtocolsThree, transactions, javaTools, security, runningGroups],
-      ...[groupProtocols, mirrorMaker, javaCluster, connect, avroJava, compression, alerts, protoc, python, replicas],
-      ...[voters, javaFiles, javaTransactions]
-    ]
-  },
+/** Suites that run `atOnce` at a time and in this order: the longest first. */
+interface Queue {
+  atOnce: number
+  suites: Suite[]
+}
+
+/** The stages of the fast run, each with the queues that run beside each other. All other suites run alone, because they
+ *  keep two cores busy or compare what happens within a time. */
+const OVERLAPPING: readonly (readonly Queue[])[] = [
+  [
+    // These leave one of two cores unused for much of their time, and the fast run asserts none of their times.
+    {
+      atOnce: 2,
+      suites: [
+        ...[manual, chart, wine, streams, testKit, move, tiering, moveIn, container, securing, javaGroups, upgrade],
+        ...[upgradeFromFirst, schemas, commands, groupProtocolsThree, transactions, javaTools, security],
+        ...[runningGroups, groupProtocols, mirrorMaker, javaCluster, connect, avroJava, compression, alerts, protoc],
+        ...[python, replicas, voters, javaFiles, javaTransactions]
+      ]
+    },
+    // These sleep for minutes, and need almost no processor time.
+    {
+      atOnce: 1,
+      suites: [
+        librdkafkaAcls,
+        librdkafkaConsumerAcls,
+        librdkafkaThreeNoAutoCreate,
+        librdkafkaNoAutoCreate,
+        librdkafkaProducerAcls
+      ]
+    }
+  ],
   // These mostly wait for the timers of their clients.
-  {
-    atOnce: 5,
-    suites: [
-      librdkafkaAcls,
-      librdkafkaConsumerAcls,
-      librdkafka,
-      librdkafkaConsumer,
-      nodeRdkafka,
-      librdkafkaShare,
-      queueClient,
-      librdkafkaThreeNoAutoCreate,
-      librdkafkaNoAutoCreate,
-      kafkajs,
-      librdkafkaThree,
-      librdkafkaProducerAcls,
-      kcat
-    ]
-  }
+  [
+    {
+      atOnce: 5,
+      suites: [
+        librdkafka,
+        librdkafkaConsumer,
+        nodeRdkafka,
+        librdkafkaShare,
+        queueClient,
+        kafkajs,
+        librdkafkaThree,
+        kcat
+      ]
+    }
+  ]
 ]
 
 interface Options {
@@ -260,13 +276,14 @@ export async function interop(): Promise<number> {
     }
     tools?.stop()
   }
+  const lanesOf = ({ atOnce, suites }: Queue): Promise<void>[] => {
+    const queue = suites.filter(suite => chosen.includes(suite))
+    return Array.from({ length: atOnce }, () => lane(queue))
+  }
   const overlapping = options.fast === true && kind.kind === 'moldau' ? OVERLAPPING : []
   try {
-    await lane(chosen.filter(suite => !overlapping.some(each => each.suites.includes(suite))))
-    for (const each of overlapping) {
-      const queue = each.suites.filter(suite => chosen.includes(suite))
-      await Promise.all(Array.from({ length: each.atOnce }, () => lane(queue)))
-    }
+    await lane(chosen.filter(suite => !overlapping.flat().some(each => each.suites.includes(suite))))
+    for (const stage of overlapping) await Promise.all(stage.flatMap(lanesOf))
   } finally {
     endAll()
   }

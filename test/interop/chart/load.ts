@@ -7,7 +7,7 @@ import { type Release, WAIT_MS } from './release.ts'
 
 export const PARTITIONS = 6
 const BATCH = 10
-const PAUSE_MS = 10
+const PAUSE_MS = 25
 
 export function kafkaWith(config: KafkaConfig): Kafka {
   return new Kafka({
@@ -80,7 +80,7 @@ export class Load {
     const admin = this.#kafka.admin()
     try {
       await admin.connect()
-      for (; !this.#isStopped; await pause(5 * PAUSE_MS)) {
+      for (; !this.#isStopped; await pause(2 * PAUSE_MS)) {
         const { topics } = await admin.fetchTopicMetadata({ topics: ['orders'] })
         this.fewestInSync = Math.min(this.fewestInSync, ...topics[0]!.partitions.map(each => each.isr.length))
       }

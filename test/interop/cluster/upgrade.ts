@@ -4,7 +4,6 @@
 // transaction.version. Release 0.1.0 has no transactions; with later ones they work while the versions are mixed.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { connect } from '../../../clients/connection.ts'
 import { LocalCluster, until } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
@@ -13,6 +12,7 @@ import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
+import { CLI } from '../../harness/processes.ts'
 import { programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
@@ -70,12 +70,11 @@ async function setUp(directory: string, release: Release): Promise<Stage> {
   const onFailed = (nodeId: number, reason: string): void => {
     notes.wrong.push(`node ${nodeId} ended by itself: ${reason}`)
   }
-  const program = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
   return {
     release,
     layout,
     released: new LocalCluster({ nodes: layout, command: [process.execPath, programOf(RELEASES[release])], onFailed }),
-    current: new LocalCluster({ nodes: layout, command: [process.execPath, program], onFailed }),
+    current: new LocalCluster({ nodes: layout, command: [process.execPath, CLI], onFailed }),
     notes,
     silences: new Silences(notes, PARTITIONS)
   }

@@ -9,6 +9,10 @@ import { run } from '../../../scripts/kafka/process.ts'
 
 export { cache }
 
+const { NODE_EXTRA_CA_CERTS } = process.env
+/** The environment of npm, whose registry may need the certificates that main.ts takes from all other processes. */
+export const FOR_DOWNLOADS: Record<string, string> = NODE_EXTRA_CA_CERTS === undefined ? {} : { NODE_EXTRA_CA_CERTS }
+
 /** The tests of librdkafka. The npm package of its JavaScript client contains them. */
 export const librdkafkaTests = join(cache, 'rdk/node_modules/@confluentinc/kafka-javascript/deps/librdkafka/tests')
 
@@ -33,24 +37,6 @@ export type Release = keyof typeof RELEASES
 const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 const repository = resolve(import.meta.dirname, '../../../..')
-
-/** The libraries that Kafka Streams needs in addition to those of Kafka's tools. */
-const STREAMS_ARTIFACTS = ['org.apache.kafka:kafka-streams:4.4.0', 'org.rocksdb:rocksdbjni:10.1.3']
-const streamsFolder = join(cache, 'streams')
-const jarOf = (folder: string, artifact: string): string =>
-  join(folder, `${artifact.split(':').slice(1).join('-')}.jar`)
-export const streamsJars: string[] = STREAMS_ARTIFACTS.map(each => jarOf(streamsFolder, each))
-
-/** Avro's Java library, and what it needs to parse schemas. */
-const AVRO_ARTIFACTS = [
-  'org.apache.avro:avro:1.12.2',
-  'com.fasterxml.jackson.core:jackson-annotations:2.22',
-  'com.fasterxml.jackson.core:jackson-core:2.22.0',
-  'com.fasterxml.jackson.core:jackson-databind:2.22.0',
-  'org.slf4j:slf4j-api:1.7.36'
-]
-const avroFolder = join(cache, 'avro')
-export const avroJars: string[] = AVRO_ARTIFACTS.map(each => jarOf(avroFolder, each))
 
 /** The clients of schema registries. Version 4 of the one for kafkajs needs Node.js 22. */
 const SCHEMA_CLIENTS = {
@@ -108,13 +94,17 @@ const nativeSteps: Step[] = [
   }
 ]
 
+/** Two thirds of the packages of a release come with these. */
+const NOT_FOR_BUILDS = ['tap', '@biomejs/biome', 'fast-check', 'playwright-core']
+
 const steps: Step[] = [
   ...Object.values(RELEASES).map(commit => ({
     done: programOf(commit),
     folder: folderOf(commit),
     command:
       `git -C '${repository}' archive ${commit} | tar -x` +
-      ` && sed -i.orig 's/"compilerOptions": {/& "noCheck": true,/' tsconfig.json` +
+      ` && sed -i.orig -e 's/"compilerOptions": {/& "noCheck": true,/' -e 's/ "test",//' tsconfig.json` +
+      ` && npm pkg delete ${NOT_FOR_BUILDS.map(name => `devDependencies.${name}`).join(' ')}` +
       ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
   })),
   {
@@ -125,14 +115,14 @@ const steps: Step[] = [
   {
     done: schemaClients.pip,
     folder: dirname(schemaClients.pip),
-    command: `python3 -m venv . && bin/pip install -q '${SCHEMA_CLIENTS.pip}' && touch installed`
+    command: `python3 -m venv . && bin/pip install -q --no-compile '${SCHEMA_CLIENTS.pip}' && touch installed`
   },
   {
     done: schemaClients.go,
     folder: dirname(schemaClients.go),
     command:
       `rm -f go.mod && cp '${goSource}' . && go mod init schemas && go get ${SCHEMA_CLIENTS.go}` +
-      " && go build -mod=mod -gcflags='all=-N -l' -o schemas"
+      " && go build -mod=mod -gcflags='all=-N -l -dwarf=false' -o schemas"
   },
   {
     done: join(testRunners, 'node_modules/.package-lock.json'),
@@ -143,22 +133,14 @@ const steps: Step[] = [
   }
 ]
 
-/** These run one after the other, because they share Maven's local repository. */
-const mavenSteps: Step[] = [download(streamsFolder, STREAMS_ARTIFACTS), download(avroFolder, AVRO_ARTIFACTS)]
-
-function download(folder: string, artifacts: readonly string[]): Step {
-  const commands = artifacts.map(each => `mvn -q -B dependency:copy -Dartifact=${each} -DoutputDirectory=. >&2`)
-  return { done: jarOf(folder, artifacts.at(-1) as string), folder, command: commands.join(' && ') }
-}
-
 /** Builds what is missing. If a step fails, the reason is printed here, and the suite that needs the result is
  *  skipped. */
 export async function buildSuites(): Promise<void> {
   const inTurn = async (some: readonly Step[]): Promise<void> => {
     for (const step of some) await build(step)
   }
+  // One after the other, because they share Maven's local repository.
   const withMaven = async (): Promise<void> => {
-    await inTurn(mavenSteps)
     for (const name of JAVA_PROGRAM_NAMES) await downloadProgram(name)
   }
   await Promise.all([withMaven(), inTurn(nativeSteps), ...steps.map(build)])
@@ -168,6 +150,6 @@ async function build({ done, folder, command }: Step): Promise<void> {
   if (existsSync(done)) return
   console.log(`# building ${done}`)
   mkdirSync(folder, { recursive: true })
-  const outcome = await run('sh', ['-c', command], { cwd: folder, limitMs: 1_800_000 })
+  const outcome = await run('sh', ['-c', command], { cwd: folder, env: FOR_DOWNLOADS, limitMs: 1_800_000 })
   if (!existsSync(done)) console.log(`# ${command}: status ${outcome.code}\n${outcome.stderr.slice(-4000)}`)
 }

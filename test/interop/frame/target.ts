@@ -4,10 +4,11 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { CONTROLLER_STEP, reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { end, launch, run } from '../../../scripts/kafka/process.ts'
+import { CLI } from '../../harness/processes.ts'
 import { Links } from './links.ts'
 import { type Node, until } from './suite.ts'
 
@@ -73,11 +74,9 @@ class MoldauNode implements Node {
 
   /** Resolves when the process reports that it is ready. */
   async start(): Promise<void> {
-    // The program that `npm start` runs.
-    const cli = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
     // The file may already contain the output of an earlier start, which is ignored.
     const before = existsSync(this.#output) ? readFileSync(this.#output, 'utf8').length : 0
-    const broker = launch(process.execPath, [cli, 'start', this.#file, ...this.#sets], { output: this.#output })
+    const broker = launch(process.execPath, [CLI, 'start', this.#file, ...this.#sets], { output: this.#output })
     this.#process = broker
     this.#ended = once(broker, 'exit')
     await until('moldau is ready', 30_000, () => {
@@ -150,7 +149,7 @@ async function startMoldau(
 }
 
 /** A broker of a suite runs too briefly to gain from the optimizing compiler. */
-const KAFKA_ENV = { KAFKA_HEAP: '1g', JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' }
+export const KAFKA_ENV = { KAFKA_HEAP: '1g', JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' }
 
 async function startKafka(
   program: string,

@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
-import { kafkaJars, launchJava } from '../../../scripts/kafka/java-program.ts'
+import { classPathOf } from '../../../scripts/kafka/downloads.ts'
+import { compileJava, kafkaJars, launchJava } from '../../../scripts/kafka/java-program.ts'
 import { end, onLines } from '../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
-import { streamsJars } from '../frame/cache.ts'
 import { createTopics, sendToEach } from '../frame/cluster-requests.ts'
 import { send } from '../frame/kafkajs-client.ts'
 import { type Suite, type Target, until } from '../frame/suite.ts'
@@ -44,6 +44,11 @@ const WORDS: string[] = PARTS.flat().flatMap(line => line.split(' '))
 /** The counts that were written for each word, in their order. */
 type Output = Record<string, number[]>
 
+interface Program {
+  classPath: string[]
+  classes: string
+}
+
 export const streams: Suite = {
   name: 'streams',
   settings,
@@ -51,14 +56,19 @@ export const streams: Suite = {
   async run(target, checks) {
     const { tools } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (!streamsJars.every(existsSync))
-      return checks.skip('all', 'Kafka Streams is missing: npm run interop -- --build')
+    const jars = classPathOf('streams')
+    if (jars === undefined) return checks.skip('all', 'Kafka Streams is missing: npm run interop -- --build')
+    const program = { classPath: [...(await kafkaJars(tools)), ...jars], classes: join(target.scratch, 'classes') }
+    await compileJava('WordCount', program.classPath, program.classes)
     const expected: Output = {}
     for (const word of WORDS) append(expected, word, (expected[word]?.length ?? 0) + 1)
     const checkBoth = async (where: string, on: Target): Promise<void> => {
       for (const protocol of PROTOCOLS) {
         const count = async () =>
-          assert.deepEqual(await countWords({ ...on, tag: `${on.tag}-${protocol}` }, tools, protocol), expected)
+          assert.deepEqual(
+            await countWords({ ...on, tag: `${on.tag}-${protocol}` }, tools, program, protocol),
+            expected
+          )
         await checks.check(titleOf(where, protocol), count, { limitMs: 600_000 })
       }
     }
@@ -81,14 +91,18 @@ function append(output: Output, word: string, count: number): void {
   output[word].push(count)
 }
 
-async function countWords(target: Target, tools: Tools, protocol: Protocol): Promise<Output> {
+async function countWords(
+  target: Target,
+  tools: Tools,
+  { classPath, classes }: Program,
+  protocol: Protocol
+): Promise<Output> {
   const { bootstrap, nodes, scratch, tag } = target
   const topic = `${tag}-counts`
   await createTopics(bootstrap, [`${tag}-lines`, topic], PARTITIONS)
-  const classPath = [...(await kafkaJars(tools)), ...streamsJars]
   const store = join(scratch, protocol)
   const launch = (folder: string, setting: string): ChildProcess =>
-    launchJava('WordCount', classPath, [bootstrap, tag, folder, setting], { output: `${folder}.out` })
+    launchJava('WordCount', classPath, [bootstrap, tag, folder, setting], { classes, output: `${folder}.out` })
   // With the classic protocol the application is a static member, so after a kill it can rejoin without waiting for the
   // old session to expire.
   const start = (): ChildProcess =>

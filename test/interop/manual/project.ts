@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
+import { FOR_DOWNLOADS } from '../frame/cache.ts'
+import { packedFile } from '../frame/packed.ts'
 import type { Checks } from '../frame/suite.ts'
 import { blocksOf, CLONE, commandsOf } from './blocks.ts'
 
@@ -17,7 +19,12 @@ export async function checkInstallation(scratch: string, checks: Checks): Promis
   const shell = async (folder: string, command: string): Promise<void> => {
     const cwd = join(scratch, folder)
     mkdirSync(cwd, { recursive: true })
-    const env = { URL: `file://${CLONE}`, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
+    const env = {
+      ...FOR_DOWNLOADS,
+      URL: `file://${CLONE}`,
+      npm_config_prefer_offline: 'true',
+      npm_config_audit: 'false'
+    }
     const { code, stdout, stderr } = await run('bash', ['-ec', command], { cwd, env, ...LONG })
     assert.equal(code, 0, `${command}\n${stdout}${stderr}`)
   }
@@ -30,7 +37,7 @@ export async function checkInstallation(scratch: string, checks: Checks): Promis
   await checks.check(
     'a project installs the packed file, with the pages that its README links to',
     async () => {
-      await shell('moldau', `npm pack --silent '${CLONE}'`)
+      await shell('moldau', `cp '${await packedFile(scratch)}' .`)
       await install('from-file', fromFile)
     },
     LONG

@@ -11,8 +11,6 @@ import { CLI } from '../../harness/processes.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 
-/** A broker loads many classes, and starts sooner if they are not verified. */
-const JVM_OPTIONS = `${SHORT_LIVED_JVM} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote`
 const LISTENERS = ['MAIN', 'SASL', 'CONTROLLER']
 
 export type Program = 'kafka' | 'moldau'
@@ -61,7 +59,7 @@ export class MovedNodes {
     this.#program = program
     this.#home = home
     this.#layout = layout
-    this.#env = { KAFKA_VERSION: layout.kafkaVersion, KAFKA_OPTS: JVM_OPTIONS }
+    this.#env = { KAFKA_VERSION: layout.kafkaVersion, KAFKA_OPTS: SHORT_LIVED_JVM }
   }
 
   get brokers(): { readonly nodeId: number; readonly address: string; readonly saslAddress: string }[] {

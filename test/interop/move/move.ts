@@ -10,7 +10,7 @@ import { run } from '../../../scripts/kafka/process.ts'
 import { kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import type { Suite, Target } from '../frame/suite.ts'
 import { until } from '../frame/suite.ts'
-import { type RunningBroker, startBroker } from '../frame/target.ts'
+import { KAFKA_ENV, type RunningBroker, startBroker } from '../frame/target.ts'
 import { noTools } from '../java/tools.ts'
 import { MovedGroups } from './move-groups.ts'
 import { MovedTransactions } from './move-transactions.ts'
@@ -140,7 +140,7 @@ async function describe(client: Kafka, end: number): Promise<void> {
 
 /** Uses the settings file of Kafka's earlier start. */
 async function expectRefusal(program: string, home: string): Promise<void> {
-  const ended = await run(program, ['kafka.Kafka', join(home, 'kafka', '1.properties')])
+  const ended = await run(program, ['kafka.Kafka', join(home, 'kafka', '1.properties')], { env: KAFKA_ENV })
   assert.equal(ended.code, 1)
   assert.match(
     ended.stdout + ended.stderr,
@@ -156,7 +156,7 @@ async function startKafkaOn(program: string, home: string): Promise<RunningBroke
   const more = Object.entries(settings).map(([key, value]) => `${key}=${value}\n`)
   writeFileSync(join(folder, '1.properties'), given + more.join(''))
   const bootstrap = /^advertised\.listeners=PLAINTEXT:\/\/(.*)$/m.exec(given)?.[1] ?? ''
-  const started = await run(program, ['restart', folder, '1'])
+  const started = await run(program, ['restart', folder, '1'], { env: KAFKA_ENV })
   assert.equal(started.code, 0, started.stderr)
   const end = (how: string) => async (): Promise<void> => {
     await run(program, [how, folder, '1'])

@@ -1,13 +1,12 @@
 // Compares the registry's Avro with Avro's Java library, which Confluent's registry calls: on generated pairs of schemas,
 // both must refuse the same schemas, print the same text, and give the same verdicts in both directions.
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { delimiter, resolve } from 'node:path'
 import { avro } from '../../../broker/schemas/formats/avro/avro.ts'
 import { type Schema, SchemaError } from '../../../broker/schemas/formats/base/format.ts'
+import { classPathOf } from '../../../scripts/kafka/downloads.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import { type Pair, pairOf } from '../../broker/schemas/avro/generate.ts'
-import { avroJars } from '../frame/cache.ts'
 import type { Suite } from '../frame/suite.ts'
 
 /** About one pair in six has an invalid schema. */
@@ -35,9 +34,10 @@ export const avroJava: Suite = {
   settings: {},
   async run(_, checks) {
     if (which('java') === undefined) return checks.skip('all', 'java is not installed')
-    if (!avroJars.every(existsSync)) return checks.skip('all', "Avro's library is missing: npm run interop -- --build")
+    const jars = classPathOf('avro')
+    if (jars === undefined) return checks.skip('all', "Avro's library is missing: npm run interop -- --build")
     const pairs = Array.from({ length: PAIRS }, (_, seed) => pairOf(seed))
-    const cases = (await javaAnswers(pairs))
+    const cases = (await javaAnswers(pairs, jars))
       .map((java, seed) => ({ seed, java, pair: pairs[seed] as Pair, ours: ourAnswer(pairs[seed] as Pair) }))
       .filter(({ java }) => ![java.older, java.newer].some(each => each.refusal?.includes(FAULT_OF_JAVA)))
     const compare = (name: string, view: (answer: Answer) => unknown): Promise<boolean> =>
@@ -89,8 +89,8 @@ function ourAnswer({ imports, ...texts }: Pair): Answer {
   return { ...both, backward, forward }
 }
 
-async function javaAnswers(pairs: readonly Pair[]): Promise<Answer[]> {
-  const flags = ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-cp', avroJars.join(delimiter)]
+async function javaAnswers(pairs: readonly Pair[], jars: readonly string[]): Promise<Answer[]> {
+  const flags = ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-cp', jars.join(delimiter)]
   const { code, stdout, stderr } = await run('java', [...flags, resolve('test/interop/programs/AvroVerdicts.java')], {
     input: pairs.map(each => `${JSON.stringify(each)}\n`).join(''),
     limitMs: 300_000

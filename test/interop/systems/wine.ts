@@ -5,7 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFi
 import { cp } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
-import { cache } from '../frame/cache.ts'
+import { cache, FOR_DOWNLOADS } from '../frame/cache.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 
 const CLONE = resolve(import.meta.dirname, '../../../..')
@@ -45,7 +45,7 @@ export const wine: Suite = {
 }
 
 /** Runs a shell command in a folder of the cache, unless it has succeeded there before. */
-async function prepare(folder: string, command: string, env?: Record<string, string>): Promise<void> {
+async function prepare(folder: string, command: string, env = FOR_DOWNLOADS): Promise<void> {
   const done = join(folder, 'prepared')
   if (existsSync(done)) return
   mkdirSync(folder, { recursive: true })

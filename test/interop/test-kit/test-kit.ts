@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { dirname, join, resolve } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
 import { TEST_RUNNERS, testRunners } from '../frame/cache.ts'
+import { packedFile } from '../frame/packed.ts'
 import type { Suite } from '../frame/suite.ts'
 import { PROJECT } from './project.ts'
 
@@ -27,11 +28,8 @@ async function succeed(
 async function makeProject(folder: string): Promise<void> {
   const modules = join(folder, 'node_modules')
   mkdirSync(join(modules, 'moldau'), { recursive: true })
-  await succeed(repository, 'npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', folder])
-  const { version, dependencies, optionalDependencies } = JSON.parse(
-    readFileSync(join(repository, 'package.json'), 'utf8')
-  )
-  await succeed(folder, 'tar', ['-xzf', `moldau-${version}.tgz`, '--strip-components=1', '-C', 'node_modules/moldau'])
+  const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
+  await succeed(folder, 'tar', ['-xzf', await packedFile(folder), '--strip-components=1', '-C', 'node_modules/moldau'])
   const link = (from: string, name: string): void => {
     mkdirSync(dirname(join(modules, name)), { recursive: true })
     symlinkSync(join(from, 'node_modules', name), join(modules, name))
