@@ -4,7 +4,7 @@
 // other parts of the broker.
 
 import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
@@ -168,9 +168,7 @@ export class Registration {
     if (this.#hasUnregistered || !image || !mayDropRegistration(image, nodeId, previousBrokerEpoch)) return false
     this.#hasUnregistered = true
     logger.info({ brokerEpoch: previousBrokerEpoch }, 'previous-registration-dropped')
-    await channel.unregisterOnce().catch(error => {
-      if (!isFailure(error)) throw error
-    })
+    await channel.unregisterOnce().catch(ignoreFailure)
     return true
   }
 

@@ -1,8 +1,8 @@
 // Starts Java programs of this folder that are compiled against Kafka's libraries.
 import type { ChildProcess } from 'node:child_process'
-import { delimiter, resolve } from 'node:path'
+import { delimiter } from 'node:path'
 import { launch, run } from './process.ts'
-import { SHORT_LIVED_JVM, type Tools } from './tools.ts'
+import { SHORT_LIVED_JVM, sourceOf, type Tools } from './tools.ts'
 
 let jars: Promise<string[]> | undefined
 
@@ -18,17 +18,8 @@ export function kafkaJars({ program }: Pick<Tools, 'program'>): Promise<string[]
   return jars
 }
 
-const sourceOf = (name: string): string => resolve(`test/interop/programs/${name}.java`)
-
-/** Compiles a program into the folder `classes`, which saves two seconds of processor time at each of its starts. */
-export async function compileJava(name: string, classPath: string[], classes: string): Promise<void> {
-  const flags = SHORT_LIVED_JVM.split(' ').map(flag => `-J${flag}`)
-  const words = [...flags, '-proc:none', '-cp', classPath.join(delimiter), '-d', classes, sourceOf(name)]
-  const { code, stderr } = await run('javac', words, { limitMs: 300_000 })
-  if (code !== 0) throw new Error(`javac: ${stderr}`)
-}
-
-/** Starts the program from its source, or from the folder `classes` of `compileJava`. The output goes to the file `output`, or to pipes. */
+/** Starts the program from its source, or from the folder `classes` of `compileJava`.
+ *  The output goes to the file `output`, or to pipes. */
 export function launchJava(
   name: string,
   classPath: string[],

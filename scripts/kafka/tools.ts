@@ -5,7 +5,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { delimiter, join, resolve } from 'node:path'
 import { end, launch, type Outcome, onLines, run, which } from './process.ts'
 
 const mainClasses = {
@@ -183,8 +183,17 @@ export class Tools {
 /** Compiles the Java programs of this folder into a temporary folder, which is then added to the boot class path. */
 async function compile(): Promise<string> {
   const classes = mkdtempSync(join(tmpdir(), 'moldau-tools-'))
-  const sources = ownPrograms.map(name => resolve(`test/interop/programs/${name}.java`))
-  const outcome = await run('javac', ['-J-XX:TieredStopAtLevel=1', '-d', classes, ...sources])
-  if (outcome.code !== 0) throw new Error(`javac: ${outcome.stderr}`)
+  await compileJava(ownPrograms, [], classes)
   return classes
+}
+
+export const sourceOf = (name: string): string => resolve(`test/interop/programs/${name}.java`)
+
+/** Compiles programs into the folder `classes`. A start from the source costs two seconds of processor time more. */
+export async function compileJava(names: readonly string[], classPath: string[], classes: string): Promise<void> {
+  const flags = SHORT_LIVED_JVM.split(' ').map(flag => `-J${flag}`)
+  const paths = [classes, ...classPath].join(delimiter)
+  const words = [...flags, '-proc:none', '-cp', paths, '-d', classes, ...names.map(sourceOf)]
+  const { code, stderr } = await run('javac', words, { limitMs: 300_000 })
+  if (code !== 0) throw new Error(`javac: ${stderr}`)
 }

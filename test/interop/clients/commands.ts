@@ -1,13 +1,13 @@
 // Every `moldau` command for a running cluster, as a script would call it. Except for schemas, the commands use only
 // Kafka's APIs, so this suite also passes with --kafka. --nodes 1 runs it on a single broker.
+
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { run } from '../../../scripts/kafka/process.ts'
+import { CLI } from '../../harness/processes.ts'
 import { type Suite, type Target, until } from '../frame/suite.ts'
 
-const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 const PARTITIONS = 3
 const CONTENTS = [null, '', 'text', 'line\nbreak\r\0', 'Plzeň 🌊', '{"id":7}', { base64: 'AP/+' }] as const
 
@@ -25,7 +25,7 @@ class Shell {
 
   attempt(line: string, input?: string) {
     const args = line.replaceAll('@', `-${this.#target.tag}`).split(' ')
-    return run(process.execPath, [COMMAND, ...args, '-b', this.#target.bootstrap], { input, cwd: this.#target.scratch })
+    return run(process.execPath, [CLI, ...args, '-b', this.#target.bootstrap], { input, cwd: this.#target.scratch })
   }
 
   async output(line: string, input?: string): Promise<string> {

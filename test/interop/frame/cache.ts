@@ -36,7 +36,7 @@ export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c' } as const
 export type Release = keyof typeof RELEASES
 const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
-const repository = resolve(import.meta.dirname, '../../../..')
+export const repository = resolve(import.meta.dirname, '../../../..')
 
 /** The clients of schema registries. Version 4 of the one for kafkajs needs Node.js 22. */
 const SCHEMA_CLIENTS = {

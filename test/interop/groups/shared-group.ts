@@ -1,13 +1,14 @@
 // `moldau consume --group` in one group with a consumer of another client: they share the partitions, and no record is
 // lost while members join and leave.
+
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
-import { resolve } from 'node:path'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { committedOffsets, groupInfo } from '../../../clients/remote/groups.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { end, launch, onLines } from '../../../scripts/kafka/process.ts'
+import { CLI } from '../../harness/processes.ts'
 import { createTopic, kafkaOf } from '../frame/kafkajs-client.ts'
 import { type Checks, type Target, until } from '../frame/suite.ts'
 import { type Group, groupIdOf, missing, type Stop, startMembers } from './group-members.ts'
@@ -95,9 +96,8 @@ class Scene {
 
   consume(): ChildProcess {
     const { bootstrap } = this.#target
-    const cli = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
     const words = ['--group', this.#groupId, '--from', 'start', '--output', 'json', '--bootstrap', bootstrap]
-    const child = launch(process.execPath, [cli, 'consume', this.#topic, ...words])
+    const child = launch(process.execPath, [CLI, 'consume', this.#topic, ...words])
     child.stderr?.setEncoding('utf8').on('data', (text: string) => process.stderr.write(text))
     onLines(child, line => {
       const { partition, offset } = JSON.parse(line) as { partition: number; offset: number }

@@ -9,9 +9,9 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { classPathOf } from '../../../scripts/kafka/downloads.ts'
-import { compileJava, kafkaJars, launchJava } from '../../../scripts/kafka/java-program.ts'
+import { kafkaJars, launchJava } from '../../../scripts/kafka/java-program.ts'
 import { end, onLines } from '../../../scripts/kafka/process.ts'
-import type { Tools } from '../../../scripts/kafka/tools.ts'
+import { compileJava, type Tools } from '../../../scripts/kafka/tools.ts'
 import { createTopics, sendToEach } from '../frame/cluster-requests.ts'
 import { send } from '../frame/kafkajs-client.ts'
 import { type Suite, type Target, until } from '../frame/suite.ts'
@@ -59,7 +59,7 @@ export const streams: Suite = {
     const jars = classPathOf('streams')
     if (jars === undefined) return checks.skip('all', 'Kafka Streams is missing: npm run interop -- --build')
     const program = { classPath: [...(await kafkaJars(tools)), ...jars], classes: join(target.scratch, 'classes') }
-    await compileJava('WordCount', program.classPath, program.classes)
+    await compileJava(['WordCount'], program.classPath, program.classes)
     const expected: Output = {}
     for (const word of WORDS) append(expected, word, (expected[word]?.length ?? 0) + 1)
     const checkBoth = async (where: string, on: Target): Promise<void> => {

@@ -2,11 +2,13 @@
 // what the others have written. So does `moldau consume --decode`.
 // Each client has a program in ../programs that reads a job as JSON, and prints a list with a result for each task. A task
 // without `value` registers the schemas and gives a record, and one with `value` decodes it. kafkajs carries the records.
+
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { run } from '../../../scripts/kafka/process.ts'
+import { CLI } from '../../harness/processes.ts'
 import { schemaClients } from '../frame/cache.ts'
 import { createTopic, kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
@@ -186,7 +188,7 @@ function assertAll(tasks: readonly Task[], values: readonly unknown[]): void {
 async function consume(bootstrap: string, tasks: readonly Task[]): Promise<unknown[]> {
   const topics = tasks.map(each => each.topic)
   const args = ['consume', ...topics, '-b', bootstrap, '--exit', '--decode', '--format', '["%T",%v]']
-  const { code, stdout, stderr } = await run(process.execPath, [resolve('build/bin/moldau.cjs'), ...args])
+  const { code, stdout, stderr } = await run(process.execPath, [CLI, ...args])
   assert.equal(code, 0, stderr)
   const values = new Map<string, unknown>(JSON.parse(`[${stdout.trim().split('\n').join()}]`))
   return topics.map(each => values.get(each))

@@ -1,14 +1,16 @@
 // Starts a secured cluster from the files that a user of Kafka has: stores written by keytool, and a server.properties
 // without any setting of moldau's own. The same files start moldau and Apache Kafka.
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { issue } from '../../../clients/admin/secure/authority.ts'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { end, launch, run } from '../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
 import { authority, HOSTS, PLAIN_MODULE, SCRAM_MODULE } from '../../broker/security/login-fixture.ts'
+import { CLI } from '../../harness/processes.ts'
 import { until } from '../frame/suite.ts'
 
 export const OAUTH_MODULE = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required'
@@ -121,10 +123,9 @@ export async function withCluster(
   const all = (await freePorts(LISTENERS.length * count)).map(port => `127.0.0.1:${port}`)
   const addresses = (name: Listener): string[] => all.slice(LISTENERS.indexOf(name) * count).slice(0, count)
   const cluster: Cluster = { ...setup, count, isKafka, addresses }
-  const cli = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
   const program = isKafka ? setup.tools.program : process.execPath
-  const format = [isKafka ? 'kafka.tools.StorageTool' : cli, 'format', '-t', 'c2VjdXJpdHktaW50ZXJvcA']
-  const start = isKafka ? ['kafka.Kafka'] : [cli, 'start']
+  const format = [isKafka ? 'kafka.tools.StorageTool' : CLI, 'format', '-t', 'c2VjdXJpdHktaW50ZXJvcA']
+  const start = isKafka ? ['kafka.Kafka'] : [CLI, 'start']
   const env = { KAFKA_OPTS: `-Xmx512m -XX:TieredStopAtLevel=1 -D${ALLOWED_URLS}=${setup.keysUrl}` }
   const kills: (() => Promise<unknown>)[] = []
   const startNode = async (index: number): Promise<void> => {

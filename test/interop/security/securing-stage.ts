@@ -1,9 +1,9 @@
 // The cluster of the suite `securing`, and what its operator does: run commands, edit settings and restart nodes.
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { readProperties } from '../../../broker/config/sources/properties.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
@@ -15,13 +15,13 @@ import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { type Place, Watch } from '../../../clients/launch/processes/watch.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import { Notes } from '../../../scripts/soak/load.ts'
+import { CLI } from '../../harness/processes.ts'
 import { Silences } from '../frame/silences.ts'
 import type { SecuringNode } from './securing-settings.ts'
 
 export const PARTITIONS = 6
 export const WAIT_LIMIT_MS = 30_000
 const NODES = 3
-const PROGRAM = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 
 export class Stage {
   readonly nodes: readonly SecuringNode[]
@@ -55,7 +55,7 @@ export class Stage {
     this.secrets = join(directory, 'moldau-secrets')
     this.cluster = new LocalCluster({
       nodes,
-      command: [process.execPath, PROGRAM],
+      command: [process.execPath, CLI],
       onLine: (nodeId, line) => appendFileSync(join(directory, `node-${nodeId}.log`), `${line}\n`),
       onFailed: (nodeId, reason) => this.notes.wrong.push(`node ${nodeId} ended by itself: ${reason}`)
     })
@@ -160,6 +160,6 @@ export class Stage {
 }
 
 async function moldau(args: readonly string[], input?: string): Promise<void> {
-  const { code, stderr } = await run(process.execPath, [PROGRAM, ...args], { input })
+  const { code, stderr } = await run(process.execPath, [CLI, ...args], { input })
   assert.equal(code, 0, `moldau ${args.join(' ')}: ${stderr}`)
 }

@@ -1,14 +1,13 @@
 // The packed package in a project of its own, under the real jest, ts-jest, vitest and TypeScript, with fake timers.
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
-import { TEST_RUNNERS, testRunners } from '../frame/cache.ts'
+import { repository, TEST_RUNNERS, testRunners } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Suite } from '../frame/suite.ts'
 import { PROJECT } from './project.ts'
 
-const repository = resolve(import.meta.dirname, '../../../..')
 const LIMIT = { limitMs: 240_000 }
 const JEST = 'node_modules/jest/bin/jest.js'
 const ONE_BROKER = ['-t', 'a broker']
