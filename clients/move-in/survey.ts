@@ -2,7 +2,7 @@
 // Kafka's nodes.
 import { VERSION } from '../../broker/version.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { isFailure } from '../../protocol/failure.ts'
+import { ignoreFailure } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { describeCluster, ownFeatureText } from '../../protocol/messages/describe-cluster.ts'
 import { describeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
@@ -60,7 +60,9 @@ export async function survey(remote: Remote, withSettings: boolean): Promise<Clu
   )
   if (quorum === null) return { ...unseen, lackingRights: ['Describe on the cluster'] }
 
-  const asked = brokers.map(async ({ nodeId }) => [nodeId, await orNull(answerOf(remote, nodeId))] as const)
+  const asked = brokers.map(
+    async ({ nodeId }) => [nodeId, await answerOf(remote, nodeId).catch(ignoreFailure)] as const
+  )
   const answers = new Map(await Promise.all(asked))
   const lacking = new Set<string>()
   const topics = await topicsIn(remote, withSettings, lacking)
@@ -102,16 +104,6 @@ async function answerOf(remote: Remote, nodeId: BrokerId): Promise<Answer> {
     topics: stored.filter(each => each.partitions.length > 0).map(each => each.name)
   }
   return { versions, described, directories }
-}
-
-/** Null if the node does not answer. */
-async function orNull<T>(answer: Promise<T>): Promise<T | null> {
-  try {
-    return await answer
-  } catch (error) {
-    if (!isFailure(error)) throw error
-    return null
-  }
 }
 
 async function topicsIn(remote: Remote, withSettings: boolean, lacking: Set<string>): Promise<Topic[]> {
@@ -170,7 +162,7 @@ async function nodeOf(remote: Remote, ids: { nodeId: BrokerId; isBroker: boolean
   const ofBroker = known.answers.get(nodeId) ?? null
   const registered = programs.find(each => each.nodeId === nodeId && each.isBroker === isBroker)
   const isAsked = !isBroker && voter !== undefined && isVoting && registered?.runsKafka !== true
-  const answer = ofBroker ?? (isAsked ? await orNull(answerOfController(remote, voter)) : null)
+  const answer = ofBroker ?? (isAsked ? await answerOfController(remote, voter).catch(ignoreFailure) : null)
   const own = answer?.described.measures[0]
   const supported = answer?.versions.supportedFeatures.find(each => each.name === 'metadata.version')
   const newestLevel = supported?.maxVersion ?? registered?.newestLevel ?? null
