@@ -33,15 +33,18 @@ const LINK_HOOK = new URL('../../../scripts/soak/link-hook.js', import.meta.url)
 
 /** Three nodes with the topic `orders`, whose connections to each other can be cut. */
 export async function threeNodes(t: Test, set: readonly string[] = []) {
+  // tap runs the teardowns before it removes the directory only if the first of them is older than the directory.
+  let end = async (): Promise<void> => {}
+  t.teardown(() => end())
   const nodes = await layOutAnywhere({ directory: t.testdir(), brokers: 3, withConsole: true, set })
   const links = new LinkProxy(nodes)
   await links.start()
   const command = [...UNHOOKED, '--import', LINK_HOOK, CLI]
   const cluster = new LocalCluster({ nodes, command, env: id => links.environmentOf(id) })
-  t.teardown(async () => {
+  end = async () => {
     await cluster.kill()
     links.stop()
-  })
+  }
   await cluster.start()
   const addressOf = (id: number): string => `127.0.0.1:${nodes[id - 1]?.port}`
   await withClient(addressOf(1), async remote => {
