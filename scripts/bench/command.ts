@@ -6,7 +6,7 @@ import type { Row } from './workload.ts'
 
 const isShown = process.stderr.isTTY
 const startedMs = performance.now()
-const elapsed = (): string => `${Math.round((performance.now() - startedMs) / 1000)} s`
+export const elapsed = (): string => `${Math.round((performance.now() - startedMs) / 1000)} s`
 
 export function failWith(text: string): never {
   console.error(`bench: ${text}`)

@@ -105,7 +105,11 @@ function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | stri
 /** The load of a cluster is sent from this process, because the faults need the processes of the brokers. */
 async function clusterRunnerOf(row: Row, subject: Subject, nodes: Nodes, options: RunOptions): Promise<Runner> {
   const notes = () => subject.takeNotes?.() ?? []
-  const { fault, onCluster } = row
+  const { fault, throughEvents, onCluster } = row
+  if (throughEvents !== undefined) {
+    const measure = async () => ({ ...NOT_MEASURED, extra: {}, ...(await throughEvents(nodes)) })
+    return { subject, notes, measure, close: async () => {}, kill: () => {} }
+  }
   if (fault !== undefined) {
     const measure = async () => ({ ...NO_WORK, ...NOT_MEASURED, seconds: 0, extra: {}, gapsMs: await fault(nodes) })
     return { subject, notes, measure, close: async () => {}, kill: () => {} }

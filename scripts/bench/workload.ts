@@ -95,6 +95,7 @@ export interface LifeScene {
 
 /** The running brokers of a cluster, and the faults that a row can inject into them. */
 export interface Nodes {
+  readonly isKafka: boolean
   readonly places: readonly Place[]
   readonly watch: Watch
   pids(): number[]
@@ -162,6 +163,8 @@ export interface Row {
   readonly onCluster?: (nodes: Nodes) => Promise<Stage>
   /** Runs one round with a fault in a cluster. Returns each partition's longest time without a response, in ms. */
   readonly fault?: (nodes: Nodes) => Promise<number[]>
+  /** Runs an application while brokers of a cluster end and start, so their CPU and memory are not measured. */
+  readonly throughEvents?: (nodes: Nodes) => Promise<Outcome>
 }
 
 /** Returns two variants of a row: one in which both brokers acknowledge from the page cache, and one in which each

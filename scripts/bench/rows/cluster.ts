@@ -7,6 +7,7 @@ import { Pipe } from '../client/pipe.ts'
 import { pause, untilDone, untilInSync } from '../client/preparation.ts'
 import { batchOf, produceFrame } from '../client/request.ts'
 import { NO_WORK, type Nodes, type Row, type Stage } from '../workload.ts'
+import { APPLICATION } from './application.ts'
 import { KAFKAJS } from './kafkajs.ts'
 import { in64k, large, ProduceLane, type ProduceShape, untilAccepted } from './produce.ts'
 import { setUpEndToEnd } from './tail.ts'
@@ -92,7 +93,8 @@ export function clusterRows(options: ClusterOptions): Row[] {
         ratios: { rate: 'p50Ms', cpu: '' },
         fault: nodes => gapsAfter(nodes, name as Fault, options.faultPartitions)
       })
-    )
+    ),
+    ...APPLICATION
   ]
 }
 

@@ -1,46 +1,22 @@
-// Benchmark rows whose load comes from franz-go or from Kafka's Java client. The programs in programs/ get the broker's
+// Benchmark rows whose load comes from franz-go or from Kafka's Java client. The programs in ../programs/ get the broker's
 // address, a topic, and the fetch size of a partition, which is 0 for a producer. They read durations in milliseconds
 // from standard input. For each duration, they produce or consume 1 KiB records for that long and print the record
 // count.
-import { execFileSync, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { delimiter, join, resolve } from 'node:path'
+import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import { kafkaJars } from '../../kafka/java-program.ts'
 import { cpuSecondsOf } from '../accounts.ts'
 import { Pipe } from '../client/pipe.ts'
 import { ClusterAdmin, tearDown } from '../client/preparation.ts'
 import { batchOf } from '../client/request.ts'
-import { atWorst, freshDirectory, KAFKA_PROGRAM } from '../subjects/launch.ts'
-import { AHEAD, CannotRun, type Outcome, type Row, type Scene, type Stage } from '../workload.ts'
+import { type Command, goProgram, javaProgram } from '../programs/commands.ts'
+import { atWorst } from '../subjects/launch.ts'
+import { AHEAD, type Outcome, type Row, type Scene, type Stage } from '../workload.ts'
 import { fill } from './fetch.ts'
 import { in64k } from './produce.ts'
 
-const SOURCES = resolve(import.meta.dirname, '../../../../scripts/bench/rows/programs')
 const MIB = 1 << 20
 /** Warm-up time for the client to connect and for its JIT compiler to run. */
 const CLIENT_WARM_SECONDS = 3
-
-type Command = [program: string, ...words: string[]]
-
-async function franz(): Promise<Command> {
-  const program = join(freshDirectory(tmpdir()), 'franz')
-  try {
-    execFileSync('go', ['build', '-o', program, '.'], { cwd: SOURCES, stdio: 'pipe' })
-  } catch (error) {
-    throw new CannotRun(
-      `the program with franz-go was not built (its download needs --system-network): ${(error as Error).message}`
-    )
-  }
-  return [program]
-}
-
-async function java(): Promise<Command> {
-  if (!existsSync(KAFKA_PROGRAM)) throw new CannotRun("Kafka's Java client is missing (MOLDAU_KAFKA)")
-  const jars = await kafkaJars({ program: resolve(KAFKA_PROGRAM) })
-  return ['java', '-Xmx512m', '-XX:+UseSerialGC', '-cp', jars.join(delimiter), join(SOURCES, 'JavaLoad.java')]
-}
 
 async function setUp(scene: Scene, [program, ...words]: Command, fetchBytes: number): Promise<Stage> {
   const cluster = await ClusterAdmin.open(scene.bootstrap)
@@ -80,8 +56,8 @@ async function setUp(scene: Scene, [program, ...words]: Command, fetchBytes: num
 }
 
 const CLIENTS = [
-  { name: 'franz', label: 'franz-go', command: franz },
-  { name: 'java', label: 'Java client', command: java }
+  { name: 'franz', label: 'franz-go', command: () => goProgram('.') },
+  { name: 'java', label: 'Java client', command: () => javaProgram('JavaLoad.java') }
 ]
 const LOADS = [
   { name: 'produce', label: 'idempotent producer with large batches, 4 partitions', fetchBytes: 0 },

@@ -10,6 +10,7 @@ import { atWorst, freshDirectory, KafkaHome } from './launch.ts'
 import { DEFAULT_DIRECTORY, type Subject } from './subject.ts'
 
 const COUNT = 3
+export const OWN_PROGRAM = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
 
 /** Scans the brokers' log output, and collects the brokers that were fenced although no fault was injected into
  *  them. */
@@ -64,20 +65,20 @@ function subjectOf(name: string, start: (directory: string) => Promise<Nodes>): 
   }
 }
 
-export function moldauClusterOf(name: string, settings: readonly string[]): Subject {
-  return subjectOf(name, directory => startMoldau(directory, settings))
+export function moldauClusterOf(name: string, settings: readonly string[], program = OWN_PROGRAM): Subject {
+  return subjectOf(name, directory => startMoldau(program, directory, settings))
 }
 
 export function kafkaClusterOf(name: string, program: string, settings: readonly string[]): Subject {
   return subjectOf(name, directory => startKafka(new KafkaHome(program, directory), settings))
 }
 
-async function startMoldau(directory: string, settings: readonly string[]): Promise<Nodes> {
+async function startMoldau(program: string, directory: string, settings: readonly string[]): Promise<Nodes> {
   const places = await layOutAnywhere({ directory, brokers: COUNT, set: settings })
   const fencings = new FencingCount()
   const cluster = new LocalCluster({
     nodes: places,
-    command: [process.execPath, resolve(import.meta.dirname, '../../../bin/moldau.cjs')],
+    command: [process.execPath, program],
     onLine: fencings.onLine,
     onFailed: (nodeId, reason) => console.error(`node ${nodeId} ended by itself: ${reason}`)
   })
@@ -90,6 +91,7 @@ async function startMoldau(directory: string, settings: readonly string[]): Prom
     return cluster.process(nodeId)
   }
   return {
+    isKafka: false,
     places,
     watch: cluster.watch,
     pids: () => cluster.processes.flatMap(({ pid }) => pid ?? []),
@@ -115,6 +117,7 @@ async function startKafka(home: KafkaHome, settings: readonly string[]): Promise
   const signal = (name: NodeJS.Signals) => async (nodeId: number) => void process.kill(home.pidOf(nodeId), name)
   const watch = new Watch()
   return {
+    isKafka: true,
     places,
     watch,
     pids: () => places.map(({ nodeId }) => home.pidOf(nodeId)),

@@ -31,7 +31,8 @@ process.on('exit', () => {
     }
   }
 })
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130))
+// The listeners stay, because a second signal would otherwise end the process before it has cleaned up.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(130))
 
 /** Registers a function that runs when this process ends. The returned function cancels the registration. */
 export function atWorst(end: () => void): () => void {

@@ -1,0 +1,161 @@
+// One running application with topics and a group of its own: starts its process, fills its ledger, and reads its
+// topics back. The process gets the brokers, the application's name and the pause between sends as arguments, and
+// these commands as lines:
+//   rare               the service that sends rarely sends now
+//   quiet PARTITION    one record goes to this partition of the quiet topic
+//   new PARTITION      a service starts, sends to this partition of the quiet topic, and ends
+import { type ChildProcess, spawn } from 'node:child_process'
+import { readSpans } from '../../../clients/remote/reader.ts'
+import { Remote } from '../../../clients/remote/remote.ts'
+import { END, keyOf, offsetsAt, topicsOf } from '../../../clients/remote/topics.ts'
+import { onLines } from '../../kafka/process.ts'
+import { dropTopic, makeTopic } from '../client/gap.ts'
+import { pause, untilDone } from '../client/preparation.ts'
+import { atWorst, ended } from '../subjects/launch.ts'
+import type { Nodes } from '../workload.ts'
+import type { Client } from './clients.ts'
+import { Ledger, type Period, type Tally } from './ledger.ts'
+
+/** Longer than a transaction's time-out, and than two of kafkajs's requests to a silent broker. */
+const FLOW_LIMIT_MS = 90_000
+/** How long a record is awaited once later ones flow. A fetcher of kafkajs that has no partition sleeps for 5 s, and the
+ *  next heartbeat may take 3 s more. */
+const STRAGGLER_LIMIT_MS = 10_000
+const POLL_MS = 25
+let applications = 0
+
+export const bootstrapOf = ({ places }: Nodes): string => places.map(({ host, port }) => `${host}:${port}`).join()
+
+export class Application {
+  readonly client: Client
+  readonly #name = `shop${++applications}`
+  readonly orders = `${this.#name}-orders`
+  readonly quiet = `${this.#name}-quiet`
+  readonly #topics = [this.orders, `${this.#name}-payments`, this.quiet]
+  readonly #nodes: Nodes
+  readonly #ledger = new Ledger()
+  /** The offset up to which each partition was read back. */
+  readonly #audited = new Map<string, number>()
+  #auditedMs = 0
+  #child: ChildProcess | undefined
+  #usedQuietPartitions = 0
+
+  constructor(nodes: Nodes, client: Client) {
+    this.#nodes = nodes
+    this.client = client
+  }
+
+  async start(quietPartitions: number, pauseMs: number): Promise<void> {
+    await this.#createTopics([6, 3, quietPartitions])
+    const [program, ...words] = this.client.command
+    const child = spawn(program, [...words, bootstrapOf(this.#nodes), this.#name, String(pauseMs)], {
+      stdio: ['pipe', 'pipe', 'inherit']
+    })
+    this.#child = child
+    child.once(
+      'exit',
+      atWorst(() => child.kill('SIGKILL'))
+    )
+    child.stdin.on('error', () => {}) // The next wait reports that the process has ended.
+    onLines(child, line => this.#ledger.report(line))
+    if (!(await this.#becomes(() => this.#ledger.isWarm, FLOW_LIMIT_MS))) {
+      throw new Error(`the application with ${this.client.name} did not begin to work`)
+    }
+  }
+
+  tell(command: 'rare' | `${'quiet' | 'new'} ${number}`): void {
+    this.#child?.stdin?.write(`${command}\n`)
+  }
+
+  /** Each partition of the quiet topic is used once, because it has a commit afterwards. */
+  sendToQuietTopic(): void {
+    this.tell(`quiet ${this.#usedQuietPartitions++}`)
+  }
+
+  /** Waits until what is sent from `ms` on reaches the handlers. Returns false if that takes too long. */
+  flowsSince(ms: number): Promise<boolean> {
+    return this.#becomes(() => this.#ledger.flowsSince(ms), FLOW_LIMIT_MS)
+  }
+
+  /** Waits until the fate of each record of the period is known. */
+  async settle(period: Period): Promise<void> {
+    // The line about the period's last send may be on its way.
+    await pause(POLL_MS)
+    await this.#becomes(() => this.#ledger.haveSendsEnded(period.toMs), FLOW_LIMIT_MS)
+    await this.#audit()
+    await this.#becomes(() => !this.#ledger.awaitsHandler(period), STRAGGLER_LIMIT_MS)
+  }
+
+  tally(period: Period): Tally {
+    return this.#ledger.tally(period, this.#auditedMs)
+  }
+
+  /** Reads the logs again from their start, and throws if an event has removed records of an earlier one. */
+  async checkNothingVanished(): Promise<void> {
+    const values = new Set<string>()
+    await this.#read(new Map(), async (_partition, value) => void values.add(value))
+    const count = this.#ledger.storedValues().filter(each => !values.has(each)).length
+    if (count > 0) throw new Error(`${count} records of ${this.client.name} were in the logs, and are gone`)
+  }
+
+  async stop(): Promise<void> {
+    if (this.#child !== undefined) await ended(this.#child, 'SIGKILL')
+  }
+
+  async dropTopics(): Promise<void> {
+    for (const topic of this.#topics) await dropTopic(this.#nodes, topic)
+  }
+
+  async #createTopics(sizes: readonly number[]): Promise<void> {
+    const { places, watch } = this.#nodes
+    for (const [index, topic] of this.#topics.entries()) {
+      const leaders = Array.from({ length: sizes[index]! }, (_, partition) => places[partition % places.length]!.nodeId)
+      await makeTopic(this.#nodes, topic, leaders)
+    }
+    for (const place of places) {
+      const last = async () => (await watch.view(place))?.partitions.find(each => each.topic === this.#topics.at(-1))
+      await untilDone('the new topics', async () => (await last()) ?? null)
+    }
+  }
+
+  async #audit(): Promise<void> {
+    const beganMs = Date.now()
+    await this.#read(this.#audited, async (partition, value) => {
+      // A record can arrive before the line about its send.
+      await this.#becomes(() => this.#ledger.knows(value), FLOW_LIMIT_MS)
+      this.#ledger.stored(partition, value)
+    })
+    this.#auditedMs = beganMs
+  }
+
+  /** Reads the committed records from `offsets` up to the high watermarks, and so waits for open transactions. */
+  async #read(offsets: Map<string, number>, take: (partition: string, value: string) => Promise<void>): Promise<void> {
+    const remote = await Remote.connect({ addresses: this.#nodes.places })
+    try {
+      const queries = (await topicsOf(remote, this.#topics)).flatMap(({ name, partitions }) =>
+        partitions.map(({ partition }) => ({ topic: name, partition, timestamp: END }))
+      )
+      const ends = await offsetsAt(remote, queries)
+      const spans = ends.map(each => ({ ...each, from: offsets.get(keyOf(each)) ?? 0, to: each.offset }))
+      const signal = AbortSignal.timeout(FLOW_LIMIT_MS)
+      for await (const read of readSpans(remote, spans, { signal })) {
+        for (const { value } of read.records) await take(keyOf(read), String(value))
+      }
+      if (signal.aborted) throw new Error(`the topics of ${this.client.name} could not be read to their ends`)
+      for (const each of spans) offsets.set(keyOf(each), Math.max(each.from, each.to))
+    } finally {
+      remote.close()
+    }
+  }
+
+  async #becomes(isSo: () => boolean, limitMs: number): Promise<boolean> {
+    const endMs = performance.now() + limitMs
+    while (!isSo()) {
+      const end = this.#child?.exitCode ?? this.#child?.signalCode ?? null
+      if (end !== null) throw new Error(`the application with ${this.client.name} has ended with ${end}`)
+      if (performance.now() > endMs) return false
+      await pause(POLL_MS)
+    }
+    return true
+  }
+}

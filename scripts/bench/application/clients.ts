@@ -1,0 +1,29 @@
+// The client libraries with which the application can run, and the commands that start it.
+import { join } from 'node:path'
+import { type Command, goProgram, javaProgram, pythonProgram } from '../programs/commands.ts'
+
+export interface Client {
+  readonly name: string
+  readonly command: Command
+}
+
+/** Unchanged kafkajs loses records at a crash with any broker, and does not keep the order of sends that overlap. */
+export const UNCHANGED = 'kafkajs'
+export const MENDED = 'moldau/kafkajs'
+
+const services = (from: string): Command => [process.execPath, join(import.meta.dirname, 'services.js'), from]
+
+const COMMANDS: Readonly<Record<string, () => Command | Promise<Command>>> = {
+  [UNCHANGED]: () => services(UNCHANGED),
+  [MENDED]: () => services(MENDED),
+  java: () => javaProgram('JavaServices.java', ['-XX:TieredStopAtLevel=1']),
+  librdkafka: () => pythonProgram('services.py'),
+  'franz-go': () => goProgram('./services')
+}
+
+export const CLIENT_NAMES = Object.keys(COMMANDS)
+
+/** Compiles the program if that is needed. */
+export async function clientOf(name: string): Promise<Client> {
+  return { name, command: await COMMANDS[name]!() }
+}

@@ -1,0 +1,75 @@
+// Judges, adds up and words the results of events.
+import { tableText } from '../../../clients/commands/base/print.ts'
+import { figureOf } from '../summary.ts'
+import { UNCHANGED } from './clients.ts'
+import { type Counts, NO_COUNTS } from './ledger.ts'
+import type { Result } from './round.ts'
+
+const WORDS: Readonly<Record<keyof Counts, string>> = {
+  confirmed: 'confirmed',
+  lost: 'lost',
+  skipped: 'skipped',
+  twice: 'stored twice',
+  twiceIdempotent: 'of them idempotent',
+  outOfOrder: 'out of order',
+  failedSends: 'failed sends',
+  joins: 'joins'
+}
+const COUNTS = Object.keys(WORDS) as (keyof Counts)[]
+/** From this delay on, a line says whether the producer or the group took the time. */
+const EXPLAINED_MS = 1500
+
+/** True if the result breaks what moldau promises for this client. Times are not judged. */
+export function isWrong({ client, event, lost, skipped, twiceIdempotent, outOfOrder, isStuck }: Result): boolean {
+  if (client === UNCHANGED && !event.isPlanned) return false
+  return isStuck || lost + skipped + twiceIdempotent > 0 || (client !== UNCHANGED && outOfOrder > 0)
+}
+
+export function sumOf(results: readonly Counts[]): Counts {
+  const sum = { ...NO_COUNTS }
+  for (const each of results) for (const name of COUNTS) sum[name] += each[name]
+  return sum
+}
+
+export function countsText(counts: Counts): string {
+  const shown = COUNTS.filter(name => counts[name] > 0 || name === 'lost' || name === 'skipped')
+  return shown.map(name => `${counts[name]} ${WORDS[name]}`).join(', ')
+}
+
+export function resultText(result: Result): string {
+  const { longestDelayMs, slowest, stopMs, failoverMs, notes } = result
+  const times = [
+    `longest delay ${longestDelayMs} ms${longestDelayMs < EXPLAINED_MS ? '' : ` (${slowest})`}`,
+    ...(failoverMs === undefined ? [] : [`new leaders after ${failoverMs} ms`]),
+    ...(stopMs === undefined ? [] : [`stopped after ${stopMs} ms`])
+  ]
+  return [`${countsText(result)}; ${times.join(', ')}`, ...notes].join('\n    ')
+}
+
+/** A row for each client and kind of event. */
+export function resultTable(results: readonly Result[]): string {
+  const distinct = (of: (result: Result) => string) => [...new Set(results.map(of))]
+  const rows = distinct(each => each.client).flatMap(client =>
+    distinct(each => each.event.name).flatMap(event => {
+      const own = results.filter(each => each.client === client && each.event.name === event)
+      return own.length === 0 ? [] : [[client, event, own.length, ...cellsOf(own)]]
+    })
+  )
+  const times = ['delay', 'failover', 'delay - failover', 'stop']
+  return tableText(['client', 'event', 'events', ...Object.values(WORDS), ...times], rows)
+}
+
+function cellsOf(results: readonly Result[]): (string | number)[] {
+  const sum = sumOf(results)
+  const time = (of: (result: Result) => number | undefined) => {
+    const { median, max } = figureOf(results.flatMap(each => of(each) ?? []))
+    return Number.isNaN(max) ? '-' : `${Math.round(median)}; ${max}`
+  }
+  return [
+    ...COUNTS.map(name => sum[name]),
+    time(each => each.longestDelayMs),
+    time(each => each.failoverMs),
+    time(each => each.longestDelayMs - (each.failoverMs ?? Number.NaN)),
+    time(each => each.stopMs)
+  ]
+}

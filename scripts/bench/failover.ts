@@ -1,0 +1,143 @@
+// `npm run failover` with options: an ordinary application goes through many events, with each client on each subject.
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { findTools } from '../kafka/tools.ts'
+import { countFrom, readOptions } from '../soak/options.ts'
+import { CLIENT_NAMES, clientOf, MENDED, UNCHANGED } from './application/clients.ts'
+import { type Event, SERIES } from './application/events.ts'
+import { isWrong, resultTable, resultText } from './application/results.ts'
+import { playRound, type Result, type Round, USUAL_PAUSE_MS } from './application/round.ts'
+import { NAMESPACE_SET_UP } from './application/vanishing.ts'
+import { elapsed, failWith } from './command.ts'
+import { isInOwnNamespace, restartInNamespace } from './namespace.ts'
+import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
+import { atWorst } from './subjects/launch.ts'
+import type { Subject } from './subjects/subject.ts'
+
+const OPTIONS = {
+  events: { type: 'string', default: 'planned,kill,silent' },
+  count: { type: 'string', default: '30' },
+  clients: { type: 'string' },
+  subjects: { type: 'string', default: 'moldau' },
+  clusters: { type: 'string', default: '1' },
+  pause: { type: 'string', default: String(USUAL_PAUSE_MS) },
+  set: { type: 'string', multiple: true },
+  help: { type: 'boolean', short: 'h', default: false }
+} as const
+
+const HELP = `npm run failover                 a short demonstration
+npm run failover -- [options]    a measurement
+
+  --events NAME,NAME:N    the events (planned,kill,silent); N replaces --count
+  --count N               events for each name (30), without those that change the cluster back
+  --clients NAME,NAME     ${CLIENT_NAMES.join(', ')}: an application with each, at the same time
+                          (default: ${MENDED}, and in planned events also ${UNCHANGED})
+  --subjects NAME,NAME    moldau (default), kafka, or the build directory of another moldau; one after the other
+  --clusters N            clusters of a subject that share the events and run side by side (1)
+  --pause MS              the mean pause of a service between its sends (${USUAL_PAUSE_MS})
+  --set KEY=VALUE         a broker setting
+
+  restart                 an orderly stop and a start, node after node; then topic elect
+  move                    topic move takes partitions off their leader; then it moves them back
+  drain                   cluster drain; then cluster balance
+  add-partitions          topic alter adds a partition, and a new service writes to it
+  planned                 these four in turn
+  kill, kill-controller, kill-all    kill -9 and a start; then topic elect
+  freeze                  the process hangs, and continues later; then topic elect
+  vanish                  the same, and the packets for its ports are dropped (Linux)
+  silent                  these two in turn
+
+Exits with 1 if an application on moldau lost or skipped a record, or an idempotent producer stored one twice or out of
+order. Unchanged kafkajs is judged only in planned events, and not by its order. KAFKAJS_LOG_LEVEL=info shows its log.`
+
+const EVENTS_IN_A_ROUND = 6
+/** With the usual 50 partitions each, the internal topics would take most of the time of a drain or a start. */
+const SETTINGS = ['offsets.topic.num.partitions=3', 'transaction.state.log.num.partitions=3']
+
+/** Returns the events of each round. */
+function eventsOf(word: string, usualCount: string): Event[][] {
+  const [name = '', count = usualCount] = word.split(':')
+  const series = SERIES.get(name) ?? failWith(`no event is called ${name}; --help lists them`)
+  const length = readOptions(() => countFrom('count', count))
+  const all = Array.from({ length }, (_, index) => series[index % series.length]!)
+  return Array.from({ length: Math.ceil(length / EVENTS_IN_A_ROUND) }, () => all.splice(0, EVENTS_IN_A_ROUND))
+}
+
+function clusterMakerOf(name: string, kafka: string | undefined, settings: readonly string[]): () => Subject {
+  if (name === 'moldau') return () => moldauClusterOf(name, settings)
+  if (name === 'kafka') {
+    const program = kafka ?? failWith('Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it')
+    return () => kafkaClusterOf(name, program, settings)
+  }
+  const program = resolve(name, 'bin/moldau.cjs')
+  if (!existsSync(program)) failWith(`--subjects takes moldau, kafka or a build directory, not ${name}`)
+  return () => moldauClusterOf(name, settings, program)
+}
+
+/** Takes rounds from the list until it is empty. Returns false if one broke off. */
+async function playOnOneCluster(newCluster: () => Subject, rounds: Round[], results: Result[]): Promise<boolean> {
+  let cluster = newCluster()
+  let isComplete = true
+  const say = (text: string) => console.log(`${elapsed()}: ${cluster.name}, ${text}`)
+  for (let round = rounds.shift(); round !== undefined; round = rounds.shift()) {
+    try {
+      for await (const result of playRound(await cluster.nodes!(), round)) {
+        results.push(result)
+        say(`${result.client}, ${result.event.name} (${result.where}): ${resultText(result)}`)
+        for (const note of cluster.takeNotes!()) say(note)
+      }
+    } catch (error) {
+      say(`a round BROKE OFF: ${(error as Error).message}`)
+      isComplete = false
+      await cluster.end()
+      cluster = newCluster()
+    }
+  }
+  await cluster.end()
+  return isComplete
+}
+
+/** Returns true if all rounds were played and no result is wrong. */
+async function measure(name: string, newCluster: () => Subject, rounds: Round[], clusters: number): Promise<boolean> {
+  const results: Result[] = []
+  const printTable = () => console.log(`\n${name} (times in ms: median; maximum)\n${resultTable(results)}\n`)
+  const forget = atWorst(printTable)
+  const lanes = Array.from({ length: clusters }, () => playOnOneCluster(newCluster, rounds, results))
+  const isComplete = !(await Promise.all(lanes)).includes(false)
+  forget()
+  printTable()
+  return isComplete && !results.some(isWrong)
+}
+
+/** Returns the exit code. */
+export async function measureFailover(args: string[]): Promise<number> {
+  const { values } = readOptions(() => parseArgs({ args, options: OPTIONS }))
+  if (values.help) {
+    console.log(HELP)
+    return 0
+  }
+  const clusters = readOptions(() => countFrom('clusters', values.clusters))
+  const pauseMs = readOptions(() => countFrom('pause', values.pause))
+  const plan = values.events.split(',').flatMap(word => eventsOf(word, values.count))
+  const kafka = findTools()
+  const settings = [...SETTINGS, ...(values.set ?? [])]
+  const subjects = new Map(values.subjects.split(',').map(name => [name, clusterMakerOf(name, kafka, settings)]))
+  const names = values.clients?.split(',') ?? [UNCHANGED, MENDED]
+  for (const name of names) if (!CLIENT_NAMES.includes(name)) failWith(`no client is called ${name}; --help lists them`)
+  // This may download a client, which a namespace could not.
+  const clients = await Promise.all(names.map(clientOf)).catch((error: Error) => failWith(error.message))
+  if (plan.flat().some(each => each.name === 'vanish') && !isInOwnNamespace()) {
+    await restartInNamespace(NAMESPACE_SET_UP, subjects.has('kafka') ? kafka : undefined)
+    failWith('the event vanish needs a network namespace (Linux, unshare, iproute2); choose others with --events')
+  }
+  const rounds = plan.map(events => {
+    const isForAll = values.clients !== undefined || events.every(each => each.isPlanned)
+    return { events, pauseMs, clients: clients.filter(each => isForAll || each.name !== UNCHANGED) }
+  })
+  let code = 0
+  for (const [name, newCluster] of subjects) {
+    if (!(await measure(name, newCluster, [...rounds], clusters)) && name === 'moldau') code = 1
+  }
+  return code
+}

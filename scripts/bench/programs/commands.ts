@@ -1,0 +1,38 @@
+// The commands that start the programs of this folder, which use the clients of other languages.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, join, resolve } from 'node:path'
+import { kafkaJars } from '../../kafka/java-program.ts'
+import { freshDirectory, KAFKA_PROGRAM } from '../subjects/launch.ts'
+import { CannotRun } from '../workload.ts'
+
+const SOURCES = resolve(import.meta.dirname, '../../../../scripts/bench/programs')
+
+export type Command = [program: string, ...words: string[]]
+
+export async function goProgram(folder: string): Promise<Command> {
+  const program = join(freshDirectory(tmpdir()), 'franz')
+  try {
+    execFileSync('go', ['build', '-o', program, folder], { cwd: SOURCES, stdio: 'pipe' })
+  } catch (error) {
+    throw new CannotRun(
+      `the program with franz-go was not built (its download needs --system-network): ${(error as Error).message}`
+    )
+  }
+  return [program]
+}
+
+export async function javaProgram(file: string, flags: readonly string[] = []): Promise<Command> {
+  if (!existsSync(KAFKA_PROGRAM)) throw new CannotRun("Kafka's Java client is missing (MOLDAU_KAFKA)")
+  const jars = await kafkaJars({ program: resolve(KAFKA_PROGRAM) })
+  return ['java', '-Xmx512m', '-XX:+UseSerialGC', ...flags, '-cp', jars.join(delimiter), join(SOURCES, file)]
+}
+
+/** Debian's package is for Debian's Python, which need not be the first on the path. */
+export function pythonProgram(file: string): Command {
+  const hasClient = (python: string) => spawnSync(python, ['-c', 'import confluent_kafka']).status === 0
+  const python = ['python3', '/usr/bin/python3'].find(hasClient)
+  if (python === undefined) throw new CannotRun("Python's confluent-kafka is missing")
+  return [python, join(SOURCES, file)]
+}
