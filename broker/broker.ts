@@ -18,6 +18,7 @@ import type { Handler } from './handlers/base/handler.ts'
 import type { Services } from './handlers/base/services.ts'
 import { Dispatch } from './handlers/dispatch.ts'
 import { HANDLERS } from './handlers/index.ts'
+import { answerBroker } from './handlers/kafkajs/between-brokers.ts'
 import { type Limits, limitsOf } from './limits/limits.ts'
 import type { Listeners } from './net/listener.ts'
 import type { MemoryBudget } from './net/memory/budget.ts'
@@ -145,7 +146,9 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     running.services.measures.connections = listeners.connections
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) =>
-      isEnvelope(frame) ? actFor(frame, connection, running.services) : dispatch.handle(frame, connection)
+      isEnvelope(frame)
+        ? actFor(frame, connection, running.services)
+        : (answerBroker(frame, connection, running.services) ?? dispatch.handle(frame, connection))
     )
     return broker
   } catch (error) {
@@ -292,6 +295,8 @@ async function enter(
  *  answers requests, so that clients learn the new leaders. */
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
+  const { kafkajs } = running.services
+  kafkajs.stopBegins()
   // Stop the moves between log directories first, because stopping a move may need a request to the controller.
   await partitions.moves.stop()
   running.services.tiering.uploads.stop()
@@ -299,8 +304,9 @@ async function leave(listeners: Listeners, running: Running): Promise<void> {
   running.services.mirrors.stop()
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {
-    await registration.stop()
+    const isHandedOver = await registration.stop()
     await partitions.settled()
+    if (isHandedOver) await kafkajs.sendClientsOn(() => listeners.closeClientPorts())
     await controller.metadataLog.handOver()
   }
   // `listeners.close` waits until all requests are answered. Some requests are waiting in a coordinator for other group
@@ -330,6 +336,7 @@ function brokerOf(
     } finally {
       // Release the resources even if a step above has failed. If that step failed on a sync, `catalog.close` waits
       // until the failure of the affected log is recorded on disk.
+      services.kafkajs.close()
       services.backup.stop()
       services.mirrors.stop()
       services.tiering.close()

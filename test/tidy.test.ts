@@ -97,7 +97,7 @@ const ORDERS: Record<string, readonly string[]> = {
   broker: [
     ...['version.ts', 'runtime', 'net', 'config', 'limits', 'security', 'quotas', 'quorum', 'partitions', 'controller'],
     ...['tiering', 'coordination', 'fetch', 'shares', 'groups', 'transactions', 'schemas', 'backup', 'mirror'],
-    ...['handlers', 'startup', 'broker.ts', 'metrics', 'http', 'start.ts']
+    ...['kafkajs', 'handlers', 'startup', 'broker.ts', 'metrics', 'http', 'start.ts']
   ],
   'clients/console/api': ['records', 'moves', 'cluster', 'schemas', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
   'clients/console/page': [

@@ -14,7 +14,7 @@ import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replicati
 import { CHECKS_SCHEMAS } from '../../replication/controller/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { KNOWS_MIRRORS, kafkaNodes, mayDropRegistration } from '../../replication/metadata/programs.ts'
+import { KNOWS_KAFKAJS, KNOWS_MIRRORS, kafkaNodes, mayDropRegistration } from '../../replication/metadata/programs.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -245,13 +245,14 @@ export class Registration {
 
   /**
    * Hands over all leaderships. Resolves when no other broker depends on this broker any more, and this broker has read
-   * the metadata with the new leaders. If no controller can be found, the broker stops without a controlled shutdown.
+   * the metadata with the new leaders. If no controller can be found, the broker stops without a controlled shutdown,
+   * and the result is false.
    */
-  async stop(): Promise<void> {
+  async stop(): Promise<boolean> {
     this.#isStopping = true
     this.#timer?.cancel()
     this.#wake?.()
-    if (this.#brokerEpoch < 0) return
+    if (this.#brokerEpoch < 0) return false
     const { clock, isAlone, logger } = this.#o
     const untilMs = clock.monotonicMs() + STOP_MS
     for (let attempt = 0; ; attempt++) {
@@ -260,17 +261,19 @@ export class Registration {
       // Keep each attempt short, so that the loop soon notices if too few voters are running to elect a controller.
       const response = await this.#heartbeat(true, Math.min(leftMs, STOP_MS / 10)).catch(passing)
       if (response !== null && (response.shouldShutDown || response.errorCode !== ErrorCode.NONE)) {
-        return response.shouldShutDown ? await this.#readEnd() : undefined
+        if (response.shouldShutDown) await this.#readEnd()
+        return response.shouldShutDown
       }
       if (response === null && (await isAlone())) {
         logger.info('left-without-a-controller')
-        return
+        return false
       }
       // If this is the only broker, the first request begins the controlled shutdown and the second request ends it. So
       // the second request is sent without a pause.
       if (attempt > 0) await this.#pause(RETRY_MS)
     }
     logger.warn('controlled-shutdown-failed')
+    return false
   }
 
   /** Called when the other brokers have read the metadata that names the new leaders. Waits until this broker has read
@@ -313,7 +316,7 @@ export class Registration {
       machine,
       isMigratingZkBroker: false,
       listeners: [...endpoints],
-      features: [...OWN_FEATURES, CHECKS_SCHEMAS, KNOWS_MIRRORS, ...tieringMarks(this.#o.tiering)],
+      features: [...OWN_FEATURES, CHECKS_SCHEMAS, KNOWS_KAFKAJS, KNOWS_MIRRORS, ...tieringMarks(this.#o.tiering)],
       logDirs: directories.registered
     }
   }

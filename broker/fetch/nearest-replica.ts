@@ -42,9 +42,9 @@ export function isServedByFollower(
   nodeId: BrokerId,
   partition: Partition,
   image: MetadataImage,
-  { rackId, fetchOffset }: Omit<RackConsumer, 'listenerName'>
+  fetchOffset: Offset
 ): boolean {
-  if (!partition.isFollower || image.brokers.get(nodeId)?.rack !== rackId) return false
+  if (!partition.isFollower) return false
   if (fetchOffset < partition.logStartOffset || fetchOffset > partition.logEndOffset) return false
   return image.partition(partition.topicId, partition.topicPartition.partition)?.isr.includes(nodeId) === true
 }

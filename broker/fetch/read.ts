@@ -1,7 +1,7 @@
 // Reads the partitions of one fetch, within the limits of the request. Whole batches are read from memory or from the
 // disk, and for consumers also from the cache of the object store. Followers can read up to the log end offset, consumers up to the high watermark, or with read_committed up to
 // the last stable offset. A follower's fetch offset also confirms that the follower has synced all earlier records.
-// Followers serve only consumers in their rack (nearest-replica.ts) and debugging consumers (replica id -2).
+// Followers serve only kafkajs, consumers in their rack (nearest-replica.ts) and debugging consumers (replica id -2).
 import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
@@ -134,6 +134,8 @@ export interface FetchPlan {
   readonly deadlineMs: number
   /** Whether consumers are sent to the followers in their racks. */
   readonly selectsReplicas: boolean
+  /** kafkajs stays with a former leader, and would join its group again after NOT_LEADER_OR_FOLLOWER. */
+  readonly isKafkajs: boolean
   /** Whether large reads for a consumer may go from the file directly to the socket. */
   readonly sendsFiles: boolean
 }
@@ -170,7 +172,7 @@ export class Pass {
   }
 }
 
-export function locate(target: FetchTarget, { services, replicaId, context, request }: FetchPlan): Located {
+export function locate(target: FetchTarget, { services, replicaId, context, request, isKafkajs }: FetchPlan): Located {
   if (target.topic === null && target.topicId !== '') {
     target.topic = services.metadata.image.topicsById.get(target.topicId)?.name ?? null
   }
@@ -178,11 +180,10 @@ export function locate(target: FetchTarget, { services, replicaId, context, requ
   if (located.partition !== null || replicaId >= 0 || context.apiVersion < REPLICAS_SINCE) return located
   const local = localReplica(located, target.partition, services)
   if (replicaId === DEBUGGING_CONSUMER || local.partition === null) return local
-  const consumer = { rackId: request.rackId, fetchOffset: target.fetchOffset }
   const { nodeId, metadata } = services
-  return request.rackId !== '' && isServedByFollower(nodeId, local.partition, metadata.image, consumer)
-    ? local
-    : located
+  const isInRack = request.rackId !== '' && metadata.image.brokers.get(nodeId)?.rack === request.rackId
+  const mayServe = isKafkajs || isInRack
+  return mayServe && isServedByFollower(nodeId, local.partition, metadata.image, target.fetchOffset) ? local : located
 }
 
 /** Reads partitions in the requested order. The first partition with records may exceed the byte limits, so that a

@@ -31,6 +31,7 @@ import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
 import type { DeletedTopic, DeletedTopicId, DeleteRequest, FetchedTopic, TopicCodes } from './offsets.ts'
 import { GroupShard } from './shard.ts'
+import type { StartOf, StartOffset } from './start-offsets.ts'
 import type { Producer } from './state/changes.ts'
 import type { Cause } from './state/history.ts'
 import type { CommitRequest, FetchRequest } from './state/offset-requests.ts'
@@ -101,7 +102,8 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     const erased = assigned && shard.assigned.run(assigned, () => assigned.erase())
     if (erased instanceof Refusal) return refusedJoin(memberId, erased.errorCode)
     const newMemberId = this.#newMemberId(request, client)
-    const join = (token: Token): Input => ({ kind: 'join', token, request, client, newMemberId })
+    const keepsAssignment = client.isKafkajs === true && shard.kafkajs.keepsAssignment(groupId, memberId)
+    const join = (token: Token): Input => ({ kind: 'join', token, request, client, newMemberId, keepsAssignment })
     return shard.admits(groupId, join)
       ? shard.ask(groupId, join)
       : refusedJoin(memberId, ErrorCode.GROUP_MAX_SIZE_REACHED)
@@ -128,7 +130,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       : refused(ErrorCode.GROUP_MAX_SIZE_REACHED)
   }
 
-  heartbeat(request: HeartbeatRequest): HeartbeatResponse | Promise<HeartbeatResponse> {
+  heartbeat(request: HeartbeatRequest, isKafkajs = false): HeartbeatResponse | Promise<HeartbeatResponse> {
     const shard = this.#shardWith(request.groupId)
     // A heartbeat succeeds while the group is being loaded, so that the member does not join again. The member's
     // session begins when the group has been loaded.
@@ -139,6 +141,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
         classicHeartbeat(group, context, request)
       )
     }
+    if (isKafkajs) shard.kafkajs.beforeHeartbeat(request.groupId)
     return shard.ask(request.groupId, token => ({ kind: 'heartbeat', token, request }))
   }
 
@@ -189,6 +192,21 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     const shard = this.#shardOf(request.groupId, true)
     if (typeof shard === 'number') return refuse(shard)
     return shard.fetchOffsets(request)
+  }
+
+  startOffsetsOf(groupId: string): StartOf {
+    const shard = this.#shardOf(groupId)
+    return typeof shard === 'number' ? () => null : shard.kafkajs.startOffsetsOf(groupId)
+  }
+
+  storeStartOffsets(groupId: string, starts: readonly StartOffset[]): void {
+    const shard = this.#shardOf(groupId)
+    if (typeof shard !== 'number') shard.kafkajs.storeStartOffsets(groupId, starts)
+  }
+
+  memberDisconnected(groupId: string, memberId: string): void {
+    const shard = this.#shardOf(groupId)
+    if (typeof shard !== 'number') shard.kafkajs.memberDisconnected(groupId, memberId)
   }
 
   deleteOffsets(request: DeleteRequest): Promise<Outcome<{ errorCode: number; topics: DeletedTopic[] }>> {

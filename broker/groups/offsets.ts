@@ -7,6 +7,7 @@ import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../proto
 import { CommittingGroup } from './assigned/group.ts'
 import { type ClassicGroup, isSubscribedTo } from './classic/group.ts'
 import { checkMember } from './classic/join.ts'
+import { isStart } from './start-offsets.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
 import type { CommittedOffset, GroupMetadata, GroupRecord } from './state/records.ts'
 import type { GroupsState, OffsetsByTopic } from './state/state.ts'
@@ -145,7 +146,7 @@ export function noOffset(partitionIndex: number, errorCode: number): FetchedPart
 
 function fetchOne(found: CommittedOffset | undefined, topicId: Uuid, partition: number): FetchedPartition {
   // Ignore an offset that was committed for an earlier, deleted topic of the same name.
-  if (!found || (found.topicId !== ZERO_UUID && topicId !== ZERO_UUID && found.topicId !== topicId)) {
+  if (!found || isStart(found) || (found.topicId !== ZERO_UUID && topicId !== ZERO_UUID && found.topicId !== topicId)) {
     return noOffset(partition, ErrorCode.NONE)
   }
   return {
@@ -158,11 +159,10 @@ function fetchOne(found: CommittedOffset | undefined, topicId: Uuid, partition: 
 }
 
 function allTopics(offsets: OffsetsByTopic | undefined): NonNullable<FetchRequest['topics']> {
-  return [...(offsets ?? [])].map(([name, partitions]) => ({
-    name,
-    topicId: ZERO_UUID,
-    partitionIndexes: [...partitions.keys()]
-  }))
+  return [...(offsets ?? [])].flatMap(([name, partitions]) => {
+    const partitionIndexes = [...partitions].filter(([, value]) => !isStart(value)).map(([index]) => index)
+    return partitionIndexes.length === 0 ? [] : { name, topicId: ZERO_UUID, partitionIndexes }
+  })
 }
 
 export interface DeleteRequest {

@@ -17,6 +17,7 @@ import { LiveGroups } from './classic/live-groups.ts'
 import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
+import { KafkajsGroups } from './kafkajs-groups.ts'
 import {
   checkCommit,
   checkTransactionalCommit,
@@ -65,6 +66,7 @@ export class GroupShard extends Shard<GroupChange> {
   readonly #parts: GroupShardParts
   readonly #state: GroupsState
   readonly #afterSeek: AfterSeek
+  readonly kafkajs: KafkajsGroups
   #live: LiveGroups
   /** Topics that were deleted while the state was loading. */
   readonly #toForget: DeletedTopicId[] = []
@@ -77,6 +79,15 @@ export class GroupShard extends Shard<GroupChange> {
     this.#afterSeek = new AfterSeek(state, parts)
     this.#live = this.#newLive()
     this.assigned = this.#newAssigned()
+    this.kafkajs = new KafkajsGroups({
+      state,
+      topics: parts.surroundings.topics,
+      live: () => this.#live,
+      now: () => this.#now(),
+      append: (groupId, records) => {
+        if (this.#refusalOf(groupId, records) === null) void this.#appendAll(records)
+      }
+    })
   }
 
   override close(errorCode: number): void {
@@ -305,6 +316,7 @@ export class GroupShard extends Shard<GroupChange> {
       now: () => this.#now(),
       stored: groupId => this.#state.metadata.get(groupId),
       store: async (groupId, value, offsets) => {
+        this.kafkajs.beforeGeneration(groupId, value)
         const records: GroupRecord[] = [...offsets, { kind: 'group', group: groupId, value }]
         return (await this.write(() => ({ records, response: null }))).errorCode
       },

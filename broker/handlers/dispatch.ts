@@ -1,6 +1,7 @@
 // Turns the bytes of a request into the bytes of its response. If a frame is not a Kafka request, the connection is
 // closed and one line is logged, as in Kafka. An ApiVersions request of an unsupported version gets a version 0
 // response, so that newer clients can retry with a supported version (KIP-511).
+
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import {
@@ -12,6 +13,7 @@ import {
 } from '../../protocol/frame.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { Api, Listener, RequestOf } from '../../protocol/schema.ts'
+import type { KafkajsContext } from '../kafkajs/clients/client.ts'
 import { UNCOUNTED_ELEMENTS } from '../limits/waiting-requests.ts'
 import type { Connection } from '../net/connection.ts'
 import { errorCodeOf } from '../net/error-code.ts'
@@ -50,7 +52,8 @@ export class Dispatch {
   /** Returns the response. Throws a MoldauError (or rejects with one) if the connection must be closed. */
   handle(frame: Buffer, connection: Connection): Answer | DeferredRequest {
     const { clock, quotas, limits, waitingRequests } = this.#services
-    const meteredSinceMs = quotas.hasClientQuotas ? clock.monotonicMs() : null
+    // A forwarded request counts against the client's quotas at the broker that has received it.
+    const meteredSinceMs = quotas.hasClientQuotas && connection.forwardedFor === null ? clock.monotonicMs() : null
     const header = headerOf(frame)
     const found = this.#handlers.get(header.apiKey)
     const listener = this.#controllerListeners.has(connection.listenerName) ? 'controller' : 'broker'
@@ -82,12 +85,13 @@ export class Dispatch {
     listener: Listener,
     meteredSinceMs: number | null
   ): Answer | DeferredRequest {
-    const { clock, measures } = this.#services
+    const { clock, measures, kafkajs } = this.#services
     const arrivedMs = connection.receivedMs
     measures.trafficHistory.advance(arrivedMs)
     connection.clientId = header.clientId
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
+    if (connection.mayBeKafkajs && listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
     let metered: MeteredRequest | null = null
     if (meteredSinceMs !== null && !isExempt(found.api, request, context, this.#services)) {
       metered = new MeteredRequest(this.#services, found.api, context, connection)
@@ -238,14 +242,15 @@ function contextOf(
   connection: Connection,
   listener: Listener,
   holds: Holds | undefined
-): RequestContext {
+): KafkajsContext {
+  const { requester } = connection
   return {
     apiVersion: header.apiVersion,
     correlationId: header.correlationId,
     clientId: header.clientId,
-    principal: connection.caller.principal,
-    clientHost: connection.caller.clientHost,
-    isDelegated: connection.caller.isDelegated,
+    principal: requester.principal,
+    clientHost: requester.clientHost,
+    isDelegated: requester.isDelegated,
     listenerName: connection.listenerName,
     listener,
     localAddress: connection.localAddress,
@@ -254,7 +259,8 @@ function contextOf(
     connectionId: connection.id,
     signal: connection.signal,
     canSendFiles: connection.canSendFiles,
-    holds
+    holds,
+    kafkajs: undefined
   }
 }
 

@@ -37,6 +37,9 @@ import { onConsumerGroupDescribe, onConsumerGroupHeartbeat } from './groups/cons
 import { onFindCoordinator } from './groups/find-coordinator.ts'
 import { onOffsetCommit, onOffsetDelete, onOffsetFetch } from './groups/offsets.ts'
 import { onStreamsGroupDescribe, onStreamsGroupHeartbeat, onTopologyDescriptionUpdate } from './groups/streams.ts'
+import { FOR_COORDINATORS } from './kafkajs/coordinators.ts'
+import { FOR_RECORDS } from './kafkajs/records.ts'
+import { withWorkaround } from './kafkajs/workaround.ts'
 import { onDeleteRecords } from './records/delete-records.ts'
 import { onDescribeProducers } from './records/describe-producers.ts'
 import { onFetch } from './records/fetch.ts'
@@ -199,6 +202,6 @@ function positionOf({ api }: Handler): number {
   return position < 0 ? LISTED_KEYS.length : position
 }
 
-export const HANDLERS: readonly Handler[] = DEFINITIONS.map(withGuard).sort(
-  (one, other) => positionOf(one) - positionOf(other)
-)
+export const HANDLERS: readonly Handler[] = DEFINITIONS.map(withGuard)
+  .map(each => withWorkaround(each, [...FOR_RECORDS, ...FOR_COORDINATORS]))
+  .sort((one, other) => positionOf(one) - positionOf(other))

@@ -65,6 +65,12 @@ export class Connection {
   readonly canSendFiles: boolean
   /** Anonymous until the client authenticates with a certificate or a SASL login. */
   caller: Caller
+  /** Set if another broker sends the requests of its client on this connection. */
+  forwardedFor: Caller | null = null
+  /** False after a request that kafkajs would not send. */
+  mayBeKafkajs = true
+  /** If true, this side stays open after the peer has closed its side, until the broker stops. */
+  staysHalfOpen = false
   /** The client id of the latest request. */
   clientId: string | null = null
   /** True if the connection was closed to free its memory. */
@@ -102,6 +108,8 @@ export class Connection {
   #usualLeft = 0
   #draining = false
   #hasEnded = false
+  /** The number of responses before this side closes. Later requests are still handled, without a response. */
+  #responsesLeft = Number.POSITIVE_INFINITY
   /** True if the connection closes as soon as everything is sent, without waiting for the peer to close its side. */
   #endsSoon = false
   #failure: Error | null = null
@@ -158,6 +166,11 @@ export class Connection {
    *  once. */
   get signal(): AbortSignal {
     return this.#abort.signal
+  }
+
+  /** Whose rights apply to the requests. */
+  get requester(): Caller {
+    return this.forwardedFor ?? this.caller
   }
 
   /** The monotonic time at which data was received last. */
@@ -240,6 +253,19 @@ export class Connection {
       this.#onDrained = resolve
       this.#endIfDrained()
     })
+  }
+
+  /** Closes this side without answering the requests in progress. */
+  endResponses(): void {
+    this.#responsesLeft = 0
+    this.#endIfDrained()
+  }
+
+  /** Closes this side once the requests in progress are answered. Unlike `drain`, handles what the peer sends until it
+   *  has noticed. */
+  endAfterResponses(): void {
+    this.#responsesLeft = Math.min(this.#responsesLeft, this.#slots.length)
+    this.#endIfDrained()
   }
 
   #stopTaking(): void {
@@ -435,6 +461,8 @@ export class Connection {
   }
 
   #queue(buffers: readonly Buffer[] | null): void {
+    if (this.#responsesLeft === 0) return
+    if (--this.#responsesLeft === 0) this.#schedule()
     if (buffers === null || this.#stream.destroyed) return
     this.#outlet.queue(buffers)
     this.#schedule()
@@ -494,12 +522,13 @@ export class Connection {
   /** Called when the peer has sent its last request. The peer still gets the responses to earlier requests. */
   #onEnd(): void {
     this.#isEndPostponed = this.#paused && !this.#draining
-    if (this.#isEndPostponed) return
+    if (this.#isEndPostponed || (this.staysHalfOpen && this.#responsesLeft > 0)) return
     if (this.#slots.length === 0 && this.#outlet.isEmpty) this.#stream.end()
     else this.#stopTaking()
   }
 
   #endIfDrained(): void {
+    if (this.#responsesLeft === 0 && this.#outlet.isEmpty) this.#stream.end()
     if (!this.#draining || this.#slots.length > 0 || !this.#outlet.isEmpty) return
     if (this.#endsSoon) this.#stream.destroySoon()
     else {

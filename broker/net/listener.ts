@@ -85,7 +85,8 @@ const REFUSALS_QUIET_MS = 10_000
 
 export class Listeners {
   readonly #options: ListenerOptions
-  readonly #listening: Listening[] = []
+  readonly #forControllers: Listening[] = []
+  readonly #forClients: Listening[] = []
   readonly #connections = new Set<Connection>()
   readonly #accepted = new Set<Accepted>()
   readonly #handshakes: Handshakes
@@ -124,7 +125,8 @@ export class Listeners {
 
   /** Listens, and returns the port. Throws ERR_LISTEN with a message of one line. */
   async listen(endpoint: Endpoint): Promise<number> {
-    const port = await this.#bind(endpoint, stream => this.#accept(stream, endpoint), this.#listening)
+    const opened = endpoint.controller ? this.#forControllers : this.#forClients
+    const port = await this.#bind(endpoint, stream => this.#accept(stream, endpoint), opened)
     this.#sweep ??= this.#scheduleSweep()
     return port
   }
@@ -344,12 +346,18 @@ export class Listeners {
     for (const each of this.#connections) if (each.isIdle(idleMs)) each.destroy(null)
   }
 
+  /** Open connections are not affected. */
+  closeClientPorts(): void {
+    for (const each of this.#forClients.splice(0)) each.close()
+  }
+
   /** Accepts no more connections, answers requests in progress, and closes every connection, after DRAIN_MS at the
    *  latest. */
   async close(): Promise<void> {
     this.#closing = true
     this.#sweep?.cancel()
-    for (const each of this.#listening) each.close()
+    for (const each of this.#forControllers) each.close()
+    this.closeClientPorts()
     const { promise, resolve } = timeLimit(this.#options.clock, DRAIN_MS)
     await Promise.race([Promise.all([...this.#connections].map(each => each.drain())), promise])
     resolve()

@@ -111,7 +111,7 @@ export class MeteredRequest {
   }
 }
 
-function recordBytesOf({ responses = [] }: ResponseDraft<typeof fetch>): number {
+export function recordBytesOf({ responses = [] }: ResponseDraft<typeof fetch>): number {
   let bytes = 0
   for (const { partitions = [] } of responses) {
     for (const { records } of partitions) {

@@ -70,3 +70,20 @@ export class Later<T> {
 export function isLater<T>(answer: T | Promise<T> | Later<T>): answer is Promise<T> | Later<T> {
   return answer instanceof Later || answer instanceof Promise
 }
+
+/** Continues with the result, at once if it exists. `next` may take time itself. */
+export function andThen<T, U>(
+  answer: T | Promise<T> | Later<T>,
+  next: (value: T) => U | Promise<U>
+): U | Promise<U> | Later<U> {
+  if (answer instanceof Promise) return answer.then(next)
+  if (!(answer instanceof Later)) return next(answer)
+  const later = new Later<U>()
+  later.releasable = answer.releasable
+  const settle = (value: U): void => later.settle(value)
+  const fail = (error: unknown): void => later.fail(error)
+  answer
+    .map(next, error => Promise.reject(error))
+    .then(result => (result instanceof Promise ? void result.then(settle, fail) : settle(result)), fail)
+  return later
+}

@@ -23,6 +23,9 @@ import { WokenFetches } from '../fetch/woken.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { coordinateGroups } from '../groups/setup.ts'
 import type { Services } from '../handlers/base/services.ts'
+import { HANDLERS } from '../handlers/index.ts'
+import type { Surroundings } from '../kafkajs/clients/surroundings.ts'
+import { Kafkajs } from '../kafkajs/kafkajs.ts'
 import type { Limits } from '../limits/limits.ts'
 import { WaitingRequests } from '../limits/waiting-requests.ts'
 import { Mirrors } from '../mirror/mirrors.ts'
@@ -156,7 +159,16 @@ export async function assemble(
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
   const copies = copiesOf(o, parts, () => registration.brokerEpoch)
-  return { ...parts, services: servicesOf(o, { ...parts, ...copies }, bound), registration }
+  return { ...parts, services: withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers), registration }
+}
+
+/** The workarounds for kafkajs call handlers, which in turn use all services. */
+function withKafkajs(others: Omit<Services, 'kafkajs'>, network: Network): Services {
+  const handlers = new Map(HANDLERS.map(each => [each.api, each]))
+  const handle: Surroundings['handle'] = (api, request, context) =>
+    handlers.get(api)?.handle(request, context, services) as ReturnType<Surroundings['handle']>
+  const services: Services = Object.assign(others, { kafkajs: new Kafkajs({ ...others, network, handle }) })
+  return services
 }
 
 /** The parts that copy to the object store, and from other clusters. */
@@ -247,7 +259,7 @@ function servicesOf(
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> &
     Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'backup' | 'mirrors'>,
   bound: readonly BoundListener[]
-): Services {
+): Omit<Services, 'kafkajs'> {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
     parts
   const { nodeId } = config

@@ -74,6 +74,7 @@ export function mayDropRegistration(image: MetadataImage, brokerId: BrokerId, pr
 /** Only for registrations. A mark never gets a level. */
 export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
 export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
+export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 
 export function hasMark({ features }: Registration, { name }: { name: string }): boolean {
   return features.some(each => each.name === name)

@@ -60,6 +60,10 @@ export const ownSettings = {
     'The number of broker processes that moldau start runs on this machine; auto: one for each core. Limits on memory apply to each process.',
     { pattern: { like: /^(auto|[1-9]|[12]\d|3[0-2])$/, says: 'auto, or a number from 1 to 32' } }
   ),
+  'moldau.kafkajs.workarounds.enable': boolean(
+    true,
+    'Whether the broker keeps kafkajs from losing and skipping records when leaders move: it forwards the requests of kafkajs, and sends these clients to the other brokers before it stops. Give all brokers the same value.'
+  ),
   'moldau.sendfile': boolean(
     true,
     'Whether large fetches of consumers go from the page cache to the socket without a copy, and small reads from the page cache skip the thread pool. This needs 64-bit Linux, and for Fetch a listener without TLS.',

@@ -87,6 +87,8 @@ export interface ClassicGroup {
   readonly pendingJoins: Map<string, number>
   /** Members of this generation whose SyncGroup has not arrived yet. */
   readonly pendingSyncs: Set<string>
+  /** Members that have been silent since their connection ended, each with that monotonic time. */
+  readonly disconnected: Map<string, number>
   readonly supportCounts: Map<string, number>
   joinedCount: number
   /** Whether a member has joined during the delay of the first rebalance. Each new member extends the delay
@@ -126,6 +128,7 @@ export function createGroup(groupId: string, wallMs: number): ClassicGroup {
     instances: new Map(),
     pendingJoins: new Map(),
     pendingSyncs: new Set(),
+    disconnected: new Map(),
     supportCounts: new Map(),
     joinedCount: 0,
     newMemberAdded: false,
@@ -197,6 +200,7 @@ export function removeMember(group: ClassicGroup, memberId: string): void {
   if (group.leaderId === memberId) group.leaderId = firstOf(group.members.keys())
   group.pendingJoins.delete(memberId)
   group.pendingSyncs.delete(memberId)
+  group.disconnected.delete(memberId)
 }
 
 export function setProtocols(group: ClassicGroup, member: Member, protocols: readonly Protocol[]): void {

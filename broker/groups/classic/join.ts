@@ -41,6 +41,9 @@ export const REQUIRES_MEMBER_ID_SINCE = 4
 /** The first version in which the response can tell a returning static leader to skip the assignment (KIP-814). */
 const SKIPS_ASSIGNMENT_SINCE = 9
 
+/** A live member of kafkajs connects again for its next heartbeat, by default within 5 s. */
+const RECONNECT_MS = 6000
+
 export function onJoin(context: StepContext, input: Join): void {
   const { group } = context
   const { request, token } = input
@@ -125,7 +128,7 @@ function joinWithId(context: StepContext, input: Join): void {
       return
     case 'Stable':
       // A leader that joins again wants a new assignment, for example because partitions were added.
-      if (isLeader(group, member.memberId)) {
+      if (isLeader(group, member.memberId) && !input.keepsAssignment) {
         rejoin(context, input, member, `leader ${member.memberId} rejoined${why}`)
         return
       }
@@ -170,8 +173,19 @@ function addAndRebalance(context: StepContext, input: Join, memberId: string): v
   if (group.state === 'PreparingRebalance' && group.initialRemainingMs !== null) group.newMemberAdded = true
   addMember(group, member)
   startSession(context, member, NEW_MEMBER_JOIN_TIMEOUT_MS)
+  expirePredecessors(context, member)
   const as = request.groupInstanceId === null ? '' : ` with instance id ${request.groupInstanceId}`
   rebalanceOrCompleteJoin(context, `new member ${memberId}${as}${reasonOf(request)}`)
+}
+
+/** A program that was killed and started again would wait for the whole session of its former self. */
+function expirePredecessors({ group }: StepContext, { clientId }: Member): void {
+  for (const [memberId, sinceMs] of group.disconnected) {
+    const member = group.members.get(memberId)
+    if (member?.clientId !== clientId) continue
+    member.deadlineMs = Math.min(member.deadlineMs, sinceMs + RECONNECT_MS)
+    checkBy(group, member.deadlineMs)
+  }
 }
 
 function newMember(memberId: string, request: JoinRequest, client: Client, join: Token): Member {

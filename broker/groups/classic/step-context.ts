@@ -33,6 +33,7 @@ export interface Client {
   readonly clientId: string
   readonly clientHost: string
   readonly apiVersion: number
+  readonly isKafkajs?: boolean
 }
 
 export interface JoinResponse {
@@ -70,6 +71,8 @@ export type Input =
       readonly request: JoinRequest
       readonly client: Client
       readonly newMemberId: string
+      /** True if a leader that joins again does not ask for a new assignment by that. */
+      readonly keepsAssignment?: boolean
     }
   | { readonly kind: 'sync'; readonly token: Token; readonly request: SyncRequest }
   | { readonly kind: 'heartbeat'; readonly token: Token; readonly request: HeartbeatRequest }
@@ -78,6 +81,9 @@ export type Input =
   | { readonly kind: 'seek'; readonly token: Token; readonly offsets: readonly GroupRecord[] }
   /** A member has committed offsets, which renews its session. */
   | { readonly kind: 'committed-offsets'; readonly memberId: string }
+  | { readonly kind: 'partitions-added'; readonly reason: string }
+  /** The connection of a kafkajs member to its coordinator has ended. */
+  | { readonly kind: 'disconnected'; readonly memberId: string }
   | { readonly kind: 'ticked' }
   | { readonly kind: 'stored'; readonly ticket: number }
   | { readonly kind: 'store-failed'; readonly ticket: number; readonly errorCode: number }
@@ -225,6 +231,7 @@ export function joinResponse(
 
 export function startSession(context: StepContext, member: Member, timeoutMs: number = member.sessionTimeoutMs): void {
   member.deadlineMs = context.now.monotonicMs + timeoutMs
+  context.group.disconnected.delete(member.memberId)
   checkBy(context.group, member.deadlineMs)
 }
 

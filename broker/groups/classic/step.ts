@@ -46,6 +46,12 @@ export function step(group: ClassicGroup, input: Input, now: Now, settings: Step
     case 'committed-offsets':
       onCommittedOffsets(context, input.memberId)
       break
+    case 'partitions-added':
+      if (group.state === 'Stable') prepareRebalance(context, input.reason)
+      break
+    case 'disconnected':
+      if (group.members.has(input.memberId)) group.disconnected.set(input.memberId, now.monotonicMs)
+      break
     case 'ticked':
       onTicked(context)
       break
@@ -92,8 +98,11 @@ function onTicked(context: StepContext): void {
       startSession(context, member)
       continue
     }
+    const silence = group.disconnected.has(member.memberId)
+      ? 'since its connection ended'
+      : `for ${member.sessionTimeoutMs / 1000} s`
     evict(context, member.memberId)
-    afterExpiry(context, `member ${member.memberId} was removed: no heartbeat for ${member.sessionTimeoutMs / 1000} s`)
+    afterExpiry(context, `member ${member.memberId} was removed: no heartbeat ${silence}`)
   }
   group.checkAtMs = earliestDeadline(group)
 }

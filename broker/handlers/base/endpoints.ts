@@ -22,8 +22,13 @@ export interface NodeEndpoint {
 
 /** Returns null if the broker is not alive or has no listener with this name. */
 export function endpointOf(brokerId: number, context: Client, services: Needs): NodeEndpoint | null {
+  return services.metadata.image.brokers.get(brokerId)?.fenced ? null : registeredEndpoint(brokerId, context, services)
+}
+
+/** Like `endpointOf`, also for a broker that is fenced. */
+export function registeredEndpoint(brokerId: number, context: Client, services: Needs): NodeEndpoint | null {
   const broker = services.metadata.image.brokers.get(brokerId)
-  if (broker === undefined || broker.fenced) return null
+  if (broker === undefined) return null
   const registered = broker.endPoints.find(each => each.name === context.listenerName)
   if (registered === undefined) return null
   const { rack } = broker

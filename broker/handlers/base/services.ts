@@ -10,6 +10,7 @@ import type { ProducerIds } from '../../controller/producer-ids.ts'
 import type { FetchSessions } from '../../fetch/sessions.ts'
 import type { WokenFetches } from '../../fetch/woken.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
+import type { Kafkajs } from '../../kafkajs/kafkajs.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { WaitingRequests } from '../../limits/waiting-requests.ts'
 import type { Mirrors } from '../../mirror/mirrors.ts'
@@ -39,6 +40,7 @@ export interface Services extends TransactionServices {
   readonly measures: Measures
   readonly limits: Limits
   readonly waitingRequests: WaitingRequests
+  readonly kafkajs: Kafkajs
   /** The committed metadata. */
   readonly metadata: MetadataCache
   /** Makes decisions about the cluster if this node is the active controller. */

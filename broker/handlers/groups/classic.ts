@@ -5,7 +5,7 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Client } from '../../groups/classic/step-context.ts'
-import type { RequestContext } from '../../net/request-context.ts'
+import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
 import type { Refuse } from '../base/answer.ts'
 import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
@@ -31,8 +31,8 @@ export const onJoinGroup = handler({
 })
 
 /** The host begins with a slash, because Java prints an address without a host name in this way. */
-export function clientOf({ clientId, clientHost, apiVersion }: RequestContext): Client {
-  return { clientId: clientId ?? '', clientHost: `/${clientHost}`, apiVersion }
+export function clientOf({ clientId, clientHost, apiVersion, kafkajs }: KafkajsContext): Client {
+  return { clientId: clientId ?? '', clientHost: `/${clientHost}`, apiVersion, isKafkajs: kafkajs !== undefined }
 }
 
 /** The first version in which members must send their protocol (KIP-559). */
@@ -55,7 +55,7 @@ export const onHeartbeat = handler({
   api: heartbeat,
   rights: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId),
-  handle: (request, _context, { groups }) => groups.heartbeat(request)
+  handle: (request, { kafkajs }: KafkajsContext, { groups }) => groups.heartbeat(request, kafkajs !== undefined)
 })
 
 const SEVERAL_MEMBERS_SINCE = 3

@@ -12,6 +12,7 @@ import { isDone, LongPoll } from '../../fetch/long-poll.ts'
 import { type FetchPlan, readAll, type TopicRefusal } from '../../fetch/read.ts'
 import type { Result } from '../../fetch/result.ts'
 import { type FetchContext, type FetchTarget, newTarget } from '../../fetch/sessions.ts'
+import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
@@ -83,7 +84,7 @@ export const onFetch = handler({
 
 function answer(
   request: Request,
-  context: RequestContext,
+  context: KafkajsContext,
   services: Needs,
   topicRefusal?: TopicRefusal
 ): Answer<typeof fetch> {
@@ -107,6 +108,7 @@ function answer(
     responseMemory: context.responseMemory ?? WITHOUT_ACCOUNT,
     replicaId: replicaOf(request),
     deadlineMs: nowMs + request.maxWaitMs,
+    isKafkajs: context.kafkajs !== undefined,
     sendsFiles: context.canSendFiles === true && services.config.get('moldau.sendfile'),
     selectsReplicas: selectsReplicas(services.config.get('replica.selector.class'))
   }

@@ -1,19 +1,24 @@
 // Produce, versions 3-13. Each partition succeeds or fails on its own. With acks=-1, the response waits until the high
 // watermark includes the batch. With the default flush policy, every in-sync replica has then synced the batch. With
 // acks=1, the response waits for the leader's write. With acks=0, there is no response. Version 8 names invalid records
-// (KIP-467), version 10 the new leader (KIP-951), and version 13 uses topic ids.
+// (KIP-467), version 10 the new leader (KIP-951), and version 13 uses topic ids. In a cluster, a batch of kafkajs that
+// fails because a leader moves goes to kafkajs/forwarding/writes.ts.
 
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { isTransactional } from '../../../protocol/records/batch.ts'
+import { isTransactional, NO_PRODUCER_ID, producerId } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
 import type { AppendResult } from '../../../storage/log/log.ts'
 import { usesZstd } from '../../../storage/log/write/validate.ts'
+import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
+import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
+import { PRODUCE_VERSION } from '../../kafkajs/clients/versions.ts'
+import type { Write, WriteResult } from '../../kafkajs/forwarding/writes.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import { appendFromClient, appendNow } from '../../partitions/client-appends.ts'
+import { type AppendValid, appendFromClient, appendNow } from '../../partitions/client-appends.ts'
 import { appendIfAtEnd, CONDITIONAL_CLIENT_ID } from '../../partitions/conditional-appends.ts'
 import type { Waiter } from '../../partitions/partition/offset-waiters.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
@@ -40,6 +45,7 @@ type Needs = Pick<
   | 'measures'
   | 'verification'
   | 'schemaChecks'
+  | 'kafkajs'
 >
 
 type Request = RequestOf<typeof produce>
@@ -90,7 +96,7 @@ export const onProduce = handler({
       const partitionResponses = new Array<PartitionResponse>(topic.partitionData.length)
       pending.responses[t] = { name: topic.name, topicId: topic.topicId, partitionResponses }
       for (let p = 0; p < partitionResponses.length; p++) {
-        partitionResponses[p] = append(topic, topic.partitionData[p]!, pending)
+        partitionResponses[p] = pending.forwardIfRefused(append(topic, topic.partitionData[p]!, pending))
       }
     }
     return pending.answer()
@@ -126,12 +132,14 @@ async function producePartly(request: RequestOf<typeof produce>, check: ProduceC
  *  when the request times out. */
 class Pending implements Releasable {
   readonly request: Request
-  readonly context: RequestContext
+  readonly context: KafkajsContext
   readonly services: Needs
   readonly responses: TopicResponse[]
   readonly #acks: Acks[] = []
   /** Responses for partitions whose batches are not appended yet. */
   #unappended: Set<PartitionResponse> | null = null
+  /** Copies of the batches that can still be forwarded. */
+  #kept: Map<PartitionResponse, Write> | null = null
   #remaining = 0
   #later: Later<Response<typeof produce>> | null = null
   #deadline: Deadline | null = null
@@ -147,7 +155,37 @@ class Pending implements Releasable {
   release(): boolean {
     if (this.#unappended?.size || !this.#acks.every(each => each.isSynced)) return false
     for (const { partitionData } of this.request.topicData) for (const each of partitionData) each.records = null
+    this.#kept = null
     return true
+  }
+
+  /** Copies a batch of kafkajs before the log changes it. Returns true if it has to follow forwarded batches. */
+  keep(response: PartitionResponse, topic: string, records: Buffer | null): boolean {
+    const client = this.context.kafkajs
+    if (client === undefined || records === null || !isInCluster(client.broker)) return false
+    const { request } = this
+    const write = { topic, partition: response.index, request, records: Buffer.from(records), appended: null }
+    this.#kept ??= new Map()
+    this.#kept.set(response, write)
+    return !client.isForwarded && this.services.kafkajs.writes.hasEarlier(client, write)
+  }
+
+  /** Called when a leadership has ended after the append, before the response gets its error. */
+  noteAppended(response: PartitionResponse, leaderEpoch: number, endOffset: number): void {
+    const write = this.#kept?.get(response)
+    if (write && producerId(write.records, 0) === NO_PRODUCER_ID) {
+      write.appended = { leaderEpoch, endOffset, result: { ...response } }
+    }
+  }
+
+  forwardIfRefused(response: PartitionResponse): PartitionResponse {
+    const client = this.context.kafkajs
+    const write = response.errorCode === ErrorCode.NONE ? undefined : this.#kept?.get(response)
+    if (client === undefined || write === undefined) return response
+    this.#kept?.delete(response)
+    const result = this.services.kafkajs.writes.retry(client, write, response.errorCode)
+    const take = (written: WriteResult) => Object.assign(response, emptyResponse(response.index), written)
+    return result === null ? response : this.#awaiting(response, result, take)
   }
 
   acksOf(response: PartitionResponse, partition: Partition, endOffset: number): Acks {
@@ -160,16 +198,21 @@ class Pending implements Releasable {
   /** Called if a batch cannot be appended at once, because its validation takes long, its transaction must be verified,
    *  or an earlier batch for the partition is still pending. */
   appending(response: PartitionResponse, partition: Partition, result: Promise<AppendResult>): PartitionResponse {
+    return this.#awaiting(response, result, appended => answered(response, appended, partition, this))
+  }
+
+  #awaiting<T>(response: PartitionResponse, result: Promise<T>, onResult: (value: T) => void): PartitionResponse {
     this.#unappended ??= new Set()
     this.#unappended.add(response)
     this.#remaining++
     const done = (take: () => void): void => {
       if (!this.#unappended?.delete(response)) return // The response was already sent at the time limit.
       take()
+      this.forwardIfRefused(response)
       this.partitionDone()
     }
     result.then(
-      appended => done(() => answered(response, appended, partition, this)),
+      value => done(() => onResult(value)),
       error => done(() => failed(response, error, this))
     )
     return response
@@ -220,6 +263,7 @@ class Acks implements Waiter {
   readonly #pending: Pending
   readonly #response: PartitionResponse
   readonly #partition: Partition
+  readonly #leaderEpoch: number
   readonly #endOffset: number
   #isOver = false
 
@@ -227,6 +271,7 @@ class Acks implements Waiter {
     this.#pending = pending
     this.#response = response
     this.#partition = partition
+    this.#leaderEpoch = partition.leaderEpoch
     this.#endOffset = endOffset
   }
 
@@ -238,9 +283,12 @@ class Acks implements Waiter {
     if (this.#isOver) return
     this.#isOver = true
     const isAll = this.#pending.request.acks === ACKS_ALL
+    if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER)
+      this.#pending.noteAppended(this.#response, this.#leaderEpoch, this.#endOffset)
     if (errorCode !== ErrorCode.NONE) fail(this.#response, errorCode, undefined, this.#partition)
     else if (isAll && this.#partition.hasTooFewReplicas)
       fail(this.#response, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    this.#pending.forwardIfRefused(this.#response)
     this.#pending.partitionDone()
   }
 
@@ -256,6 +304,7 @@ function append(topic: TopicRequest, { index, records }: PartitionRequest, pendi
   const byId = context.apiVersion >= TOPIC_IDS_SINCE
   const located = services.partitions.locate(byId ? null : topic.name, byId ? topic.topicId : null, index)
   const response = emptyResponse(index)
+  if (pending.keep(response, located.topic, records)) return fail(response, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   if (located.errorCode === ErrorCode.NONE || located.errorCode === ErrorCode.KAFKA_STORAGE_ERROR) {
     services.measures.topic(located.topic).produceRequests++
   }
@@ -264,12 +313,7 @@ function append(topic: TopicRequest, { index, records }: PartitionRequest, pendi
   const { partition } = located as { partition: Partition }
   if (request.acks === ACKS_ALL && partition.hasTooFewWritableReplicas)
     return fail(response, ErrorCode.NOT_ENOUGH_REPLICAS)
-  const appendValid =
-    request.transactionalId !== null && isTransactional(records as Buffer, 0)
-      ? appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
-      : context.clientId === CONDITIONAL_CLIENT_ID
-        ? appendIfAtEnd(records as Buffer)
-        : appendNow
+  const appendValid = appendOf(records as Buffer, pending)
   const check = partition.log.config.schemaChecks === undefined ? null : services.schemaChecks
   try {
     const result = appendFromClient(partition, records as Buffer, services.clock, appendValid, check)
@@ -280,6 +324,14 @@ function append(topic: TopicRequest, { index, records }: PartitionRequest, pendi
     if (!isFailure(error)) throw error
     return failed(response, error, pending)
   }
+}
+
+function appendOf(records: Buffer, { request, context, services }: Pending): AppendValid {
+  if (request.transactionalId !== null && isTransactional(records, 0))
+    return appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
+  if (context.clientId === CONDITIONAL_CLIENT_ID) return appendIfAtEnd(records)
+  const mayRepeat = context.apiVersion === PRODUCE_VERSION && !services.kafkajs.repeats.isEmpty
+  return mayRepeat ? services.kafkajs.repeats.append : appendNow
 }
 
 function answered(

@@ -8,10 +8,10 @@ import { batchesOf, isControl, lastOffset, partitionLeaderEpoch } from '../../..
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { Conditions, sharedRuns } from '../../runtime/waiting.ts'
 import { RegistryError } from '../registry/errors.ts'
 import { Reading } from '../registry/reading.ts'
 import { ASK_MS, type Brokers, checkCode, type Leader } from './brokers.ts'
-import { Conditions, sharedRuns } from './waiting.ts'
 
 export interface ReaderOptions {
   readonly brokers: Brokers

@@ -2,6 +2,7 @@
 import { backoffMs } from '../../../protocol/backoff.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Random } from '../../runtime/clock.ts'
+import { pause } from '../../runtime/waiting.ts'
 import type { SchemaFormat, SchemaType } from '../formats/base/format.ts'
 import type { RegistryRequest, RegistryResponse } from '../registry/calls.ts'
 import type { Level } from '../registry/config.ts'
@@ -14,7 +15,6 @@ import type { Decision } from '../registry/routes/situation.ts'
 import { Brokers, type BrokersOptions } from './brokers.ts'
 import { ChangeQueue } from './change-queue.ts'
 import { type ReaderOptions, TopicReader } from './reader.ts'
-import { pause } from './waiting.ts'
 import { TopicWriter } from './writer.ts'
 
 export interface RegistrySettings extends Pick<BrokersOptions, 'nodeId' | 'address' | 'topic'> {

@@ -11,12 +11,12 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { baseOffsetFor } from '../../partitions/conditional-appends.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
+import { sharedRuns } from '../../runtime/waiting.ts'
 import { notPermitted, storeFailed, timedOut, tooLarge } from '../registry/errors.ts'
 import type { Reading } from '../registry/reading.ts'
 import { type Entry, recordOf } from '../registry/records.ts'
 import { ASK_MS, type Brokers, checkCode } from './brokers.ts'
 import type { TopicReader } from './reader.ts'
-import { sharedRuns } from './waiting.ts'
 
 export interface WriterOptions {
   readonly brokers: Brokers

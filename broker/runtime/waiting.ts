@@ -1,5 +1,5 @@
-// How the registry waits: for a condition, for a time, and for work that several requests can share.
-import type { Clock } from '../../runtime/clock.ts'
+// Ways to wait: for a condition, for a time, and for work that several requests can share.
+import type { Clock } from './clock.ts'
 
 export function pause(clock: Clock, ms: number): Promise<void> {
   return new Promise(resolve => clock.after(ms, resolve))

@@ -1,0 +1,86 @@
+// What a shard does for classic groups with members of kafkajs, so that they skip no record and rebalance only when
+// their partitions change.
+import type { Topics } from './assigned/context.ts'
+import { AddedPartitions, isAssignmentCurrent, partitionsAddedSince } from './classic/added-partitions.ts'
+import { type ClassicGroup, isLeader, type Now } from './classic/group.ts'
+import type { LiveGroups } from './classic/live-groups.ts'
+import { decideStarts, forgottenStarts, type StartOf, type StartOffset, startOffsetsOf } from './start-offsets.ts'
+import type { GroupMetadata, GroupRecord } from './state/records.ts'
+import type { GroupsState } from './state/state.ts'
+
+export interface KafkajsGroupsOwner {
+  readonly state: GroupsState
+  readonly topics: Topics
+  live(): LiveGroups
+  now(): Now
+  /** Does nothing if there is no memory for the records. */
+  append(groupId: string, records: readonly GroupRecord[]): void
+}
+
+export class KafkajsGroups {
+  readonly #owner: KafkajsGroupsOwner
+  /** Has each group for which this coordinator has got a request of kafkajs. */
+  readonly #added = new WeakMap<ClassicGroup, AddedPartitions>()
+
+  constructor(owner: KafkajsGroupsOwner) {
+    this.#owner = owner
+  }
+
+  /** Called for each join. kafkajs also joins again to change its coordinator, and after an error of a fetch. */
+  keepsAssignment(groupId: string, memberId: string): boolean {
+    const group = this.#owner.live().get(groupId)
+    if (group === undefined) return false
+    this.#addedOf(group)
+    return group.state === 'Stable' && isLeader(group, memberId) && isAssignmentCurrent(group, this.#owner.topics)
+  }
+
+  beforeHeartbeat(groupId: string): void {
+    const { live, topics, now } = this.#owner
+    const group = live().get(groupId)
+    const reason = group && this.#addedOf(group).atHeartbeat(group, topics, now().monotonicMs)
+    if (reason) live().run(group, { kind: 'partitions-added', reason })
+  }
+
+  memberDisconnected(groupId: string, memberId: string): void {
+    const group = this.#owner.live().get(groupId)
+    if (group) this.#owner.live().run(group, { kind: 'disconnected', memberId })
+  }
+
+  /** Called before a generation is stored. All records of an added partition are newer than the subscription. */
+  beforeGeneration(groupId: string, { members }: GroupMetadata): void {
+    const { state, topics, live } = this.#owner
+    const group = live().get(groupId)
+    if (group?.protocolType === 'consumer' && this.#added.has(group)) {
+      const added = partitionsAddedSince(state.metadata.get(groupId)?.members ?? [], topics)
+      this.#store(
+        groupId,
+        added.map(each => ({ ...each, offset: 0 }))
+      )
+    }
+    if (members.length === 0) this.#append(groupId, forgottenStarts(state, groupId))
+  }
+
+  startOffsetsOf(groupId: string): StartOf {
+    const { state, topics, now } = this.#owner
+    return startOffsetsOf(state, groupId, topics, now().wallMs)
+  }
+
+  storeStartOffsets(groupId: string, starts: readonly StartOffset[]): void {
+    if (this.#owner.live().get(groupId)?.members.size) this.#store(groupId, starts)
+  }
+
+  #store(groupId: string, starts: readonly StartOffset[]): void {
+    const { state, topics, now } = this.#owner
+    this.#append(groupId, decideStarts(state, groupId, starts, topics, now().wallMs))
+  }
+
+  #append(groupId: string, records: readonly GroupRecord[]): void {
+    if (records.length > 0) this.#owner.append(groupId, records)
+  }
+
+  #addedOf(group: ClassicGroup): AddedPartitions {
+    const added = this.#added.get(group) ?? new AddedPartitions()
+    this.#added.set(group, added)
+    return added
+  }
+}

@@ -1,0 +1,71 @@
+// Where a kafkajs group has begun to read a partition for which it has no commit (broker/kafkajs/start-offsets.ts). A
+// start is stored in the metadata of a commit of the offset -1, which Apache Kafka, older releases and all clients take
+// for no commit. The first real commit replaces it.
+import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import type { Topics } from './assigned/context.ts'
+import type { CommittedOffset, GroupRecord } from './state/records.ts'
+import type { GroupsState } from './state/state.ts'
+
+export interface StartOffset extends TopicPartition {
+  readonly offset: Offset
+}
+
+export interface StoredStart {
+  readonly offset: Offset
+  readonly storedMs: TimestampMs
+  /** On the same clock as `storedMs`. */
+  readonly nowMs: TimestampMs
+  /** Whether the group has a real commit for any partition. */
+  readonly hasGroupCommitted: boolean
+}
+
+export type StartOf = (topic: string, partition: number) => StoredStart | null
+
+const PREFIX = 'moldau-start:'
+const START = new RegExp(`^${PREFIX}\\d{1,16}$`)
+
+export function isStart({ offset, metadata }: CommittedOffset): boolean {
+  return offset === -1 && START.test(metadata)
+}
+
+export function startOffsetsOf(state: GroupsState, groupId: string, { byName }: Topics, nowMs: TimestampMs): StartOf {
+  const hasGroupCommitted = hasCommit(state, groupId)
+  return (topic, partition) => {
+    const stored = state.offset(groupId, topic, partition)
+    if (!stored || !isStart(stored) || stored.topicId !== byName.get(topic)?.topicId) return null
+    const offset = Number(stored.metadata.slice(PREFIX.length))
+    return { offset, storedMs: stored.commitTimestamp, nowMs, hasGroupCommitted }
+  }
+}
+
+/** A start never replaces a commit, an earlier start, or the commit of an open transaction. */
+export function decideStarts(
+  state: GroupsState,
+  groupId: string,
+  starts: readonly StartOffset[],
+  { byName }: Topics,
+  nowMs: TimestampMs
+): GroupRecord[] {
+  return starts.flatMap(({ topic, partition, offset }): GroupRecord[] => {
+    const stored = state.offset(groupId, topic, partition)
+    const topicId = byName.get(topic)?.topicId
+    const isTaken = stored !== undefined && (stored.offset !== -1 || isStart(stored))
+    if (topicId === undefined || isTaken || state.isUnstable(groupId, topic, partition)) return []
+    const times = { commitTimestamp: nowMs, expireTimestamp: -1 }
+    const value = { offset: -1, leaderEpoch: -1, metadata: `${PREFIX}${offset}`, ...times, topicId }
+    return [{ kind: 'offset', group: groupId, topic, partition, value }]
+  })
+}
+
+/** For a group whose last member has left. An application that commits nothing expects to begin anew. */
+export function forgottenStarts(state: GroupsState, groupId: string): GroupRecord[] {
+  if (hasCommit(state, groupId)) return []
+  return [...state.offsetsOf(groupId)]
+    .filter(each => isStart(each.value))
+    .map(({ topic, partition }) => ({ kind: 'offset', group: groupId, topic, partition, value: null }))
+}
+
+function hasCommit(state: GroupsState, groupId: string): boolean {
+  for (const { value } of state.offsetsOf(groupId)) if (value.offset >= 0) return true
+  return false
+}

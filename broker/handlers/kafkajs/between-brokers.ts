@@ -1,0 +1,57 @@
+// Answers the requests that brokers send each other for their kafkajs clients. The sender needs ClusterAction. A refusal
+// closes the connection, so that no forwarded request runs with the rights of its sender.
+import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import * as messages from '../../../protocol/cluster/kafkajs-messages.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
+import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import type { Connection } from '../../net/connection.ts'
+import type { Services } from '../base/services.ts'
+
+type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups'>
+type Answer<A extends Api> = (request: RequestOf<A>, services: Needs, connection: Connection) => ResponseDraft<A>
+
+const entry = <A extends Api>(api: A, answer: Answer<A>) =>
+  [api.key, { api, answer } as unknown as { api: Api; answer: Answer<Api> }] as const
+
+const ANSWERS = new Map([
+  entry(messages.forwardFor, ({ principal, clientHost, groupId }, { kafkajs }, connection) => {
+    // `isDelegated` keeps the connection from creating or reading the user's delegation tokens.
+    connection.forwardedFor = { principal, clientHost, isDelegated: true }
+    connection.mayBeKafkajs = true
+    kafkajs.clientOf(connection).groupId = groupId
+    return {}
+  }),
+  entry(messages.stopNotice, (request, { kafkajs }) => {
+    kafkajs.stopping.noticed(request)
+    return { isStopping: kafkajs.isStopping }
+  }),
+  entry(messages.findProducer, (request, { kafkajs }) => ({ isFound: kafkajs.hasProducer(request) })),
+  entry(messages.expectRepeats, (request, { kafkajs }) => {
+    kafkajs.repeats.expect(request)
+    return {}
+  }),
+  entry(messages.findListedOffsets, (request, { kafkajs }) => ({ offsets: kafkajs.startOffsets.listedFor(request) })),
+  entry(messages.storeStartOffsets, ({ groupId, starts }, { groups }) => {
+    groups.storeStartOffsets(groupId, starts)
+    return {}
+  })
+])
+
+/** A header up to the length of the client id. */
+const FIXED_HEADER_BYTES = 10
+const REQUEST_BYTES_MAX = 1024 * 1024
+
+/** Returns null for any other request. The keys of Kafka's APIs all begin with a zero byte. */
+export function answerBroker(frame: Buffer, connection: Connection, services: Needs): readonly Buffer[] | null {
+  if (frame[0] === 0 || frame.length < FIXED_HEADER_BYTES || frame.length > REQUEST_BYTES_MAX) return null
+  const { apiKey, apiVersion, correlationId } = parseRequestHeader(frame)
+  const found = ANSWERS.get(apiKey)
+  if (!found || apiVersion !== 0) return null
+  const { api, answer } = found
+  if (!services.authorizer.allows(connection.requester, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME, api.name)) {
+    throw new MoldauError('ERR_CLOSED', `${api.name} needs ClusterAction on the cluster`)
+  }
+  const position = FIXED_HEADER_BYTES + Math.max(0, frame.readInt16BE(FIXED_HEADER_BYTES - 2))
+  return encodeResponse(api, 0, correlationId, answer(decodeRequest(api, 0, frame, position), services, connection))
+}

@@ -1,0 +1,87 @@
+// What differs for kafkajs in the APIs of groups and transactions.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import type { Api } from '../../../protocol/schema.ts'
+import type { Client } from '../../kafkajs/clients/client.ts'
+import { askCoordinator, ROUTES, type Route } from '../../kafkajs/forwarding/coordinators.ts'
+import { type Workaround, workaround } from './workaround.ts'
+
+const TRANSACTION_KEY = 1
+/** kafkajs answers a coordinator that it does not know with a refresh of its metadata, and asks again. */
+const UNKNOWN_NODE = -1
+const STOPPING_BROKER_MS = 500
+
+const forwarded = <A extends Api>(route: Route<A>): Workaround =>
+  workaround(route.api, (request, { client, handle }) => askCoordinator(client, route, request, handle))
+
+/** After an error, a member looks for its coordinator again. */
+function noteMember(client: Client, member: { groupId: string; memberId: string }, errorCode: number = ErrorCode.NONE) {
+  client.groupId = member.groupId
+  client.isCoordinatedHere = errorCode === ErrorCode.NONE
+  client.memberId = member.memberId
+  client.heardMs = client.broker.clock.monotonicMs()
+}
+
+const onSyncGroup = workaround(ROUTES.syncGroup.api, async (request, { client, handle }) => {
+  const response = await askCoordinator(client, ROUTES.syncGroup, request, handle)
+  noteMember(client, request, response.errorCode)
+  return response
+})
+
+/** A stopping broker refuses only heartbeats. kafkajs then commits what it has handled, and joins at the new
+ *  coordinator. It would repeat a refused commit at the same broker. */
+const onHeartbeat = workaround(ROUTES.heartbeat.api, async (request, { client, services, handle }) => {
+  await services.kafkajs.startOffsets.store(client)
+  const isSentOn = services.kafkajs.departure !== null
+  const response = await (isSentOn ? handle(request) : askCoordinator(client, ROUTES.heartbeat, request, handle))
+  noteMember(client, request, response.errorCode)
+  return response
+})
+
+const onOffsetCommit = workaround(ROUTES.offsetCommit.api, async (request, { client, services, handle }) => {
+  const response = await askCoordinator(client, ROUTES.offsetCommit, request, handle)
+  await services.kafkajs.startOffsets.store(client)
+  if (request.memberId !== '') client.heardMs = client.broker.clock.monotonicMs()
+  return response
+})
+
+const onLeaveGroup = workaround(ROUTES.leaveGroup.api, async (request, { client, services, handle }) => {
+  client.isCoordinatedHere = false
+  await services.kafkajs.startOffsets.store(client)
+  return await askCoordinator(client, ROUTES.leaveGroup, request, handle)
+})
+
+const onOffsetFetch = workaround(ROUTES.offsetFetch.api, async (request, { client, services, handle }) => {
+  const { groupId } = request
+  const { startOffsets } = services.kafkajs
+  const isMember = client.groupId === groupId
+  const response = await askCoordinator(client, ROUTES.offsetFetch, request, handle)
+  if (isMember) await startOffsets.complete(client, groupId, response)
+  if (isMember && !client.isForwarded) startOffsets.noteFetched(client, groupId, response)
+  return response
+})
+
+/** A transactional producer asks any broker, several times in each transaction. The stopping broker decides for all, so
+ *  that the producer refreshes once, and is waited for. */
+const onFindCoordinator = workaround(findCoordinator, async (request, { client, services: { kafkajs }, handle }) => {
+  const response = await handle(request)
+  if (request.keyType !== TRANSACTION_KEY || response.errorCode !== ErrorCode.NONE) return response
+  const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
+  const asked = stopping.map(id => client.ask(id, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS }))
+  const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)
+  return kafkajs.departure?.mustRefresh(request.key) || isAskedFor ? { ...response, nodeId: UNKNOWN_NODE } : response
+})
+
+export const FOR_COORDINATORS = [
+  onFindCoordinator,
+  forwarded(ROUTES.joinGroup),
+  onSyncGroup,
+  onHeartbeat,
+  onLeaveGroup,
+  onOffsetCommit,
+  onOffsetFetch,
+  forwarded(ROUTES.addPartitionsToTxn),
+  forwarded(ROUTES.addOffsetsToTxn),
+  forwarded(ROUTES.txnOffsetCommit),
+  forwarded(ROUTES.endTxn)
+]

@@ -1,0 +1,78 @@
+// What differs for kafkajs in the APIs for records and their leaders. records/produce.ts forwards the batches.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
+import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { BATCH_HEADER_BYTES, producerId } from '../../../protocol/records/batch.ts'
+import type { ResponseDraft } from '../../../protocol/schema.ts'
+import { NEVER } from '../../kafkajs/clients/client.ts'
+import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
+import { completeFetch, completeListOffsets } from '../../kafkajs/forwarding/reads.ts'
+import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
+import { CONSUMER } from '../../partitions/local-replica.ts'
+import { andThen } from '../../runtime/later.ts'
+import { registeredEndpoint } from '../base/endpoints.ts'
+import { type Call, workaround } from './workaround.ts'
+
+/** kafkajs sends heartbeats only between fetches, and waits for all its fetches before it joins a group or uses other
+ *  brokers. Its default wait of 5 s would stop the consumer for that long. 500 ms is the default of Java's client. */
+const FETCH_WAIT_MS = 500
+const FETCH_WAIT_DURING_STOP_MS = 100
+const WITHOUT_SESSION = -1
+
+const onProduce = workaround(produce, (request, { client, services: { kafkajs }, handle }) => {
+  if (client.isForwarded) return handle(request)
+  client.wroteMs = client.connection.receivedMs
+  const records = request.topicData[0]?.partitionData[0]?.records
+  if (records && records.length >= BATCH_HEADER_BYTES) client.producerId = producerId(records, 0)
+  if (kafkajs.departure) return kafkajs.departure.produce(client, request, handle)
+  if (kafkajs.stopping.isEmpty) return handle(request)
+  return andThen(handle(request), response => kafkajs.stopping.released().then(() => response))
+})
+
+const onFetch = workaround(fetch, (request, { client, context, services: { kafkajs }, handle }) => {
+  const isOfConsumer = request.replicaId === CONSUMER && request.sessionEpoch === WITHOUT_SESSION
+  if (client.isForwarded || !isOfConsumer || !isInCluster(client.broker)) return handle(request)
+  client.fetchedMs = client.connection.receivedMs
+  if (kafkajs.departure?.endsFetches) {
+    client.connection.endResponses()
+    return {}
+  }
+  const usualMs = request.minBytes > 1 ? request.maxWaitMs : FETCH_WAIT_MS
+  const maxWaitMs = Math.min(request.maxWaitMs, kafkajs.stopping.isEmpty ? usualMs : FETCH_WAIT_DURING_STOP_MS)
+  return andThen(handle({ ...request, maxWaitMs }), response =>
+    completeFetch(client, request, response, context.responseMemory ?? WITHOUT_ACCOUNT)
+  )
+})
+
+const onListOffsets = workaround(listOffsets, async (request, { client, services: { kafkajs }, handle }) => {
+  const response = await handle(request)
+  if (request.replicaId !== CONSUMER) return response
+  if (!client.isForwarded) await completeListOffsets(client, request, response)
+  kafkajs.startOffsets.noteListed(client, request, response)
+  return response
+})
+
+const onMetadata = workaround(metadata, (request, call) => {
+  const { stopping, departure } = call.services.kafkajs
+  if (stopping.isEmpty && departure === null) return call.handle(request)
+  return andThen(call.handle(request), response => withStoppingBrokers(response, call))
+})
+
+/** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a
+ *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. */
+function withStoppingBrokers(
+  response: ResponseDraft<typeof metadata>,
+  { client, context, services }: Call<typeof metadata>
+): ResponseDraft<typeof metadata> {
+  if (client.wroteMs === NEVER || (response.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE) return response
+  const { stopping, departure } = services.kafkajs
+  const { brokers = [] } = response
+  const missing = [...stopping.ids, ...(departure ? [services.nodeId] : [])]
+    .filter(id => !brokers.some(each => each.nodeId === id))
+    .flatMap(id => registeredEndpoint(id, context, services) ?? [])
+  return { ...response, brokers: [...brokers, ...missing] }
+}
+
+export const FOR_RECORDS = [onProduce, onFetch, onListOffsets, onMetadata]

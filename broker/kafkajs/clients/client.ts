@@ -1,0 +1,139 @@
+// One connection of kafkajs: what it is used for, and the links on which its requests go to other brokers. Each
+// connection has links of its own, so that its requests keep their order and delay those of no other client.
+import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
+import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
+import { completed } from '../../../protocol/frame.ts'
+import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import { interBrokerAddress } from '../../controller/broker-sessions.ts'
+import type { Connection } from '../../net/connection.ts'
+import { PeerLink } from '../../net/peers.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { knowsKafkajs, type Surroundings } from './surroundings.ts'
+import { versionOf } from './versions.ts'
+
+export const NEVER = Number.NEGATIVE_INFINITY
+/** Above the time that a coordinator waits for a commit. */
+const RESPONSE_MS = 7000
+
+export interface KafkajsContext extends RequestContext {
+  /** Set if kafkajs has sent the request. */
+  kafkajs?: Client | undefined
+}
+
+export class Client {
+  readonly connection: Connection
+  readonly broker: Surroundings
+  /** Set once the connection has served a member of a group. */
+  groupId: string | null = null
+  memberId = ''
+  /** Whether the member takes this broker for its coordinator. */
+  isCoordinatedHere = false
+  producerId = NO_PRODUCER_ID
+  /** Monotonic times of the latest use as a producer, for Fetch, and as a member. */
+  wroteMs = NEVER
+  fetchedMs = NEVER
+  heardMs = NEVER
+  /** Since when each Fetch has had a partition whose leader could not be reached. */
+  unreadSinceMs: number | null = null
+  readonly #links = new Map<BrokerId, PeerLink>()
+  #requestCount = 0
+  #isClosed = false
+
+  constructor(connection: Connection, broker: Surroundings) {
+    this.connection = connection
+    this.broker = broker
+  }
+
+  /** True if another broker sends the requests for its client. */
+  get isForwarded(): boolean {
+    return this.connection.forwardedFor !== null
+  }
+
+  get clientId(): string {
+    return this.connection.clientId ?? ''
+  }
+
+  /** Apache Kafka and older releases would apply this broker's ACLs instead of the client's. */
+  canReach(brokerId: BrokerId): boolean {
+    const { nodeId, authorizer } = this.broker
+    if (this.#isClosed || brokerId < 0) return false
+    return brokerId === nodeId || knowsKafkajs(this.broker, brokerId) || !authorizer.isEnabled
+  }
+
+  /** Like `canReach`, for a request of the client itself. A request makes at most one hop. */
+  canForwardTo(brokerId: BrokerId): boolean {
+    return !this.isForwarded && this.canReach(brokerId)
+  }
+
+  /** Has a broker, which may be this one, handle a request with the rights of this client. Resolves with null if no
+   *  response arrives. The request may have had its effect anyway. */
+  async ask<A extends Api>(
+    brokerId: BrokerId,
+    api: A,
+    request: RequestDraft<A>,
+    { version = versionOf(api), timeoutMs = RESPONSE_MS } = {}
+  ): Promise<ResponseOf<A> | null> {
+    if (!this.canReach(brokerId)) return null
+    this.#requestCount++
+    try {
+      if (brokerId !== this.broker.nodeId) return await this.#linkTo(brokerId).send(api, version, request, timeoutMs)
+      const response = await this.broker.handle(api, completed(api.request, version, request), this.#context(version))
+      return completed(api.response, version, response) as ResponseOf<A>
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return null
+    } finally {
+      this.#requestCount--
+      this.closeUnusedLinks()
+    }
+  }
+
+  /** Requests in progress outlive their connection, because a producer with acks=0 does not wait for them. */
+  closeUnusedLinks(): void {
+    if (this.#requestCount > 0 || !this.connection.signal.aborted) return
+    for (const brokerId of this.#links.keys()) this.closeLink(brokerId)
+  }
+
+  closeLink(brokerId: BrokerId): void {
+    this.#links.get(brokerId)?.close()
+    this.#links.delete(brokerId)
+  }
+
+  /** Called when the broker stops. */
+  close(): void {
+    this.#isClosed = true
+    for (const brokerId of this.#links.keys()) this.closeLink(brokerId)
+  }
+
+  #linkTo(brokerId: BrokerId): PeerLink {
+    const open = this.#links.get(brokerId)
+    if (open) return open
+    const { network, clock, metadata, config } = this.broker
+    const link = new PeerLink({
+      network,
+      clock,
+      clientId: this.clientId,
+      address: () =>
+        interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener),
+      timeoutMs: () => RESPONSE_MS,
+      // A link must not connect again by itself, because the new connection would have this broker's rights.
+      onDown: () => this.closeLink(brokerId)
+    })
+    this.#links.set(brokerId, link)
+    if (knowsKafkajs(this.broker, brokerId)) {
+      link.send(forwardFor, 0, { ...this.connection.requester, groupId: this.groupId }).catch(error => {
+        if (this.#links.get(brokerId) === link) this.closeLink(brokerId)
+        ignoreFailure(error)
+      })
+    }
+    return link
+  }
+
+  #context(apiVersion: number): RequestContext {
+    const { requester, clientId, listenerName, localAddress, localPort, id: connectionId, signal } = this.connection
+    const place = { listener: 'broker', listenerName, localAddress, localPort, connectionId } as const
+    return { ...requester, ...place, apiVersion, correlationId: 0, clientId, isForwarded: false, signal }
+  }
+}

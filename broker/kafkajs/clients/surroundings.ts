@@ -1,0 +1,54 @@
+// What the workarounds for kafkajs need from the broker.
+import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
+import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { hasMark, KNOWS_KAFKAJS } from '../../../replication/metadata/programs.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { GroupCoordinator } from '../../groups/coordinator.ts'
+import type { Network } from '../../net/network.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Later } from '../../runtime/later.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { Authorizer } from '../../security/acls/authorizer.ts'
+
+export type Answer<A extends Api> = ResponseDraft<A> | Promise<ResponseDraft<A>> | Later<ResponseDraft<A>>
+
+/** Handles the request as for any other client, including the check of its rights. */
+export type Handle<A extends Api> = (request: RequestOf<A>) => Answer<A>
+
+export interface Surroundings {
+  readonly nodeId: BrokerId
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Connects to the inter-broker listeners. */
+  readonly network: Network
+  readonly metadata: MetadataCache
+  readonly authorizer: Authorizer
+  readonly groups: GroupCoordinator
+  /** Calls this broker's handler of an API. */
+  handle(api: Api, request: RequestOf<Api>, context: RequestContext): Answer<Api>
+}
+
+export interface Leader {
+  readonly leader: BrokerId
+  readonly leaderEpoch: LeaderEpoch
+}
+
+/** Undefined if this broker does not know the partition. The leader is -1 if there is none. */
+export function leaderOf({ metadata }: Surroundings, topic: string, partition: number): Leader | undefined {
+  return metadata.image.topicsByName.get(topic)?.partitions[partition]
+}
+
+export function isInCluster({ metadata }: Surroundings): boolean {
+  return metadata.image.brokers.size > 1
+}
+
+export function knowsKafkajs({ metadata }: Surroundings, brokerId: BrokerId): boolean {
+  const broker = metadata.image.brokers.get(brokerId)
+  return broker !== undefined && hasMark(broker, KNOWS_KAFKAJS)
+}
+
+/** The pause before a request is tried again, while the brokers learn of a new leader. */
+export const RETRY_MS = 15

@@ -1,0 +1,33 @@
+// Which refused batches of kafkajs the broker tries again by itself, and for how long. After any error kafkajs refreshes
+// its metadata, and repeats a send only to the brokers that have not answered it. It drops a part whose partition has
+// moved to a broker that has answered, and doubles a part that has moved the other way.
+import { ErrorCode } from '../../../protocol/errors.ts'
+
+/** Longer than the failover after a silent leader. */
+const MOVE_MS = 10_000
+const SHORT_MS = 2000
+
+export interface RefusedBatch {
+  readonly errorCode: number
+  readonly isTransactional: boolean
+  readonly isTopicKnown: boolean
+}
+
+/** For how long after its first refusal a batch is tried again; 0 if the client gets the error. */
+export function retryLimitMs({ errorCode, isTransactional, isTopicKnown }: RefusedBatch): number {
+  switch (errorCode) {
+    case ErrorCode.NOT_LEADER_OR_FOLLOWER:
+      return MOVE_MS
+    // The batch before this one may still be on its way through the former leader.
+    case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
+      return SHORT_MS
+    // The client may have heard of an added partition before this broker.
+    case ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+      return isTopicKnown ? SHORT_MS : 0
+    // The verification of a transaction fails with this code while its coordinator moves.
+    case ErrorCode.NOT_ENOUGH_REPLICAS:
+      return isTransactional ? SHORT_MS : 0
+    default:
+      return 0
+  }
+}

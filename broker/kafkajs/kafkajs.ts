@@ -1,0 +1,102 @@
+// The kafkajs clients of this broker, and the parts that work for them.
+import type { findProducer } from '../../protocol/cluster/kafkajs-messages.ts'
+import type { RequestHeader } from '../../protocol/frame.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
+import type { Connection } from '../net/connection.ts'
+import { Client, NEVER } from './clients/client.ts'
+import { OtherBrokers } from './clients/other-brokers.ts'
+import type { Surroundings } from './clients/surroundings.ts'
+import { senderOf } from './clients/versions.ts'
+import { ForwardedWrites } from './forwarding/writes.ts'
+import { StartOffsets } from './start-offsets.ts'
+import { Departure } from './stop/departure.ts'
+import { Repeats } from './stop/repeats.ts'
+import { StoppingBrokers } from './stop/stopping-brokers.ts'
+
+/** No send of kafkajs waits longer for one of its brokers, by default. */
+const SEND_MS = 30_000
+
+export class Kafkajs {
+  readonly writes = new ForwardedWrites()
+  readonly repeats: Repeats
+  readonly startOffsets: StartOffsets
+  readonly stopping: StoppingBrokers
+  /** Set once this broker sends its clients away. */
+  departure: Departure | null = null
+  readonly #broker: Surroundings
+  readonly #others: OtherBrokers
+  readonly #clients = new Map<Connection, Client>()
+  readonly #isEnabled: boolean
+  #stopBeganMs = NEVER
+
+  constructor(broker: Surroundings) {
+    this.#broker = broker
+    this.#isEnabled = broker.config.get('moldau.kafkajs.workarounds.enable')
+    this.#others = new OtherBrokers(broker)
+    this.repeats = new Repeats(broker.clock)
+    this.stopping = new StoppingBrokers(broker.clock)
+    this.startOffsets = new StartOffsets(broker, this.#others)
+    broker.metadata.onChange((image, delta) => {
+      for (const brokerId of delta.brokers) {
+        const { fenced = true, inControlledShutdown = false } = image.brokers.get(brokerId) ?? {}
+        // Requests that wait for a silent broker go to its successor.
+        if (fenced && !inControlledShutdown) for (const each of this.#clients.values()) each.closeLink(brokerId)
+      }
+    })
+  }
+
+  get isStopping(): boolean {
+    return this.#stopBeganMs !== NEVER
+  }
+
+  /** Called for each request of a connection, as long as `mayBeKafkajs` is true. Returns its client if kafkajs has sent it. */
+  recognise(connection: Connection, header: RequestHeader): Client | undefined {
+    const sender = this.#isEnabled ? senderOf(header) : 'other'
+    if (sender === 'other' && connection.forwardedFor === null) connection.mayBeKafkajs = false
+    return sender === 'kafkajs' ? this.clientOf(connection) : undefined
+  }
+
+  clientOf(connection: Connection): Client {
+    const known = this.#clients.get(connection)
+    if (known) return known
+    const client = new Client(connection, this.#broker)
+    if (connection.signal.aborted) return client
+    this.#clients.set(connection, client)
+    connection.signal.addEventListener('abort', () => {
+      this.#clients.delete(connection)
+      client.closeUnusedLinks()
+      const { groupId, memberId, isForwarded } = client
+      if (groupId !== null && !isForwarded) this.#broker.groups.memberDisconnected(groupId, memberId)
+    })
+    return client
+  }
+
+  hasProducer({ clientId, producerId }: RequestOf<typeof findProducer>): boolean {
+    const sinceMs = this.#broker.clock.monotonicMs() - SEND_MS
+    return this.#direct().some(
+      each => each.wroteMs > sinceMs && each.producerId === producerId && each.clientId === clientId
+    )
+  }
+
+  stopBegins(): void {
+    this.#stopBeganMs = this.#broker.clock.monotonicMs()
+  }
+
+  /** Called after the controlled shutdown. Resolves when the connections can be closed. */
+  async sendClientsOn(refuseConnections: () => void): Promise<void> {
+    const clients = (): Client[] => this.#direct()
+    if (clients().length === 0 || this.#others.live.length === 0) return
+    const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs: this.#stopBeganMs }
+    this.departure = new Departure({ ...parts, clients, refuseConnections })
+    await this.departure.run()
+  }
+
+  close(): void {
+    this.#others.close()
+    for (const each of [...this.#clients.values(), ...this.writes.clients]) each.close()
+  }
+
+  #direct(): Client[] {
+    return [...this.#clients.values()].filter(each => !each.isForwarded && each.connection.mayBeKafkajs)
+  }
+}

@@ -1,0 +1,43 @@
+// The other brokers that are sending their clients away (departure.ts). A notice is valid for a short time, so a broker
+// that dies during its stop holds nobody up.
+import type { stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import type { Clock, Timer } from '../../runtime/clock.ts'
+import { Conditions } from '../../runtime/waiting.ts'
+
+const VALID_MS = 1500
+
+export class StoppingBrokers {
+  readonly #clock: Clock
+  readonly #conditions: Conditions
+  readonly #notices = new Map<BrokerId, { readonly holdsResponses: boolean; readonly expiry: Timer }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#conditions = new Conditions(clock)
+  }
+
+  get isEmpty(): boolean {
+    return this.#notices.size === 0
+  }
+
+  get ids(): BrokerId[] {
+    return [...this.#notices.keys()]
+  }
+
+  noticed({ brokerId, holdsResponses }: RequestOf<typeof stopNotice>): void {
+    this.#notices.get(brokerId)?.expiry.cancel()
+    const expiry = this.#clock.after(VALID_MS, () => {
+      this.#notices.delete(brokerId)
+      this.#conditions.changed()
+    })
+    this.#notices.set(brokerId, { holdsResponses, expiry })
+    this.#conditions.changed()
+  }
+
+  /** Resolves when producers may get their responses. */
+  async released(): Promise<void> {
+    await this.#conditions.until(() => [...this.#notices.values()].every(each => !each.holdsResponses), VALID_MS)
+  }
+}

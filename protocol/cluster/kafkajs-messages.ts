@@ -1,0 +1,59 @@
+// The requests that brokers send each other for their kafkajs clients (broker/kafkajs/). Apache Kafka has none of them,
+// and ApiVersions does not list them. They go only to brokers whose registration has the mark KNOWS_KAFKAJS.
+import { api, array, bool, i32, i64, text } from '../schema.ts'
+
+const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as const
+
+/** The first request of a connection. All later ones are those of this client, and are not forwarded again. */
+export const forwardFor = api({
+  ...OWN,
+  key: 10_000,
+  name: 'ForwardFor',
+  request: { principal: text, clientHost: text, groupId: text.orNull().default(null) },
+  response: {}
+})
+
+/** A stopping broker repeats this while it sends its clients to the others. */
+export const stopNotice = api({
+  ...OWN,
+  key: 10_001,
+  name: 'StopNotice',
+  request: { brokerId: i32, holdsResponses: bool },
+  response: { isStopping: bool }
+})
+
+/** Asks whether a producer has written to the receiver lately. */
+export const findProducer = api({
+  ...OWN,
+  key: 10_002,
+  name: 'FindProducer',
+  request: { clientId: text, producerId: i64 },
+  response: { isFound: bool }
+})
+
+/** Names batches that are stored, although their idempotent producer has got an error. */
+export const expectRepeats = api({
+  ...OWN,
+  key: 10_003,
+  name: 'ExpectRepeats',
+  request: { producerId: i64, batches: array({ topic: text, digest: text, baseOffset: i64 }) },
+  response: {}
+})
+
+/** Asks which earliest and latest offsets the receiver has told to consumers with this name. */
+export const findListedOffsets = api({
+  ...OWN,
+  key: 10_004,
+  name: 'FindListedOffsets',
+  request: { principal: text, clientId: text, withinMs: i32 },
+  response: { offsets: array({ topic: text, partition: i32, offset: i64, isLatest: bool }) }
+})
+
+/** For the coordinator of the group. Other receivers ignore it. */
+export const storeStartOffsets = api({
+  ...OWN,
+  key: 10_005,
+  name: 'StoreStartOffsets',
+  request: { groupId: text, starts: array({ topic: text, partition: i32, offset: i64 }) },
+  response: {}
+})
