@@ -149,7 +149,31 @@ async function compile() {
   })
   fs.copyFileSync(join(aside, 'clients/moldau.cjs'), join(aside, 'bin/moldau.cjs'))
   await buildCommonJsEntry(build)
+  await buildKafkajs(build)
   await buildPage(build)
+}
+
+/** `moldau/kafkajs` and its types. Like kafkajs, it is CommonJS for both `import` and `require`. */
+async function buildKafkajs(build) {
+  await build({
+    absWorkingDir: aside,
+    entryPoints: [join(aside, 'clients/kafkajs/index.js')],
+    outfile: join(aside, 'bin/kafkajs.cjs'),
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    packages: 'external',
+    // Native codecs are looked for from this file. In an application's bundle, it may have no name.
+    define: { 'import.meta.url': 'ownFile' },
+    banner: {
+      js: `'use strict'
+const ownFile = require('node:path').resolve(typeof __filename === 'string' ? __filename : process.argv[1] ?? 'main')`
+    },
+    // A plain object without `__esModule`, so that default imports and spies work as with kafkajs.
+    footer: { js: 'module.exports = Object.assign({}, module.exports)' },
+    logLevel: 'warning'
+  })
+  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), "export * from 'kafkajs'\n")
 }
 
 /** What `require('moldau')` loads, and its types. */

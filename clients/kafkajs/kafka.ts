@@ -1,0 +1,52 @@
+// The client: kafkajs's class, whose producers, consumers and admins work on the mended cluster.
+import type { Admin, AdminConfig, Consumer, ConsumerConfig, KafkaConfig, Producer, ProducerConfig } from 'kafkajs'
+import { Cluster } from './cluster/cluster.ts'
+import { createConsumer } from './consumer/consumer.ts'
+import { Emitter, kafkajs, plainAdmin, plainSockets } from './internals.ts'
+import { createProducer } from './producer/producer.ts'
+
+/** The defaults of kafkajs. */
+const CONNECTION_TIMEOUT_MS = 1000
+const METADATA_MAX_AGE_MS = 300_000
+
+export class Kafka extends kafkajs.Kafka {
+  readonly #config: KafkaConfig
+  /** Through this, consumers learn of the offsets that a transaction of the same client commits. */
+  readonly #offsets = new Map()
+
+  constructor(config: KafkaConfig) {
+    super(config)
+    this.#config = { ...config }
+  }
+
+  override producer(config: ProducerConfig = {}): Producer {
+    return createProducer({ ...config, ...this.#partsFor(config) })
+  }
+
+  override consumer(config = {} as ConsumerConfig): Consumer {
+    return createConsumer({ ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1) })
+  }
+
+  override admin(config: AdminConfig = {}): Admin {
+    return plainAdmin(this.#partsFor({ ...config, allowAutoTopicCreation: false, metadataMaxAge: 0 }))
+  }
+
+  #partsFor(own: ProducerConfig | ConsumerConfig, isolationLevel?: number) {
+    const common = {
+      logger: this.logger(),
+      instrumentationEmitter: new Emitter(),
+      metadataMaxAge: own.metadataMaxAge ?? METADATA_MAX_AGE_MS,
+      isolationLevel
+    }
+    const options = {
+      ...this.#config,
+      ...common,
+      connectionTimeout: this.#config.connectionTimeout ?? CONNECTION_TIMEOUT_MS,
+      socketFactory: this.#config.socketFactory ?? plainSockets(),
+      allowAutoTopicCreation: own.allowAutoTopicCreation,
+      maxInFlightRequests: own.maxInFlightRequests,
+      offsets: this.#offsets
+    }
+    return { ...common, cluster: new Cluster(options), retry: { ...this.#config.retry, ...own.retry } }
+  }
+}
