@@ -96,8 +96,8 @@ const ORDERS: Record<string, readonly string[]> = {
   storage: ['files', 'store', 'journal', 'log', 'remote', 'cleaner', 'catalog'],
   broker: [
     ...['version.ts', 'runtime', 'net', 'config', 'limits', 'security', 'quotas', 'quorum', 'partitions', 'controller'],
-    ...['tiering', 'coordination', 'fetch', 'shares', 'groups', 'transactions', 'schemas', 'backup', 'mirror'],
-    ...['kafkajs', 'handlers', 'startup', 'broker.ts', 'metrics', 'http', 'start.ts']
+    ...['tiering', 'coordination', 'fetch', 'shares', 'groups', 'group-checks', 'transactions', 'schemas', 'backup'],
+    ...['mirror', 'kafkajs', 'handlers', 'startup', 'broker.ts', 'metrics', 'http', 'start.ts']
   ],
   'clients/console/api': ['records', 'moves', 'cluster', 'schemas', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
   'clients/console/page': [

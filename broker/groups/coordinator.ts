@@ -37,8 +37,11 @@ import type { Cause } from './state/history.ts'
 import type { CommitRequest, FetchRequest } from './state/offset-requests.ts'
 import type { CommittedOffset } from './state/records.ts'
 import type { GroupSettings } from './state/settings.ts'
+import { Evidence } from './troubles/evidence.ts'
+import type { Examination } from './troubles/examination.ts'
+import type { GroupWatch, WatchParts } from './troubles/watch.ts'
 
-export interface CoordinatorParts {
+export interface CoordinatorParts extends Pick<WatchParts, 'localBounds'> {
   readonly settings: GroupSettings
   readonly surroundings: Surroundings
   readonly clock: CoordinatorClock
@@ -59,11 +62,12 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   readonly #parts: CoordinatorParts
 
   constructor(parts: CoordinatorParts) {
+    const evidence = new Evidence()
     super({
       clock: parts.clock,
       numPartitions: () => parts.numPartitions(),
       expiryIntervalMs: () => parts.settings.retentionCheckIntervalMs,
-      createShard: place => new GroupShard({ ...parts, ...place })
+      createShard: place => new GroupShard({ ...parts, ...place, evidence })
     })
     this.#parts = parts
   }
@@ -84,6 +88,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     const { settings } = this.#parts
     const shard = this.#shardOf(groupId)
     if (typeof shard === 'number') return refusedJoin(memberId, shard)
+    shard.watch.heardFrom(groupId, memberId)
     if (sessionTimeoutMs < settings.minSessionTimeoutMs || sessionTimeoutMs > settings.maxSessionTimeoutMs) {
       return refusedJoin(memberId, ErrorCode.INVALID_SESSION_TIMEOUT)
     }
@@ -136,6 +141,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     // session begins when the group has been loaded.
     if (shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return { errorCode: ErrorCode.NONE }
     if (typeof shard === 'number') return { errorCode: shard }
+    shard.watch.heardFrom(request.groupId, request.memberId)
     if (!shard.group(request.groupId)) {
       return this.ask(ConsumerGroup, request.groupId, false, (group, context) =>
         classicHeartbeat(group, context, request)
@@ -258,6 +264,18 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   historyOf(groupId: string): readonly Cause[] {
     const shard = this.#shardOf(groupId, true)
     return typeof shard === 'number' ? [] : (shard.group(groupId)?.history ?? [])
+  }
+
+  /** Notes where a member has begun partitions without a commit, so that their lag counts from there. */
+  noteBeginnings(groupId: string, starts: Parameters<GroupWatch['began']>[1]): void {
+    const shard = this.#shardOf(groupId)
+    if (typeof shard !== 'number') shard.watch.began(groupId, starts)
+  }
+
+  /** Begins to look for the troubles of a group. Null if there is nothing to examine on this broker. */
+  examine(groupId: string): Examination | null {
+    const shard = this.#shardOf(groupId, true)
+    return typeof shard === 'number' ? null : shard.examine(groupId)
   }
 
   /** The newest one, which may not be committed yet. */

@@ -1,6 +1,7 @@
 // Creates the group coordinator of this broker, and gives it the logs of the `__consumer_offsets` partitions that the
 // broker leads or follows.
 import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -14,6 +15,7 @@ import type { Persister } from '../shares/state/persister.ts'
 import type { Topics } from './assigned/context.ts'
 import { GroupCoordinator } from './coordinator.ts'
 import { groupSettings } from './state/settings.ts'
+import type { Bounds } from './troubles/facts.ts'
 
 export interface GroupParts {
   readonly config: BrokerConfig
@@ -40,6 +42,7 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
     snapshots,
     limit: parts.limits.groups,
     numPartitions: () => metadata.image.topicsByName.get(CONSUMER_OFFSETS)?.partitions.length ?? 0,
+    localBounds: partition => localBounds(partition, parts),
     endFetches: (topic, index) => {
       const found = metadata.image.topicsByName.get(topic)
       if (found !== undefined) partitions.get(found.topicId, index)?.consumers.endWaits()
@@ -50,6 +53,20 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
     forgetTopics: topics => coordinator.forgetTopics(topics)
   })
   return coordinator
+}
+
+/** The bounds of this broker's replica of a partition. Null unless it has one that is in sync with a leader. */
+export function localBounds(
+  { topic, partition }: TopicPartition,
+  { metadata, partitions, config }: Pick<GroupParts, 'metadata' | 'partitions' | 'config'>
+): Bounds | null {
+  const found = metadata.image.topicsByName.get(topic)
+  const registered = found?.partitions[partition]
+  if (!found || !registered || registered.leader < 0 || !registered.isr.includes(config.nodeId)) return null
+  const replica = partitions.get(found.topicId, partition)
+  if (replica) return { start: replica.logStartOffset, end: replica.lastStableOffset }
+  // A leader opens the log at its first use.
+  return registered.leader === config.nodeId ? { start: 0, end: 0 } : null
 }
 
 function topicsOf(metadata: MetadataCache): Topics {

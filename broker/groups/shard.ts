@@ -45,8 +45,11 @@ import type { GroupSettings } from './state/settings.ts'
 import { GroupsState } from './state/state.ts'
 import { storedGroups } from './state/stored-state.ts'
 import { StreamsGroup } from './streams/group.ts'
+import { Examination } from './troubles/examination.ts'
+import { readsTopics } from './troubles/members.ts'
+import { GroupWatch, type WatchParts } from './troubles/watch.ts'
 
-export interface GroupShardParts extends ShardParts, AfterSeekParts {
+export interface GroupShardParts extends ShardParts, AfterSeekParts, Pick<WatchParts, 'evidence' | 'localBounds'> {
   readonly settings: GroupSettings
   readonly surroundings: Surroundings
   readonly limit: MemoryLimit
@@ -63,6 +66,7 @@ const CLASSES = { consumer: ConsumerGroup, share: ShareGroup, streams: StreamsGr
 
 export class GroupShard extends Shard<GroupChange> {
   assigned: AssignedGroups
+  readonly watch: GroupWatch
   readonly #parts: GroupShardParts
   readonly #state: GroupsState
   readonly #afterSeek: AfterSeek
@@ -76,6 +80,12 @@ export class GroupShard extends Shard<GroupChange> {
     super(parts, state, storedGroups(state))
     this.#parts = parts
     this.#state = state
+    this.watch = new GroupWatch({
+      ...parts,
+      state,
+      topics: parts.surroundings.topics,
+      nowMs: () => parts.clock.nowMs()
+    })
     this.#afterSeek = new AfterSeek(state, parts)
     this.#live = this.#newLive()
     this.assigned = this.#newAssigned()
@@ -114,8 +124,10 @@ export class GroupShard extends Shard<GroupChange> {
     const { clock, settings } = this.#parts
     const { groupId, memberId } = request
     const group = this.#live.get(groupId)
+    this.watch.heardFrom(groupId, memberId)
     const decision = decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
     if (this.#refusalOf(groupId, decision.records) !== null) return refuse(ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
+    if (request.removeMembers && isFromOutside(request)) this.watch.committing(group, request)
     if (group && isSeek(group, request, this.#state.metadata.get(groupId))) return this.#seek(groupId, decision)
     const assigned = this.assigned.all.get(groupId)
     if (request.removeMembers && assigned instanceof CommittingGroup && assigned.size > 0 && isFromOutside(request)) {
@@ -125,6 +137,7 @@ export class GroupShard extends Shard<GroupChange> {
       ? checkMemberCommit(assigned, request, apiVersion)
       : checkCommit(group, request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
+    this.watch.committing(assigned ?? group, request)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
     return this.write(() => decision)
   }
@@ -142,6 +155,7 @@ export class GroupShard extends Shard<GroupChange> {
     // A running application needs this memory again for each transaction, and frees it at the end.
     const refusal = this.#state.memory.refusalOf(groupId, bytes, EXCESS) ?? this.#refusalOf(groupId, records)
     if (refusal !== null) return refuse(ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
+    if (!isFromOutside(request)) this.watch.committing(assigned ?? this.#live.get(groupId), request)
     return this.write(() => ({ records: inTransaction(records, producer), response }))
   }
 
@@ -229,6 +243,13 @@ export class GroupShard extends Shard<GroupChange> {
     return describeGroup(this.#state, this.#live.get(groupId), groupId, apiVersion)
   }
 
+  /** Null if there is no such group, or if it does not read topics with committed offsets. */
+  examine(groupId: string): Examination | null {
+    const group = this.assigned.all.get(groupId) ?? this.#live.get(groupId)
+    const exists = group !== undefined || this.#state.hasOffsets(groupId)
+    return exists && readsTopics(group) ? new Examination(groupId, group, this.watch) : null
+  }
+
   list(filters: { statesFilter: readonly string[]; typesFilter: readonly string[] }): ListedGroup[] {
     return listGroups(this.#state, this.#live.all, this.assigned.all.values(), filters)
   }
@@ -274,6 +295,7 @@ export class GroupShard extends Shard<GroupChange> {
       clock,
       surroundings,
       now: () => this.#now(),
+      removing: (group, memberId) => this.watch.removing(group, memberId, this.awakeMs()),
       highWatermark: () => this.log.highWatermark,
       memory: this.#state.memory,
       append: (groupId, records) => this.#append(groupId, records),
@@ -314,6 +336,7 @@ export class GroupShard extends Shard<GroupChange> {
       settings: this.#parts.settings,
       memory: this.#state.memory,
       now: () => this.#now(),
+      beforeStep: (group, input, now) => this.watch.beforeStep(group, input, now.monotonicMs),
       stored: groupId => this.#state.metadata.get(groupId),
       store: async (groupId, value, offsets) => {
         this.kafkajs.beforeGeneration(groupId, value)
@@ -347,6 +370,7 @@ export class GroupShard extends Shard<GroupChange> {
 
   protected activated(load: Load | null): void {
     const { logger, index } = this.#parts
+    this.watch.loadedAtMs = this.#parts.clock.nowMs()
     this.assigned.start()
     this.#live.start()
     if (this.#toForget.length > 0) void this.forgetTopics(this.#toForget.splice(0))
@@ -356,6 +380,7 @@ export class GroupShard extends Shard<GroupChange> {
 
   protected resigned(errorCode: number): void {
     this.#toForget.length = 0
+    for (const { groupId } of this.list({ statesFilter: [], typesFilter: [] })) this.#parts.evidence.forget(groupId)
     this.assigned.close()
     this.assigned = this.#newAssigned()
     this.#live.close(errorCode)
@@ -382,6 +407,7 @@ export class GroupShard extends Shard<GroupChange> {
   /** Writes tombstones for the offsets in batches, and then a tombstone for the group itself. */
   #bury(offsets: readonly GroupRecord[], groupId: string): Promise<number> {
     const own: GroupRecord[] = this.#state.metadata.has(groupId) ? [{ kind: 'group', group: groupId, value: null }] : []
+    this.#parts.evidence.forget(groupId)
     const done = this.#appendAll([...offsets, ...own])
     // Tombstones are applied when they are appended. If the metadata still exists, the append has failed.
     if (!this.#state.metadata.has(groupId)) this.#live.remove(groupId)

@@ -3,8 +3,9 @@
 import { isFailure } from '../../protocol/failure.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
-import { linkTo } from '../controller/links.ts'
+import { linksOf, verdictsOf } from '../group-checks/verdicts.ts'
 import type { ListedGroup } from '../groups/describe.ts'
+import type { Trouble, Verdict } from '../groups/troubles/facts.ts'
 import type { Services } from '../handlers/base/services.ts'
 import { type OpenLink, remoteEndOffsets } from '../partitions/fetchers/remote-end-offsets.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
@@ -13,6 +14,7 @@ import { inSlices } from '../runtime/slices.ts'
 import { isRemote } from '../tiering/reads/reads.ts'
 import { escaped, metricOf } from './exposition.ts'
 import { committedOffsets, type Position, startOffsets } from './group-positions.ts'
+import { troublePieces } from './group-troubles.ts'
 
 export type GroupSources = Pick<
   Services,
@@ -23,12 +25,15 @@ interface Group {
   readonly id: string
   readonly members: number
   readonly offsets: readonly Committed[]
+  readonly troubles: readonly Trouble[]
 }
 
 interface Committed extends Position {
   /** Identifies group and partition: `consumergroup="a",topic="b",partition="0"`. */
   readonly labels: string
   readonly leaderId: number
+  /** False if `offset` is only where the group has presumably begun. */
+  readonly isCommitted: boolean
   /** Null as long as the end offset of the partition is not known. */
   lag: number | null
   readonly partition: Partition | undefined
@@ -52,18 +57,20 @@ export class GroupMetrics {
    *  there, so that every partition is reached. */
   #from = 0
 
-  async read(sources: GroupSources, openLink: OpenLink = id => linkOf(id, sources)): Promise<Group[]> {
+  async read(sources: GroupSources, openLink: OpenLink = linksOf(sources)): Promise<Group[]> {
     const reading: Promise<Group>[] = []
     const { groups } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
     await inSlices(systemClock, groups, group => reading.push(groupOf(group, sources)))
-    const found = await Promise.all(reading)
-    const all = found.flatMap(each => each.offsets)
-    const remote = all.filter(each => each.lag === null)
-    const ends = await remoteEndOffsets(remote, openLink)
+    const committed = await Promise.all(reading)
+    const remote = committed.flatMap(each => each.offsets).filter(each => each.lag === null)
+    const ids = groups.map(each => each.groupId)
+    const [ends, verdicts] = await Promise.all([remoteEndOffsets(remote, openLink), verdictsOf(ids, sources, openLink)])
     for (const each of remote) {
       const end = ends.get(`${each.topic}-${each.index}`)
       if (end !== undefined) each.lag = Math.max(0, end - each.offset - each.finished)
     }
+    const found = committed.map(each => withVerdict(each, verdicts.get(each.id), sources))
+    const all = found.flatMap(each => each.offsets)
     await this.#findTimes(all, sources)
     return found
   }
@@ -112,30 +119,41 @@ function waitAtMost(ms: number, work: Promise<unknown>): Promise<unknown> {
   })
 }
 
-const linkOf = (brokerId: number, { metadata, clock, config, security }: GroupSources) =>
-  linkTo(brokerId, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
-
 async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSources): Promise<Group> {
-  const { groups, metadata } = sources
-  const offsets: Committed[] = []
-  for (const position of await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)) {
-    const { topic: name, index, offset, finished } = position
-    const topic = metadata.image.topicsByName.get(name)
-    const registered = topic?.partitions[index]
-    if (topic === undefined || registered === undefined || offset < 0) continue
-    const partition = sources.partitions.get(topic.topicId, index)
-    // If this broker leads a partition and has not opened its log, the partition was never used and is empty.
-    const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
-    offsets.push({
-      ...position,
-      labels: `consumergroup="${escaped(id)}",topic="${name}",partition="${index}"`,
-      leaderId: registered.leader,
-      lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, partition?.logStartOffset ?? 0)),
-      partition,
-      lagSeconds: null
-    })
+  const positions = await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)
+  const offsets = positions.flatMap(each => measured(id, each, sources) ?? [])
+  return { id, members: sources.groups.sizeOf(id), offsets, troubles: [] }
+}
+
+function withVerdict(group: Group, verdict: Verdict | undefined, sources: GroupSources): Group {
+  if (verdict === undefined) return group
+  const { troubles, uncommitted } = verdict
+  if (uncommitted.length === 0) return { ...group, troubles }
+  const known = new Set(group.offsets.map(each => each.labels))
+  const further = uncommitted.flatMap(({ topic, partition: index, offset, records }) => {
+    const found = measured(group.id, { topic, index, offset, finished: 0 }, sources)
+    return found === null || known.has(found.labels) ? [] : { ...found, lag: found.lag ?? records, isCommitted: false }
+  })
+  return { ...group, troubles, offsets: [...group.offsets, ...further] }
+}
+
+function measured(groupId: string, position: Position, sources: GroupSources): Committed | null {
+  const { topic: name, index, offset, finished } = position
+  const topic = sources.metadata.image.topicsByName.get(name)
+  const registered = topic?.partitions[index]
+  if (topic === undefined || registered === undefined || offset < 0) return null
+  const partition = sources.partitions.get(topic.topicId, index)
+  // If this broker leads a partition and has not opened its log, the partition was never used and is empty.
+  const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
+  return {
+    ...position,
+    labels: `consumergroup="${escaped(groupId)}",topic="${name}",partition="${index}"`,
+    leaderId: registered.leader,
+    isCommitted: true,
+    lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, partition?.logStartOffset ?? 0)),
+    partition,
+    lagSeconds: null
   }
-  return { id, members: groups.sizeOf(id), offsets }
 }
 
 /**
@@ -178,7 +196,7 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
   )
   yield* metricOf(
     { name: 'kafka_consumergroup_current_offset', type: 'gauge', help: 'The committed offset of the group.' },
-    all,
+    all.filter(each => each.isCommitted),
     ({ labels, offset }) => `{${labels}} ${offset}\n`
   )
   yield* metricOf(
@@ -200,6 +218,7 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
     all.filter(each => each.lagSeconds !== null),
     ({ labels, lagSeconds }) => `{${labels}} ${lagSeconds}\n`
   )
+  yield* troublePieces(groups)
 }
 
 function sumsOf({ id, offsets }: Group): string[] {

@@ -111,6 +111,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Group {{ $labels.consumergroup }} reads records of {{ $labels.topic }} that are {{ $value | humanizeDuration }} old.
+      - alert: MoldauGroupStuck
+        expr: max by (job, namespace, consumergroup, trouble) (moldau_group_trouble{trouble!="deleted-unread"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.consumergroup }} is stuck ({{ $labels.trouble }}). `moldau group describe` says what to change.
+      - alert: MoldauGroupLostRecords
+        expr: max by (job, namespace, consumergroup) (moldau_group_trouble{trouble="deleted-unread"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Records were deleted before group {{ $labels.consumergroup }} read them. `moldau group describe` says how to save the rest.
       - alert: MoldauDeadLettersNotWritten
         expr: sum by (job, namespace, consumergroup, topic) (rate(moldau_share_dead_letter_failures_total[2m])) > 0
         for: 5m

@@ -70,10 +70,16 @@ export interface DescribedPartition extends TopicPartition {
   readonly memberId: string | null
 }
 
-export async function describedPartitions(remote: Remote, info: GroupInfo): Promise<readonly DescribedPartition[]> {
+/** `presumed` has the offsets from which lag counts in partitions without a commit. */
+export async function describedPartitions(
+  remote: Remote,
+  info: GroupInfo,
+  presumed: readonly Position[]
+): Promise<readonly DescribedPartition[]> {
   const committed = await positionsOf(remote, info)
-  const positions = new Map(committed.map(each => [keyOf(each), each]))
-  const partitions = partitionsOf(info, committed)
+  const stored = new Set(committed)
+  const positions = new Map([...presumed, ...committed].map(each => [keyOf(each), each]))
+  const partitions = partitionsOf(info, [...positions.values()])
   const ends = await endsOf(remote, partitions)
   const behind = partitions.flatMap(each => {
     const offset = positions.get(keyOf(each))?.offset
@@ -89,7 +95,7 @@ export async function describedPartitions(remote: Remote, info: GroupInfo): Prom
     return {
       topic,
       partition,
-      committed: position?.offset ?? null,
+      committed: position && stored.has(position) ? position.offset : null,
       end,
       lag: position === undefined || end === null ? null : lagOf(position, end),
       nextTimestamp: nextTimes.get(key) ?? null,

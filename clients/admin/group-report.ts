@@ -4,6 +4,8 @@ import { knownGroup } from '../remote/groups.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type DeadLetterStatus, deadLetterStatus } from './dead-letters.ts'
 import { type DescribedPartition, describedPartitions } from './group-positions.ts'
+import { verdictOf } from './group-troubles/verdicts.ts'
+import type { NamedTrouble } from './group-troubles/wording.ts'
 import { type QueueStatus, queueStatus } from './queue-status.ts'
 import { type Rebalance, rebalancesOf } from './rebalances.ts'
 
@@ -14,15 +16,17 @@ export interface QueueReport extends QueueStatus {
 export interface GroupReport extends Omit<GroupInfo, 'history'> {
   readonly partitions: readonly DescribedPartition[]
   readonly rebalances: readonly Rebalance[]
+  readonly troubles: readonly NamedTrouble[]
   /** Null unless the group is a share group. */
   readonly queue: QueueReport | null
 }
 
 export async function groupReport(remote: Remote, group: string): Promise<GroupReport> {
   const info = await knownGroup(remote, group)
-  const partitions = await describedPartitions(remote, info)
+  const { troubles, uncommitted } = await verdictOf(remote, group)
+  const partitions = await describedPartitions(remote, info, uncommitted)
   const { history, ...described } = info
-  const report = { ...described, partitions, rebalances: rebalancesOf(history) }
+  const report = { ...described, partitions, rebalances: rebalancesOf(history), troubles }
   if (info.type !== 'share') return { ...report, queue: null }
   const [status, deadLetters] = await Promise.all([
     queueStatus(remote, group, partitions),

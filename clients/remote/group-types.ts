@@ -95,7 +95,7 @@ function classicMembers({ members }: Entry<typeof describeGroups>): readonly Gro
 
 /** Decodes the assignment of a classic member. Returns an empty list if the member is not a consumer, because its
  *  assignment then has another format. */
-function classicPartitions(assignment: Buffer): readonly TopicPartition[] {
+export function classicPartitions(assignment: Buffer): readonly TopicPartition[] {
   if (assignment.length === 0) return []
   try {
     const { assignedPartitions } = decodeAssignment(assignment).assignment

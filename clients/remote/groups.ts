@@ -120,7 +120,7 @@ export async function groupNames(remote: Remote, type?: GroupType): Promise<read
   return groups.filter(each => type === undefined || typeOf(each) === type).map(each => each.groupId)
 }
 
-async function groupsByBroker(
+export async function groupsByBroker(
   remote: Remote
 ): Promise<readonly { readonly broker: BrokerId; readonly groups: readonly Listed[] }[]> {
   return await remote.persist(async () => {
@@ -161,7 +161,7 @@ async function detailsOf(remote: Remote, broker: BrokerId, groups: readonly List
   }))
 }
 
-function firstCode(response: { readonly groups: readonly { readonly errorCode: number }[] }): number {
+export function firstCode(response: { readonly groups: readonly { readonly errorCode: number }[] }): number {
   return response.groups[0]?.errorCode ?? ErrorCode.NONE
 }
 

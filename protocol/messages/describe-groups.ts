@@ -1,5 +1,5 @@
 // DescribeGroups, API key 15. Version 3 adds authorised operations (KIP-430), version 4 static members (KIP-345),
-// version 6 GROUP_ID_NOT_FOUND with a message (KIP-1043). Fields with tag 1000 are moldau's own. Kafka skips them.
+// version 6 GROUP_ID_NOT_FOUND with a message (KIP-1043). Fields from tag 1000 are moldau's own. Kafka skips them.
 
 import { api, array, bool, bytes, i16, i32, i64, text } from '../schema.ts'
 
@@ -10,6 +10,19 @@ export const groupHistory = array({
   generationId: i32,
   state: text,
   reason: text
+})
+
+/** One entry if it was asked for, also for a group of another type (broker/groups/troubles/facts.ts). */
+const verdict = array({
+  troubles: array({
+    kind: text,
+    partitions: array({ topic: text, partition: i32, offset: i64, records: i64, skipped: i64 }),
+    clients: array({ name: text, topics: array(text) }),
+    times: i32,
+    forMs: i64,
+    limitMs: i64
+  }),
+  uncommitted: array({ topic: text, partition: i32, offset: i64, records: i64 })
 })
 
 /** Describes classic groups and their members. */
@@ -23,7 +36,9 @@ export const describeGroups = api({
     groups: array(text),
     includeAuthorizedOperations: bool.since(3),
     /** Asks for the recent state transitions of each group, with their causes. */
-    includeHistory: bool.tag(1000, 5)
+    includeHistory: bool.tag(1000, 5),
+    /** Asks whether each group is stuck, and why. */
+    includeVerdict: bool.tag(1001, 5)
   },
   response: {
     throttleTimeMs: i32.since(1),
@@ -43,7 +58,8 @@ export const describeGroups = api({
         memberAssignment: bytes
       }),
       authorizedOperations: i32.since(3).default(-2147483648),
-      history: groupHistory.tag(1000, 5)
+      history: groupHistory.tag(1000, 5),
+      verdict: verdict.tag(1001, 5)
     })
   }
 })

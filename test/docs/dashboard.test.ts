@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { Metrics } from '../../broker/metrics/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
+import { deleteRecords } from '../../protocol/messages/delete-records.ts'
 import { commit } from '../broker/http/commit.ts'
 import { queueOf } from '../broker/shares/fixture.ts'
 import { securedSettings } from '../clients/console/secured-console.ts'
@@ -35,9 +36,14 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
   )
   await (await worker('a')).take()
   await world.create('orders')
-  await world.produce('orders', [{ value: 'one' }])
+  await world.produce('orders', [{ value: 'one' }, { value: 'two' }, { value: 'three' }])
   await world.fetch('orders', 0)
   await commit(world, 'billing', 'orders', 0)
+  // Only a group with a trouble has the metrics of troubles.
+  await (await world.client()).send(deleteRecords, 2, {
+    topics: [{ name: 'orders', partitions: [{ offset: 2 }] }],
+    timeoutMs: 10_000
+  })
   const { services, memory } = world.broker
   const httpLogins = { succeeded: 0, failed: 0 }
   const pieces = await new Metrics({

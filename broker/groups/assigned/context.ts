@@ -53,6 +53,8 @@ export function responseOf<T>(result: Result<T>, refused: (refusal: Refusal) => 
 }
 
 export interface Context {
+  /** Called before a member that has left or expired is removed. */
+  removing(memberId: string): void
   readonly now: Now
   readonly config: GroupConfig
   readonly broker: Pick<BrokerConfig, 'get'>

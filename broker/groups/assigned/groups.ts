@@ -27,6 +27,8 @@ export interface AssignedGroupsOwner {
   readonly surroundings: Surroundings
   readonly memory: GroupMemory
   now(): Now
+  /** Called before a member that has left or expired is removed. */
+  removing(group: AssignedGroup, memberId: string): void
   highWatermark(): Offset
   /** Appends one batch and returns the log end offset after it. */
   append(groupId: string, records: readonly GroupRecord[]): Offset | Refusal
@@ -146,6 +148,7 @@ export class AssignedGroups {
       config: configOf(group.groupId),
       broker,
       topics,
+      removing: memberId => owner.removing(group, memberId),
       records: [],
       jobs: []
     }

@@ -148,6 +148,7 @@ export function leaveGroup(group: AssignedGroup, context: Context, leaving: read
 export function removeMembers(group: AssignedGroup, context: Context, reasons: ReadonlyMap<string, string>): void {
   if (reasons.size === 0) return
   for (const [memberId, reason] of reasons) {
+    context.removing(memberId)
     const name = nameOf(group, memberId)
     eraseMember(group, memberId)
     group.bump(`${name} ${reason}`)

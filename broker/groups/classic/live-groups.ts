@@ -17,6 +17,8 @@ export interface LiveGroupsOwner {
   readonly settings: StepSettings
   readonly memory: GroupMemory
   now(): Now
+  /** Lets the owner watch a step. The result is called after the step. */
+  beforeStep(group: ClassicGroup, input: Input, now: Now): (() => void) | null
   /** The last stored generation of a group, even if that generation is not committed yet. */
   stored(groupId: string): GroupMetadata | undefined
   /** Stores a generation and `offsets` in one batch. Resolves with NONE when the batch is committed, or with an error
@@ -101,7 +103,10 @@ export class LiveGroups {
 
   run(group: ClassicGroup, input: Input): void {
     const growth = growthOf(group, input)
-    this.#perform(group, step(group, input, this.#owner.now(), this.#owner.settings))
+    const now = this.#owner.now()
+    const afterStep = this.#owner.beforeStep(group, input, now)
+    this.#perform(group, step(group, input, now, this.#owner.settings))
+    afterStep?.()
     // A group is removed if it has no members, no pending joins, and no stored data.
     const isHollow = group.state === 'Empty' && group.generationId === 0 && group.pendingJoins.size === 0
     if (isHollow && !this.#owner.stored(group.groupId)) {

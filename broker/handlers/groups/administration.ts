@@ -5,16 +5,19 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { listGroups } from '../../../protocol/messages/list-groups.ts'
+import { verdictsOf } from '../../group-checks/verdicts.ts'
 import { type DescribedGroup, undescribed } from '../../groups/describe.ts'
 import { historyResponse } from '../../groups/state/history.ts'
+import type { Verdict } from '../../groups/troubles/facts.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
+import { entriesIn, NO_TROUBLES, withVisibleTopics } from './troubles.ts'
 
 /** DescribeGroups, versions 0-6. */
 export const onDescribeGroups = handler({
   api: describeGroups,
-  rights: { group: on('GROUP', 'DESCRIBE') },
+  rights: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE', 'to see it in the troubles of a group') },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
       request.groups,
@@ -22,14 +25,16 @@ export const onDescribeGroups = handler({
       (groupId, errorCode) => ({ groupId, errorCode })
     )
     const { groups } = await check.responseTo({ ...request, groups: allowed })
-    return { groups: merged(groups) }
+    return { groups: merged(groups?.map(each => withVisibleTopics(each, topic => check.has('topic', topic)))) }
   },
-  handle: (request, context, { groups, authorizer, limits }) => {
+  handle: (request, context, services) => {
+    const { groups, authorizer, limits } = services
     const entries = new ResponseEntries(limits, 'at once')
-    return {
+    const respond = (verdicts?: ReadonlyMap<string, Verdict>) => ({
       groups: request.groups.map(groupId => {
         const history = request.includeHistory ? groups.historyOf(groupId) : []
-        const noRoom = entries.take(groups.sizeOf(groupId) + history.length)
+        const verdict = verdicts?.get(groupId) ?? NO_TROUBLES
+        const noRoom = entries.take(groups.sizeOf(groupId) + history.length + entriesIn(verdict))
         if (noRoom !== null) return { ...undescribed(groupId, noRoom.errorCode), ...noRoom }
         const [group] = groups.describeGroups([groupId], context.apiVersion) as [DescribedGroup]
         return {
@@ -38,10 +43,12 @@ export const onDescribeGroups = handler({
             request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
               ? authorizer.operations(context, 'GROUP', groupId)
               : OPERATIONS_NOT_ASKED,
-          ...(request.includeHistory && { history: historyResponse(history) })
+          ...(request.includeHistory && { history: historyResponse(history) }),
+          ...(verdicts && { verdict: [verdict] })
         }
       })
-    }
+    })
+    return request.includeVerdict ? verdictsOf(request.groups, services).then(respond) : respond()
   }
 })
 

@@ -14,6 +14,12 @@ export interface RemotePartition {
 
 export type OpenLink = (brokerId: number) => ReplicaLink
 
+/** Asks for the last stable offset, or for the other end of the log, instead of the high watermark. */
+interface Query {
+  readonly timestamp?: number
+  readonly isolationLevel?: number
+}
+
 const VERSION = 7
 /** The time limit for a leader's response. If a leader does not respond, the metrics are delayed by at most this
  *  time. */
@@ -22,7 +28,8 @@ const LIMIT_MS = 1_000
 /** Returns the end offsets that were found. The keys have the form `topic-index`. */
 export async function remoteEndOffsets(
   wanted: readonly RemotePartition[],
-  openLink: OpenLink
+  openLink: OpenLink,
+  query: Query = {}
 ): Promise<Map<string, number>> {
   const byLeader = new Map<number, Map<string, Set<number>>>()
   for (const { topic, index, leaderId } of wanted) {
@@ -31,21 +38,22 @@ export async function remoteEndOffsets(
     byLeader.set(leaderId, topics.set(topic, (topics.get(topic) ?? new Set()).add(index)))
   }
   const ends = new Map<string, number>()
-  await Promise.all([...byLeader].map(([leaderId, topics]) => ask(openLink(leaderId), topics, ends)))
+  await Promise.all([...byLeader].map(([leaderId, topics]) => ask(openLink(leaderId), topics, ends, query)))
   return ends
 }
 
 async function ask(
   link: ReplicaLink,
   wanted: ReadonlyMap<string, ReadonlySet<number>>,
-  ends: Map<string, number>
+  ends: Map<string, number>,
+  { timestamp = LATEST, isolationLevel = 0 }: Query
 ): Promise<void> {
   const topics = [...wanted].map(([name, indexes]) => ({
     name,
-    partitions: [...indexes].map(partitionIndex => ({ partitionIndex, timestamp: LATEST }))
+    partitions: [...indexes].map(partitionIndex => ({ partitionIndex, timestamp }))
   }))
   try {
-    const response = await link.send(listOffsets, VERSION, { replicaId: -1, isolationLevel: 0, topics }, LIMIT_MS)
+    const response = await link.send(listOffsets, VERSION, { replicaId: -1, isolationLevel, topics }, LIMIT_MS)
     for (const { name, partitions } of response.topics) {
       for (const { partitionIndex, errorCode, offset } of partitions) {
         if (errorCode === ErrorCode.NONE && offset >= 0) ends.set(`${name}-${partitionIndex}`, offset)

@@ -2,12 +2,12 @@
 // the console begin with these findings.
 import { addressText } from '../../remote/addresses.ts'
 import { listenerProblem } from '../../remote/what-answers.ts'
-import { bytesText } from '../quantities.ts'
+import { bytesText, listed } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
 import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
 import { ROOM_ADVICE } from './disks.ts'
 import { certificatesOf, expiryFindings, hasExpired, RENEWAL_ADVICE } from './expiry.ts'
-import { type Finding, listed, type NamedFinding, named } from './finding.ts'
+import { type Finding, type NamedFinding, named } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 const WITHOUT_CONTROLLER = 'no leader can be elected, and no topic or setting can be changed'

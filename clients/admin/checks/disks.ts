@@ -10,9 +10,9 @@ import { isDenied } from '../../remote/denied.ts'
 import { mayPass, type Remote } from '../../remote/remote.ts'
 import { keyOf, offsetsAt } from '../../remote/topics.ts'
 import { ledPartitions } from '../group-positions.ts'
-import { bytesText, plural } from '../quantities.ts'
+import { bytesText, listed, plural } from '../quantities.ts'
 import type { Nodes } from './conditions.ts'
-import { type Finding, listed } from './finding.ts'
+import type { Finding } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 export interface LogGrowth {

@@ -1,7 +1,7 @@
 // Findings about certificates that have expired or expire soon.
 import { type CertificateInUse, EXPIRY_WARNING_MS } from '../../../broker/security/security.ts'
-import { ageText } from '../quantities.ts'
-import { type Finding, listed } from './finding.ts'
+import { ageText, listed } from '../quantities.ts'
+import type { Finding } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 type Certificate = Omit<CertificateInUse, 'store'>

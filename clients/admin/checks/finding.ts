@@ -63,9 +63,3 @@ function joined(findings: readonly NamedFinding[]): readonly NamedFinding[] {
     return { ...finding, text: subjects.replace(/, (?!.*(, | and ))/, ' and ') + reasonOf(finding) }
   })
 }
-
-/** Formats a list as "orders-0, orders-1 and 5 more". */
-export function listed(names: readonly string[], most = 4): string {
-  if (names.length <= most + 1) return names.join(', ')
-  return `${names.slice(0, most).join(', ')} and ${names.length - most} more`
-}

@@ -7,8 +7,8 @@ import { boundsOf, offsetsOf } from '../../remote/places.ts'
 import { readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
-import { plural } from '../quantities.ts'
-import { type Finding, listed } from './finding.ts'
+import { listed, plural } from '../quantities.ts'
+import type { Finding } from './finding.ts'
 import { type MemberChange, returningClients } from './returning-members.ts'
 
 export interface Generation {

@@ -16,6 +16,7 @@ import { checkPartitions } from './partitions.ts'
 import { checkQueues } from './queues.ts'
 import { checkRights } from './rights.ts'
 import { storeFindings } from './store.ts'
+import { checkStuckGroups } from './stuck-groups.ts'
 import { surveyOf } from './survey.ts'
 import { checkTransactions } from './transactions.ts'
 import { clockFindings, voterFindings } from './voters.ts'
@@ -37,7 +38,7 @@ const CHECKS = {
   disks: checkDisks,
   store: (_, { survey }) => storeFindings(statusesOf(survey)),
   mirrors: (remote, { survey }) => checkMirrors(remote, survey),
-  groups: checkGroups,
+  groups: checkAllGroups,
   queues: (remote: Remote) => checkQueues(remote),
   transactions: checkTransactions
 } satisfies Record<string, Check>
@@ -46,6 +47,15 @@ export type CheckName = keyof typeof CHECKS
 const ALL_CHECKS = Object.keys(CHECKS) as readonly CheckName[]
 /** These checks follow the leaders in the metadata. */
 const NEED_CONTROLLER: readonly CheckName[] = ['groups', 'queues', 'transactions']
+
+/** The two checks need different rights, so one may fail without the other. */
+async function checkAllGroups(remote: Remote, diagnosis: Diagnosis): Promise<readonly Finding[]> {
+  const running = [checkStuckGroups, checkGroups].map(each => runCheck(remote, diagnosis, 'groups', each))
+  const found = (await Promise.all(running)).flat()
+  const failures = found.filter(each => each.isUnchecked || each.level === 'problem')
+  const bad = found.filter(each => each.level !== 'ok' && failures.indexOf(each) < 1)
+  return bad.length > 0 ? bad : found
+}
 
 export async function diagnose(remote: Remote, silenceMs?: number): Promise<Diagnosis> {
   const survey = await surveyOf(remote, silenceMs)
@@ -83,10 +93,15 @@ export async function runChecks(
   return found.flat()
 }
 
-async function runCheck(reader: Remote, diagnosis: Diagnosis, check: CheckName): Promise<readonly Finding[]> {
+async function runCheck(
+  reader: Remote,
+  diagnosis: Diagnosis,
+  check: CheckName,
+  run: Check = CHECKS[check]
+): Promise<readonly Finding[]> {
   if (!diagnosis.hasController && NEED_CONTROLLER.includes(check)) return [unchecked(check, 'there is no controller')]
   try {
-    return await (CHECKS[check] as Check)(reader, diagnosis)
+    return await run(reader, diagnosis)
   } catch (error) {
     if (!isFailure(error)) throw error
     if (error.code === 'ERR_CLOSED') return [unchecked(check, 'that was interrupted')]

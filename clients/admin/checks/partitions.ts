@@ -5,9 +5,9 @@ import { ofTopic, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type PartitionInfo, type TopicInfo, topicsOf } from '../../remote/topics.ts'
-import { plural } from '../quantities.ts'
+import { listed, plural } from '../quantities.ts'
 import { isOut, type NodeState, type Nodes } from './conditions.ts'
-import { type Finding, listed, unchecked } from './finding.ts'
+import { type Finding, unchecked } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 interface Named extends PartitionInfo {

@@ -1,7 +1,7 @@
 // Checks the object store by what the brokers have reported in the survey.
 import type { BrokerId } from '../../../protocol/types.ts'
-import { ageText, bytesText, plural } from '../quantities.ts'
-import { type Finding, listed } from './finding.ts'
+import { ageText, bytesText, listed, plural } from '../quantities.ts'
+import type { Finding } from './finding.ts'
 import type { Status } from './observations.ts'
 
 type Store = Status['store'][number] & { readonly nodeId: BrokerId }

@@ -1,9 +1,9 @@
 // Checks for transactions that keep consumers with read_committed from reading.
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { ageText } from '../quantities.ts'
+import { ageText, listed } from '../quantities.ts'
 import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../transactions.ts'
-import { type Finding, listed } from './finding.ts'
+import type { Finding } from './finding.ts'
 
 /** Transactions that have been open for less than this time are not reported. The value is half of the producers'
  *  default transaction.timeout.ms. */

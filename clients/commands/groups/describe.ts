@@ -1,4 +1,4 @@
-// moldau group describe: the positions of a group, or the state of a queue, and the causes of rebalances.
+// moldau group describe: the positions of a group, or the state of a queue, its troubles, and the causes of rebalances.
 import type { Command } from 'commander'
 import { type DeadLetterStatus, isProgressGroup } from '../../admin/dead-letters.ts'
 import { type GroupReport, groupReport, type QueueReport } from '../../admin/group-report.ts'
@@ -14,6 +14,7 @@ import {
   withOutput,
   withRemote
 } from '../base/connection-flags.ts'
+import { printFinding } from '../base/findings.ts'
 import { printable, printJson, printLine, printTable } from '../base/print.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
@@ -39,6 +40,8 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
   for (const [index, report] of reports.entries()) {
     if (index > 0) printLine('')
     printGroup(report)
+    if (report.troubles.length > 0) printLine('')
+    for (const { text, advice } of report.troubles) printFinding({ level: 'warning', text, advice })
     if (flags.rebalances) printRebalances(report)
   }
 }

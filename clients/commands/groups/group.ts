@@ -2,8 +2,10 @@
 import { type Command, Option } from 'commander'
 import { deleteGroup } from '../../admin/group-changes.ts'
 import { endsOf } from '../../admin/group-positions.ts'
+import { examinedGroups } from '../../admin/group-troubles/verdicts.ts'
+import { kindsOf } from '../../admin/group-troubles/wording.ts'
 import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../remote/group-types.ts'
-import { knownGroup, lagOf, listedGroups } from '../../remote/groups.ts'
+import { knownGroup, lagOf } from '../../remote/groups.ts'
 import { keyOf } from '../../remote/topics.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
@@ -43,17 +45,18 @@ export function define(command: Command): void {
 
 async function list(flags: Flags): Promise<void> {
   const rows = await withRemote(flags, async remote => {
-    const groups = (await listedGroups(remote)).filter(each => flags.type === undefined || each.type === flags.type)
+    const groups = (await examinedGroups(remote)).filter(each => flags.type === undefined || each.type === flags.type)
     const ends = await endsOf(
       remote,
       groups.flatMap(each => each.committed)
     )
-    return groups.map(({ group, state, type, members, committed }) => {
+    return groups.map(({ group, state, type, members, committed, troubles }) => {
       const lags = committed.flatMap(each => {
         const end = ends.get(keyOf(each))
         return end === undefined ? [] : [lagOf(each, end)]
       })
-      return { group, state, type, members, lag: lags.length === 0 ? null : lags.reduce((sum, lag) => sum + lag, 0) }
+      const lag = lags.length === 0 ? null : lags.reduce((sum, each) => sum + each, 0)
+      return { group, state, type, members, lag, troubles: kindsOf(troubles) }
     })
   })
   if (flags.output === 'json') return printJson(rows)
@@ -61,8 +64,12 @@ async function list(flags: Flags): Promise<void> {
   if (rows.length === 0 && flags.type !== undefined) return printLine(`There are no ${flags.type} groups.`)
   if (rows.length === 0)
     return printLine('There are no groups yet. Consumers create them: moldau consume TOPIC -g NAME')
-  const cells = rows.map(each => [each.group, each.state, each.type, each.members, each.lag])
-  printTable(['GROUP', 'STATE', 'TYPE', 'MEMBERS', 'LAG'], cells)
+  const headings = ['GROUP', 'STATE', 'TYPE', 'MEMBERS', 'LAG']
+  if (rows.some(each => each.troubles.length > 0)) headings.push('TROUBLES')
+  const cells = rows.map(({ group, state, type, members, lag, troubles }) =>
+    [group, state, type, members, lag, troubles.join(',')].slice(0, headings.length)
+  )
+  printTable(headings, cells)
 }
 
 async function remove(names: readonly string[], flags: ConnectionFlags & ConfirmFlags): Promise<void> {

@@ -49,6 +49,21 @@ const Queue = Type.Object(
   { description: 'Only for share groups' }
 )
 
+const Trouble = Type.Object({
+  kind: Type.String({ description: 'Such as stalled or failing-record' }),
+  text: Type.String(),
+  advice: Type.String({ description: 'What to change in the application' }),
+  partitions: Type.Array(
+    Type.Object({
+      topic: Type.String(),
+      partition: count(),
+      offset: count('The first record that waits, or that was deleted'),
+      records: count('Records that wait, or that were deleted'),
+      skipped: count('Records that still exist, and that the group jumped over after a deletion')
+    })
+  )
+})
+
 export const GroupRow = Type.Object({
   group: Type.String(),
   state: Type.String(),
@@ -57,7 +72,8 @@ export const GroupRow = Type.Object({
   lag: nullable(count('Records that the group has not read yet')),
   behindMs: nullable(count('The age of the oldest unread record')),
   trend: nullable(Type.Number({ description: 'Lag growth in records per second; negative if the lag shrinks' })),
-  topics: Type.Array(Type.String())
+  topics: Type.Array(Type.String()),
+  troubles: Type.Array(Type.String(), { description: 'The kinds of its troubles; empty for a healthy group' })
 })
 
 export const GroupList = Type.Object({ total: count(), groups: Type.Array(GroupRow) })
@@ -68,6 +84,7 @@ export const Group = Type.Object({
   type: Type.String({ description: 'classic, consumer, share or streams' }),
   protocol: Type.String(),
   queue: nullable(Queue),
+  troubles: Type.Array(Trouble),
   settings: nullable(
     Type.Array(Setting, { description: 'The settings for this group type. Null without DescribeConfigs on the group' })
   ),

@@ -1,8 +1,8 @@
 // The mirrors: how far each is behind its source, and what holds it up.
 import type { MirrorList, MirrorRow } from '../contract/mirrors.ts'
+import { FindingNotice } from './components/finding.tsx'
 import { ListStatus } from './components/forms.tsx'
 import { type Column, Empty, Problem, Table, Terminal, Title } from './components/ui.tsx'
-import { FindingNotice } from './outage.tsx'
 import { useData } from './state/api.ts'
 import { linkTo } from './state/router.ts'
 import { bytes, capital, count, duration, perSecond, plural, time } from './text/format.ts'

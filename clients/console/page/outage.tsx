@@ -1,6 +1,5 @@
 // The notice above every view in an outage: its first cause, or the other consoles if this one's broker has gone.
 import { useRef } from 'preact/hooks'
-import type { Finding } from '../contract/contract.ts'
 import type { NodeList } from '../contract/nodes.ts'
 import { useData, useLost } from './state/api.ts'
 import { capital, time } from './text/format.ts'
@@ -31,30 +30,6 @@ export function Outage({ isOverview }: { isOverview: boolean }) {
         Figures on this page may be old or incomplete. <a href="#/">The overview</a> says what to do.
       </span>
     </div>
-  )
-}
-
-export function FindingNotice({ finding: { level, text, advice } }: { finding: Finding }) {
-  return (
-    <div class={`notice ${level}`}>
-      <strong>{capital(text)}</strong>
-      {advice && <Advice text={advice} />}
-    </div>
-  )
-}
-
-/** Makes a sentence of each step. A command stays as it is, because it may contain any name. */
-function Advice({ text }: { text: string }) {
-  const [, before = text, command, after = ''] =
-    /^(.*?)'(moldau .*)'( .*)$/s.exec(text) ?? /^(.*?)(moldau .*)$/s.exec(text) ?? []
-  const sentences = (part: string): string => part.replace(/; (.)/g, (_, first: string) => `. ${first.toUpperCase()}`)
-  return (
-    <span>
-      {capital(sentences(before))}
-      {command !== undefined && <code>{command}</code>}
-      {sentences(after)}
-      {(command === undefined || after !== '') && '.'}
-    </span>
   )
 }
 

@@ -1,8 +1,8 @@
 // The overview: what needs attention, traffic, brokers with their disks, the largest topics, the groups furthest behind.
 import type { Broker, Overview } from '../contract/contract.ts'
 import { Chart } from './components/chart.tsx'
+import { FindingNotice } from './components/finding.tsx'
 import { type Column, Empty, Loading, Problem, Table, Title } from './components/ui.tsx'
-import { FindingNotice } from './outage.tsx'
 import { type Data, useLost } from './state/api.ts'
 import { linkTo } from './state/router.ts'
 import { bytes, capital, count, duration, NONE, perSecond, plural, short, time } from './text/format.ts'

@@ -2,7 +2,7 @@
 // are in memory. A test can keep the high watermark of a log from rising, and make appends fail.
 
 import type { CoordinatorLog } from '../../../broker/coordination/ports.ts'
-import { GroupCoordinator } from '../../../broker/groups/coordinator.ts'
+import { type CoordinatorParts, GroupCoordinator } from '../../../broker/groups/coordinator.ts'
 import type { GroupSettings } from '../../../broker/groups/state/settings.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
@@ -154,6 +154,7 @@ export class TestCoordinator {
   /** The partitions whose pending fetches a coordinator has completed early, as `topic:partition`. */
   readonly endedFetches: string[] = []
   coordinator: GroupCoordinator
+  localBounds: CoordinatorParts['localBounds'] = () => null
   #uuids = 0
 
   /** Several brokers can share one clock. */
@@ -210,6 +211,7 @@ export class TestCoordinator {
       logger: { info: note, warn: note, error: note },
       numPartitions: () => this.logs.length,
       snapshots: this.snapshots,
+      localBounds: partition => this.localBounds(partition),
       endFetches: (topic, partition) => this.endedFetches.push(`${topic}:${partition}`)
     })
   }

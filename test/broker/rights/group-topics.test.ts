@@ -4,6 +4,9 @@
 import { test } from 'tap'
 import { consumerGroupDescribe } from '../../../protocol/messages/consumer-group-describe.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
+import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { streamsGroupDescribe } from '../../../protocol/messages/streams-group-describe.ts'
@@ -86,5 +89,18 @@ test('consumer, share and streams groups need rights on their topics', async t =
       () => exists('created')
     )
     t.notOk(exists('refused'))
+  })
+
+  await t.test('the troubles of a group leave out the topics that the user may not describe', async t => {
+    const topicsFor = async (user: typeof admin) => {
+      const { groups } = await user.send(describeGroups, 6, { groups: ['overtaken'], includeVerdict: true })
+      return groups[0]?.verdict[0]?.troubles.flatMap(each => each.partitions.map(one => one.topic))
+    }
+    const topics = ['secret', 'visible'].map(name => ({ name, partitions: [{ committedOffset: 0, offset: 1 }] }))
+    await createResources([admin], 'secret')
+    await admin.send(offsetCommit, 8, { groupId: 'overtaken', topics })
+    t.strictSame(await topicsFor(admin), [])
+    await admin.send(deleteRecords, 2, { topics, timeoutMs: 10_000 })
+    t.strictSame([await topicsFor(admin), await topicsFor(alice)], [['secret', 'visible'], ['visible']])
   })
 })

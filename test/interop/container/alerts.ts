@@ -37,6 +37,8 @@ const LATE_TRANSACTIONS = 'kafka_server_replicamanager_partitionswithlatetransac
 const IDLE = 'kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent'
 const FAILED_LOGINS = 'kafka_server_socket_server_metrics_failed_authentication_total'
 const FAILED_HTTP_LOGINS = 'moldau_http_logins_total{result="failed"}'
+const STALLED = 'moldau_group_trouble{consumergroup="g",trouble="stalled"}'
+const DELETED_UNREAD = 'moldau_group_trouble{consumergroup="g",trouble="deleted-unread"}'
 const LAG = 'moldau_group_lag_seconds{consumergroup="billing",topic="orders"}'
 const DEAD_LETTER_FAILURES = 'moldau_share_dead_letter_failures_total{consumergroup="mail",topic="jobs"}'
 const EXHAUSTED = 'moldau_share_events_total{consumergroup="mail",topic="jobs",event="exhausted"}'
@@ -142,6 +144,8 @@ const SCENES: readonly Scene[] = [
   { name: 'a mirror with an obstacle', first: { [MIRROR_OBSTACLES]: always(1) }, fires: ['MoldauMirrorIncomplete'] },
   { name: 'a busy node', first: { [IDLE]: always(0.09) }, fires: ['MoldauBusy'] },
   { name: 'a group behind', first: { [LAG]: always(601) }, fires: ['MoldauGroupBehind'] },
+  { name: 'a stuck group', first: { [STALLED]: always(1) }, fires: ['MoldauGroupStuck'] },
+  { name: 'an overtaken group', first: { [DELETED_UNREAD]: always(1) }, fires: ['MoldauGroupLostRecords'] },
   {
     name: 'dead letters that cannot be written',
     first: { [DEAD_LETTER_FAILURES]: perSecond(0.1) },

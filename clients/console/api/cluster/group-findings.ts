@@ -1,5 +1,6 @@
-// Finds groups that need attention because they are far behind and not catching up.
+// Finds groups that need attention because they have a trouble, or are far behind and not catching up.
 import type { Finding } from '../../../admin/checks/finding.ts'
+import { troubleFindings } from '../../../admin/checks/stuck-groups.ts'
 import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { ageText } from '../../../admin/quantities.ts'
 import type { GroupLag, Lags } from './lags.ts'
@@ -10,9 +11,11 @@ const REPORTED_MAX = 5
 
 export function groupFindings(lags: Pick<Lags, 'groups' | 'trendOf'>): readonly Finding[] {
   const late = lags.groups
+    .filter(each => !each.troubles?.length)
     .filter(each => !isProgressGroup(each) && (each.behindMs ?? 0) > TOLERATED_MS && (each.lag ?? 0) > 0)
     .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
-  return late.flatMap(each => findingOf(each, lags.trendOf(each.group))).slice(0, REPORTED_MAX)
+  const behind = late.flatMap(each => findingOf(each, lags.trendOf(each.group))).slice(0, REPORTED_MAX)
+  return [...troubleFindings(lags.groups), ...behind]
 }
 
 function findingOf({ group, type, members, lag, behindMs }: GroupLag, trend: number | null): readonly Finding[] {

@@ -2,13 +2,14 @@
 // open.
 import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
 import { endsOf, timesAt } from '../../../admin/group-positions.ts'
-import { type ListedGroup, lagOf, listedGroups } from '../../../remote/groups.ts'
+import { type ExaminedGroup, examinedGroups } from '../../../admin/group-troubles/verdicts.ts'
+import { lagOf } from '../../../remote/groups.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { keyOf } from '../../../remote/topics.ts'
 import type { Group } from '../../contract/groups.ts'
 import { joined, type LagPoint } from './history.ts'
 
-export interface GroupLag extends Omit<ListedGroup, 'committed'> {
+export interface GroupLag extends Omit<ExaminedGroup, 'committed'> {
   readonly lag: number | null
   readonly behindMs: number | null
   /** The lag in each topic, keyed by topic name. */
@@ -44,7 +45,7 @@ export class Lags {
   }
 
   async measure(remote: Remote): Promise<void> {
-    const listed = await listedGroups(remote)
+    const listed = await examinedGroups(remote)
     const ends = await endsOf(
       remote,
       listed.flatMap(each => each.committed)
@@ -62,7 +63,7 @@ export class Lags {
   }
 
   /** Records the lag of all groups as measured at `nowMs`. */
-  add(listed: readonly ListedGroup[], ends: ReadonlyMap<string, Offset>, nowMs: number): void {
+  add(listed: readonly ExaminedGroup[], ends: ReadonlyMap<string, Offset>, nowMs: number): void {
     this.#groups = listed.map(({ committed, ...group }) => {
       const topics = new Map<string, { lag: number; behindMs: number | null }>()
       for (const each of committed) {

@@ -5,6 +5,7 @@ import { MoldauError } from '../../../../protocol/failure.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
 import { groupReport } from '../../../admin/group-report.ts'
 import { applySeek, parseShift, planSeek } from '../../../admin/group-seek.ts'
+import { kindsOf } from '../../../admin/group-troubles/wording.ts'
 import { parseTopicChoice } from '../../../admin/partitions/choice.ts'
 import { redrive } from '../../../admin/redrive.ts'
 import { ofGroup, settingsOf } from '../../../remote/configs.ts'
@@ -50,7 +51,14 @@ export const groupRoutes: readonly Route[] = [
       const word = search.toLowerCase()
       const rows = lags.groups
         .filter(each => each.group.toLowerCase().includes(word) && (state === undefined || each.state === state))
-        .map((each): GroupRow => ({ ...each, trend: lags.trendOf(each.group), topics: [...each.topics.keys()].sort() }))
+        .map(
+          (each): GroupRow => ({
+            ...each,
+            trend: lags.trendOf(each.group),
+            topics: [...each.topics.keys()].sort(),
+            troubles: kindsOf(each.troubles)
+          })
+        )
       const values: Record<string, (row: GroupRow) => number> = {
         behind: each => each.behindMs ?? -1,
         lag: each => each.lag ?? -1,
@@ -160,6 +168,7 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
     protocol: info.protocol,
     type: info.type,
     queue: info.queue,
+    troubles: [...info.troubles],
     settings: settings ? describedSettings('group', settings).filter(each => appliesTo(info.type, each.name)) : null,
     members: info.members.map(({ clientHost, partitions: assigned, ...member }) => {
       return { ...member, host: clientHost.replace(/^\//, ''), partitions: assigned.length }

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import type { Group } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { Chart } from '../components/chart.tsx'
+import { FindingNotice } from '../components/finding.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
@@ -95,6 +96,7 @@ function Details({ data }: { data: Group }) {
   const { lagSeries, queue } = data
   return (
     <>
+      <Troubles troubles={data.troubles} />
       {queue !== null && <QueueFacts queue={queue} />}
       <dl class="facts">
         <div>
@@ -151,6 +153,17 @@ function Details({ data }: { data: Group }) {
         <Rebalances history={data.history} />
       </section>
     </>
+  )
+}
+
+function Troubles({ troubles }: Pick<Group, 'troubles'>) {
+  if (troubles.length === 0) return null
+  return (
+    <section aria-label="What needs attention" class="findings">
+      {troubles.map(({ text, advice }) => (
+        <FindingNotice finding={{ level: 'warning', text, advice }} />
+      ))}
+    </section>
   )
 }
 

@@ -11,7 +11,11 @@ const SHOWN = 200
 const KEEPING_UP_MS = 10_000
 
 /** Describes in words whether a group is catching up. */
-export function trendText({ trend, lag, behindMs }: Pick<GroupRow, 'trend' | 'lag' | 'behindMs'>): string {
+export function trendText(
+  group: Pick<GroupRow, 'trend' | 'lag' | 'behindMs'> & { troubles?: readonly unknown[] }
+): string {
+  const { trend, lag, behindMs, troubles = [] } = group
+  if (troubles.length > 0) return 'needs attention'
   if (lag === 0) return 'up to date'
   if (behindMs !== null && behindMs < KEEPING_UP_MS) return 'keeping up'
   if (trend === null) return 'measuring…'
@@ -22,7 +26,7 @@ export function trendText({ trend, lag, behindMs }: Pick<GroupRow, 'trend' | 'la
 export const typeText = (type: string): string => (type === 'share' ? 'share (queue)' : type)
 
 const COLUMNS: readonly Column<GroupRow>[] = [
-  { name: 'Group', sort: 'name', cell: each => <a href={linkTo(['groups', each.group])}>{each.group}</a> },
+  { name: 'Group', sort: 'name', cell: each => <Name row={each} /> },
   { name: 'Type', isMinor: true, cell: each => typeText(each.type) },
   { name: 'Time behind', sort: 'behind', isNumber: true, cell: each => duration(each.behindMs) },
   { name: 'Records behind', sort: 'lag', isNumber: true, cell: each => count(each.lag) },
@@ -31,6 +35,21 @@ const COLUMNS: readonly Column<GroupRow>[] = [
   { name: 'State', isMinor: true, cell: each => <State state={each.state} /> },
   { name: 'Topics', isMinor: true, cell: each => <span class="cut">{each.topics.join(', ')}</span> }
 ]
+
+/** The troubles stand beside the name, because a narrow page leaves out the state. */
+function Name({ row: { group, troubles } }: { row: GroupRow }) {
+  return (
+    <>
+      <a href={linkTo(['groups', group])}>{group}</a>
+      {troubles.map(each => (
+        <>
+          {' '}
+          <span class="state warning">{each.replaceAll('-', ' ')}</span>
+        </>
+      ))}
+    </>
+  )
+}
 
 /** Kafka's names of the states, with an explanation. */
 const STATES: Readonly<Record<string, string>> = {

@@ -1,0 +1,90 @@
+// Examines groups that this broker coordinates. What cannot be read in time is left unjudged until the next call.
+import { EARLIEST, READ_COMMITTED } from '../../protocol/constants.ts'
+import { ignoreFailure } from '../../protocol/failure.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import { linkTo } from '../controller/links.ts'
+import type { GroupCoordinator } from '../groups/coordinator.ts'
+import { type GroupParts, localBounds } from '../groups/setup.ts'
+import type { Examination, Search } from '../groups/troubles/examination.ts'
+import type { Bounds, Verdict } from '../groups/troubles/facts.ts'
+import type { Network } from '../net/network.ts'
+import { type OpenLink, type RemotePartition, remoteEndOffsets } from '../partitions/fetchers/remote-end-offsets.ts'
+import { systemClock } from '../runtime/clock.ts'
+import { inSlices } from '../runtime/slices.ts'
+import { fromLeader, fromReplica, runSearch } from './next-record.ts'
+
+interface Sources extends Pick<GroupParts, 'config' | 'clock' | 'metadata' | 'partitions'> {
+  readonly groups: GroupCoordinator
+  readonly security: { networkFor(listener: string): Network }
+}
+
+/** For each broker that is read from. A search reads at least one batch, and its result is remembered. */
+const SEARCHES_MAX = 128
+const SEARCHES_MS = 1000
+const HERE = -1
+
+export function linksOf({ metadata, clock, config, security }: Sources): OpenLink {
+  return id => linkTo(id, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
+}
+
+/** Leaves out the groups that are not here, or that have nothing to judge. */
+export async function verdictsOf(
+  groupIds: readonly string[],
+  sources: Sources,
+  openLink = linksOf(sources)
+): Promise<Map<string, Verdict>> {
+  const examinations: Examination[] = []
+  const remote: RemotePartition[] = []
+  await inSlices(systemClock, new Set(groupIds), groupId => {
+    const examination = sources.groups.examine(groupId)
+    if (examination === null) return
+    examinations.push(examination)
+    for (const each of examination.places) {
+      if (localBounds(each, sources) !== null) continue
+      remote.push({ topic: each.topic, index: each.partition, leaderId: leaderOf(each, sources) })
+    }
+  })
+  const [starts, ends] = await Promise.all([
+    remoteEndOffsets(remote, openLink, { timestamp: EARLIEST }),
+    remoteEndOffsets(remote, openLink, { isolationLevel: READ_COMMITTED })
+  ])
+  const remoteBounds = ({ topic, partition }: TopicPartition): Bounds | null => {
+    const [start, end] = [starts, ends].map(each => each.get(`${topic}-${partition}`))
+    return start === undefined || end === undefined ? null : { start, end }
+  }
+  const byBroker = new Map<number, Search[]>()
+  await inSlices(systemClock, examinations, examination => {
+    for (const search of examination.searches(each => localBounds(each, sources) ?? remoteBounds(each))) {
+      const brokerId = localBounds(search, sources) ? HERE : leaderOf(search, sources)
+      const searches = byBroker.get(brokerId) ?? []
+      searches.push(search)
+      byBroker.set(brokerId, searches)
+    }
+  })
+  await Promise.all([...byBroker].map(([brokerId, searches]) => searchAt(brokerId, searches, sources, openLink)))
+  const verdicts = new Map<string, Verdict>()
+  await inSlices(systemClock, examinations, each => verdicts.set(each.groupId, each.verdict()))
+  return verdicts
+}
+
+function leaderOf({ topic, partition }: TopicPartition, { metadata }: Sources): number {
+  return metadata.image.topicsByName.get(topic)?.partitions[partition]?.leader ?? -1
+}
+
+async function searchAt(brokerId: number, searches: Search[], sources: Sources, openLink: OpenLink): Promise<void> {
+  const { metadata, partitions, clock } = sources
+  const link = brokerId === HERE ? null : openLink(brokerId)
+  const untilMs = clock.monotonicMs() + SEARCHES_MS
+  try {
+    // The longest waits come first, so that partitions that advance cannot use up the limit at every call.
+    for (const search of searches.sort((a, b) => a.sinceMs - b.sinceMs).slice(0, SEARCHES_MAX)) {
+      if (clock.monotonicMs() >= untilMs) return
+      const topic = metadata.image.topicsByName.get(search.topic)
+      const replica = topic && partitions.get(topic.topicId, search.partition)
+      const read = link ? fromLeader(link, search) : replica && fromReplica(replica)
+      if (read) await runSearch(search, read).catch(ignoreFailure)
+    }
+  } finally {
+    link?.close()
+  }
+}

@@ -1,0 +1,202 @@
+// One examination of a group: joins its state, the evidence, and what the caller has read from the logs into the facts
+// that are judged. The caller passes the bounds of `places` to `searches`, runs these, and asks for the `verdict`.
+import { EARLIEST } from '../../../protocol/constants.ts'
+import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
+import { DEPARTURE_KEPT_MS, isOvertaken, noteKey, type Sighting } from './evidence.ts'
+import type { Bounds, Departure, Loss, MemberFacts, Membership, NextRecord, PartitionFacts, Verdict } from './facts.ts'
+import { judge } from './judge.ts'
+import { type AnyGroup, membershipOf } from './members.ts'
+import { ownersAmong } from './owners.ts'
+import type { GroupWatch } from './watch.ts'
+
+const RESET_KEPT_MS = 86_400_000
+/** No record is read for a partition that has advanced within this time. */
+const ADVANCING_MS = 3000
+
+interface Place extends TopicPartition {
+  readonly key: string
+  readonly committed: Offset
+  readonly committedAtMs: TimestampMs
+  readonly owner: MemberFacts | undefined
+}
+
+interface Seen {
+  readonly place: Place
+  readonly bounds: Bounds
+  sighting: Sighting
+  isAdvancing: boolean
+}
+
+/** Asks for the first record of an application from `from` on and below `end`. */
+export interface Search extends TopicPartition {
+  readonly from: Offset
+  readonly end: Offset
+  /** The earliest time since which the group may stand there. */
+  readonly sinceMs: TimestampMs
+  /** Takes the record, or the offset up to which there is none. */
+  found(result: NextRecord | Offset): void
+}
+
+export class Examination {
+  readonly groupId: string
+  readonly places: readonly Place[]
+  readonly #watch: GroupWatch
+  readonly #membership: Membership
+  readonly #nowMs: TimestampMs
+  readonly #committedTopics: ReadonlySet<string>
+  readonly #seen: Seen[] = []
+
+  constructor(groupId: string, group: AnyGroup, watch: GroupWatch) {
+    const { topics, state, nowMs } = watch.parts
+    this.groupId = groupId
+    this.#watch = watch
+    this.#nowMs = nowMs()
+    this.#membership = membershipOf(group, topics, watch.loadedAtMs)
+    const { members, stableSinceMs } = this.#membership
+    const ownerOf = ownersAmong(members)
+    const names = new Set(members.flatMap(each => each.topics))
+    // A running group may have offsets of topics that it no longer reads.
+    if (names.size === 0 && stableSinceMs === null) for (const name of this.#formerTopics()) names.add(name)
+    this.places = [...names].sort().flatMap(topic => {
+      const { topicId, partitions } = topics.byName.get(topic) ?? { topicId: '', partitions: [] }
+      return Array.from({ length: partitions.length }, (_, partition) => {
+        const { offset: committed = -1, commitTimestamp = 0 } = state.offset(groupId, topic, partition) ?? {}
+        const owner = ownerOf({ topic, partition })
+        return { topic, partition, key: noteKey(topicId, partition), committed, committedAtMs: commitTimestamp, owner }
+      })
+    })
+    this.#committedTopics = new Set(this.places.filter(each => each.committed >= 0).map(each => each.topic))
+  }
+
+  /** A partition whose bounds are unknown, for example without a leader, is not judged. */
+  searches(boundsOf: (partition: TopicPartition) => Bounds | null): Search[] {
+    const searches: Search[] = []
+    for (const place of this.places) {
+      const bounds = boundsOf(place)
+      if (bounds === null) continue
+      const seen = { place, bounds, sighting: this.#sight(place, bounds), isAdvancing: false }
+      this.#seen.push(seen)
+      const { emptyUntil, next, seenAtMs, notBeforeMs: sinceMs } = seen.sighting
+      const from = Math.max(emptyUntil, bounds.start)
+      const isFresh = seenAtMs === this.#nowMs && this.#nowMs - place.committedAtMs < ADVANCING_MS
+      if (next !== null || from >= bounds.end) continue
+      seen.isAdvancing = isFresh && place.owner !== undefined && this.#attempts(place).length === 0
+      if (seen.isAdvancing) continue
+      const found = (result: NextRecord | Offset): void => {
+        const [record, until] = typeof result === 'number' ? [null, result] : [result, result.offset]
+        seen.sighting = { ...seen.sighting, next: record, emptyUntil: from > emptyUntil ? emptyUntil : until }
+      }
+      searches.push({ topic: place.topic, partition: place.partition, from, end: bounds.end, sinceMs, found })
+    }
+    return searches
+  }
+
+  verdict(): Verdict {
+    const { groupId } = this
+    const { sightings, examined, late } = this.#watch.parts.evidence
+    const partitions = this.#seen.map(each => this.#factsOf(each))
+    sightings.forget(groupId)
+    for (const { place, bounds, sighting } of this.#seen) {
+      if (sighting.position < bounds.end) sightings.set(groupId, place.key, sighting)
+    }
+    examined.set(groupId, '', this.#nowMs)
+    const latecomers = [...late.of(groupId).values()].filter(each => each.backAtMs !== null && this.#isRecent(each))
+    return judge({ ...this.#membership, partitions, latecomers }, this.#nowMs)
+  }
+
+  #formerTopics(): string[] {
+    const { state, evidence } = this.#watch.parts
+    const attempted = [...evidence.attempts.of(this.groupId).values()].map(each => each.topic)
+    return [...(state.offsets.get(this.groupId)?.keys() ?? []), ...attempted]
+  }
+
+  #isRecent({ atMs, backAtMs, limitMs }: Departure): boolean {
+    return this.#nowMs - (backAtMs ?? atMs) < DEPARTURE_KEPT_MS + limitMs
+  }
+
+  /** A group whose last member fell silent stays as it is, so that departure does not grow old. */
+  #attempts({ key, committed }: Place): readonly { departure: Departure; end: Offset | null }[] {
+    const attempts = this.#watch.parts.evidence.attempts.of(this.groupId).get(key)
+    if (attempts?.committed !== committed) return []
+    const isAbandoned = this.#membership.members.length === 0
+    return attempts.departures.filter(
+      ({ departure: each }) => this.#isRecent(each) || (isAbandoned && each.limitMs > 0)
+    )
+  }
+
+  /**
+   * Without a commit, only the client knows whether it began at the start or at the end. In doubt the end is assumed,
+   * so that a new group on an old topic has no lag, unless nobody reads the partition or a handler has been at work.
+   */
+  #positionIn(place: Place, { start, end }: Bounds): Offset {
+    const { evidence } = this.#watch.parts
+    const { members, stableSinceMs, type } = this.#membership
+    const { committed, key, owner, topic } = place
+    if (committed >= 0) return committed
+    if (committed === EARLIEST) return start
+    const beginning = evidence.beginnings.of(this.groupId).get(key)
+    const departures = this.#attempts(place).map(each => each.departure)
+    const hasCommits = this.#committedTopics.has(topic)
+    const wasBusy = departures.some(each => each.backAtMs !== null || each.hasGivenUp)
+    if (wasBusy && !beginning?.isExact && (beginning?.offset ?? end) >= end && !hasCommits) return start
+    if (beginning !== undefined) {
+      // A reader that has never committed and has left, such as a console consumer, is not behind.
+      const hasLeft = members.length === 0 && departures.length <= 1 && !departures[0]?.limitMs
+      return hasLeft && !hasCommits ? end : Math.max(start, beginning.offset)
+    }
+    if (owner) evidence.beginnings.set(this.groupId, key, { offset: end, isExact: false })
+    return !owner && stableSinceMs !== null && type === 'classic' ? start : end
+  }
+
+  #sight(place: Place, bounds: Bounds): Sighting {
+    const { sightings, examined } = this.#watch.parts.evidence
+    const position = this.#positionIn(place, bounds)
+    const last = sightings.of(this.groupId).get(place.key)
+    const known = last?.position === position && last.emptyUntil <= bounds.end ? last : undefined
+    const [ownerId, { start }] = [place.owner?.id, bounds]
+    const wasWaiting =
+      known !== undefined && (known.next !== null || (known.emptyUntil === position && known.start <= position))
+    if (wasWaiting && known.ownerId === ownerId) return { ...known, start }
+    const examinedAtMs = examined.of(this.groupId).get('') ?? 0
+    return {
+      position,
+      ownerId,
+      notBeforeMs: Math.max(examinedAtMs, place.committedAtMs, this.#membership.stableSinceMs ?? this.#nowMs),
+      seenAtMs: this.#nowMs,
+      records: bounds.end - position,
+      start,
+      emptyUntil: known?.emptyUntil ?? position,
+      next: known?.next ?? null
+    }
+  }
+
+  #factsOf({ place, bounds, sighting, isAdvancing }: Seen): PartitionFacts {
+    const { topic, partition, owner, committed } = place
+    const { next, notBeforeMs, seenAtMs, records } = sighting
+    const loss = this.#lossIn(place, bounds, sighting)
+    const facts = { topic, partition, ...bounds, isCommitted: committed >= 0, isAdvancing, owner, loss }
+    const offset = Math.max(next?.offset ?? Infinity, bounds.start)
+    if (next === null || offset >= bounds.end) return { ...facts, waiting: null, departures: [] }
+    // Producers choose timestamps, so one counts only within the time in which the record can have arrived.
+    const sinceMs = Math.max(notBeforeMs, Math.min(next.timestamp, seenAtMs))
+    const departures = this.#attempts(place)
+      .filter(({ departure, end }) => (end === null ? next.timestamp <= departure.atMs : next.offset < end))
+      .map(each => each.departure)
+    return { ...facts, waiting: { offset, sinceMs, records }, departures }
+  }
+
+  #lossIn(place: Place, bounds: Bounds, sighting: Sighting): Loss | null {
+    const { evidence, state } = this.#watch.parts
+    const { topic, partition, key, committed } = place
+    // The bounds are newer than `committed`, and Kafka Streams deletes records as soon as it has committed them.
+    const isCurrent = state.offset(this.groupId, topic, partition)?.offset === committed
+    if (isCurrent && isOvertaken(committed, bounds.start, sighting)) {
+      return { from: committed, start: bounds.start, resumedAt: null }
+    }
+    const noted = evidence.resets.of(this.groupId).get(key)
+    if (noted?.start === null && noted.atMs <= this.#nowMs) this.#watch.settle(this.groupId, place, noted, bounds)
+    const reset = evidence.resets.of(this.groupId).get(key)
+    if (reset === undefined || reset.start === null || this.#nowMs - reset.atMs >= RESET_KEPT_MS) return null
+    return { from: reset.from, start: reset.start, resumedAt: reset.resumedAt }
+  }
+}

@@ -1,0 +1,28 @@
+// The troubles of groups in a DescribeGroups response, which only moldau's own tools ask for.
+import type { describeGroups } from '../../../protocol/messages/describe-groups.ts'
+import type { ResponseDraft } from '../../../protocol/schema.ts'
+import type { Verdict } from '../../groups/troubles/facts.ts'
+
+type Entry = NonNullable<ResponseDraft<typeof describeGroups>['groups']>[number]
+
+export const NO_TROUBLES: Verdict = { troubles: [], uncommitted: [] }
+
+export function entriesIn({ troubles, uncommitted }: Verdict): number {
+  return troubles.reduce((sum, each) => sum + each.partitions.length + each.clients.length, uncommitted.length)
+}
+
+/** Removes the topics that the caller may not describe, and the troubles that concern only such topics. */
+export function withVisibleTopics(entry: Entry, isVisible: (topic: string) => boolean): Entry {
+  const visible = <T extends { readonly topic?: string | undefined }>(all: readonly T[] = []): T[] =>
+    all.filter(({ topic = '' }) => isVisible(topic))
+  const verdict = entry.verdict?.map(({ troubles = [], uncommitted }) => ({
+    uncommitted: visible(uncommitted),
+    troubles: troubles.flatMap(trouble => {
+      const partitions = visible(trouble.partitions)
+      if (partitions.length === 0 && trouble.partitions?.length) return []
+      const clients = trouble.clients?.map(({ name, topics }) => ({ name, topics: topics?.filter(isVisible) }))
+      return { ...trouble, partitions, clients }
+    })
+  }))
+  return verdict ? { ...entry, verdict } : entry
+}

@@ -1,0 +1,178 @@
+// Each trouble of a group and the healthy groups that resemble it, on a coordinator with a simulated clock.
+import { test } from 'tap'
+import { Notes } from '../../../../broker/groups/troubles/notes.ts'
+import { EARLIEST, LATEST } from '../../../../protocol/constants.ts'
+import { shows } from '../../../harness/shows.ts'
+import { TroubleScene } from './scene.ts'
+
+test('different subscriptions are a trouble only with an assignor that ignores them', async t => {
+  const ofKafkajs = await TroubleScene.empty()
+  await ofKafkajs.join({ owns: [0] }, { topics: ['other'], owns: [1] })
+  t.equal(ofKafkajs.troubles(), '', 'a deployment that holds no record back')
+  await ofKafkajs.pass(30)
+  t.equal(ofKafkajs.troubles(), 'different-subscriptions; unassigned 1@0+0')
+  const ofJava = await TroubleScene.empty('range')
+  await ofJava.join({}, { topics: ['other'], owns: [] })
+  await ofJava.pass(60)
+  t.equal(ofJava.troubles(), '')
+})
+
+test('records in an unassigned partition are reported at once, except between cooperative rounds', async t => {
+  const expected = { range: 'unassigned 1@0+5', 'cooperative-sticky': '', stream: '' }
+  for (const [assignor, troubles] of Object.entries(expected)) {
+    const scene = await TroubleScene.empty(assignor)
+    scene.write(1, 5)
+    await scene.join({ owns: [0] })
+    t.equal(scene.troubles(), troubles, assignor)
+  }
+})
+
+test('a removed member that sends a heartbeat has a slow handler, until the partition advances', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.clock.advance(36_000)
+  shows(t, scene.verdict().troubles, [{ kind: 'slow-handler', times: 0 }])
+  await scene.beat()
+  await scene.join({})
+  shows(t, scene.verdict().troubles, [{ kind: 'slow-handler', times: 1, limitMs: 30_000 }])
+  await scene.commitAt(0, 3)
+  t.equal(scene.troubles(), '')
+})
+
+test('a member that dies and is replaced is no trouble', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.clock.advance(36_000)
+  await scene.join({})
+  t.equal(scene.troubles(), '')
+})
+
+test('a poll timeout is a slow handler', async t => {
+  const scene = await TroubleScene.behind('range')
+  await scene.leave('consumer poll timeout has expired.')
+  t.equal(scene.troubles(), 'slow-handler 0@2+3')
+})
+
+test('a group keeps failing if more members leave at one record than a deployment explains', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.leave()
+  await scene.join({})
+  t.equal(scene.troubles(), '')
+  await scene.leave()
+  t.equal(scene.troubles(), 'failing-record 0@2+3')
+  await scene.seek(2)
+  t.equal(scene.troubles(), '')
+})
+
+test('a removed member that leaves has used up its retries', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.clock.advance(40_000)
+  await scene.leave()
+  t.equal(scene.troubles(), 'failing-record 0@2+3')
+})
+
+test('restarts before a record has arrived do not count, also without a replica', async t => {
+  const scene = await TroubleScene.behind()
+  scene.localBounds = () => null
+  await scene.commitAt(0, 5)
+  for (let restarts = 0; restarts < 6; restarts++) {
+    await scene.leave()
+    await scene.join({})
+  }
+  scene.write(0, 1)
+  t.equal(scene.troubles(), '')
+})
+
+test('a member that does not advance is stalled, even if it repeats its commit', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.pass(20)
+  t.equal(scene.troubles(), '')
+  await scene.pass(10)
+  await scene.commitAt(0, 2)
+  t.equal(scene.troubles(), 'stalled 0@2+3')
+  await scene.restart('clean')
+  t.equal(scene.troubles(), '', 'a new coordinator does not know for how long the member has had the partition')
+})
+
+test('a large batch gets more time', async t => {
+  const scene = await TroubleScene.behind()
+  scene.write(0, 1000)
+  await scene.pass(290)
+  t.equal(scene.troubles(), '')
+  await scene.pass(10)
+  t.equal(scene.troubles(), 'stalled 0@2+1003')
+})
+
+test('the wait begins when a record arrives, even if its timestamp is old', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.commitAt(0, 5)
+  scene.writeMarker(0)
+  await scene.pass(100)
+  t.equal(scene.troubles(), '')
+  scene.write(0, 1, 0)
+  t.equal(scene.troubles(), '')
+  await scene.pass(30)
+  t.equal(scene.troubles(), 'stalled 0@6+1')
+})
+
+test('without a commit, lag counts from where the group has begun', async t => {
+  const scene = await TroubleScene.empty()
+  for (const partition of [0, 1]) scene.write(partition, 5)
+  await scene.join({})
+  scene.write(0, 2)
+  shows(t, scene.verdict(), { troubles: [], uncommitted: [{ partition: 0, offset: 5, records: 2 }] })
+  scene.coordinator.noteBeginnings('g', [{ topic: 't', partition: 1, offset: 0 }])
+  await scene.pass(30)
+  t.equal(scene.troubles(), 'uncommitted 0@5+2 1@0+5')
+  await scene.leave()
+  t.equal(scene.troubles(), '', 'a reader that never commits has left')
+})
+
+test('a deletion is remembered after the group has gone on, until a seek', async t => {
+  for (const hasReplica of [true, false]) {
+    for (const [to, skipped] of [
+      [LATEST, 1],
+      [EARLIEST, 0],
+      [5, 0]
+    ] as const) {
+      const scene = await TroubleScene.behind()
+      if (!hasReplica) scene.localBounds = () => null
+      scene.logStart = 4
+      t.equal(scene.troubles(), 'deleted-unread 0@2+2')
+      await scene.commitAt(0, to)
+      shows(t, scene.verdict().troubles, [{ times: 1, partitions: [{ offset: 2, records: 2, skipped }] }])
+      t.equal(scene.lines.filter(each => each.message === 'group-records-deleted-unread').length, 1)
+      await scene.seek(4)
+      t.equal(scene.troubles(), '')
+    }
+  }
+})
+
+test("a deleted marker and a member's own jump to the end are no loss", async t => {
+  const scene = await TroubleScene.behind()
+  await scene.commitAt(0, LATEST)
+  t.equal(scene.troubles(), '')
+  await scene.commitAt(0, 5)
+  scene.writeMarker(0)
+  scene.logStart = 6
+  t.equal(scene.troubles(), '')
+})
+
+test('members of the consumer protocol can stall, and fail at a record', async t => {
+  const scene = await TroubleScene.empty()
+  scene.write(0, 5)
+  const first = await scene.joined('a')
+  await scene.commit('a', first.epoch, 0)
+  await scene.clock.advance(35_000)
+  t.equal(scene.troubles(), 'stalled 0@1+4')
+  await first.beat({ memberEpoch: -1 })
+  const second = await scene.joined('b')
+  t.equal(scene.troubles(), '')
+  await second.beat({ memberEpoch: -1 })
+  t.equal(scene.troubles(), 'failing-record 0@1+4')
+})
+
+test('a full table of notes forgets the oldest group, and then takes no more', async t => {
+  const notes = new Notes<number>(4)
+  notes.set('old', 'a', 0)
+  for (const key of 'abcde') notes.set('new', key, 0)
+  t.strictSame([notes.of('old').size, notes.of('new').size], [0, 3])
+})

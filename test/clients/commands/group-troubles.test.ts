@@ -1,0 +1,95 @@
+// The troubles of groups on real logs, as the commands and the metrics show them.
+import { test } from 'tap'
+import { GroupMetrics, groupPieces } from '../../../broker/metrics/groups.ts'
+import { judgeFromOutside } from '../../../clients/admin/group-troubles/from-outside.ts'
+import { verdictOf } from '../../../clients/admin/group-troubles/verdicts.ts'
+import { startCluster } from '../../../clients/index.ts'
+import { parseAddresses } from '../../../clients/remote/addresses.ts'
+import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { firstCode } from '../../../clients/remote/groups.ts'
+import { Remote } from '../../../clients/remote/remote.ts'
+import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
+import { eventually } from '../../harness/eventually.ts'
+import { shows } from '../../harness/shows.ts'
+import { run } from './command-process.ts'
+
+const settings = {
+  'group.initial.rebalance.delay.ms': 0,
+  'offsets.topic.num.partitions': 1,
+  'transaction.state.log.num.partitions': 1
+}
+const PARTITIONS = [0, 1, 2]
+const messages = PARTITIONS.map(partition => ({ partition, value: 'x' }))
+
+test('troubles are found in partitions with and without a replica on the coordinator', async t => {
+  const cluster = await startCluster({ settings })
+  const remote = await Remote.connect({ addresses: parseAddresses(cluster.bootstrap, 'test') })
+  t.teardown(async () => {
+    remote.close()
+    await cluster.stop()
+  })
+  const kafka = cluster.kafka()
+  const [admin, producer] = [kafka.admin(), kafka.producer({ transactionalId: 'writer' })]
+  await Promise.all([admin.connect(), producer.connect()])
+  const replicaAssignment = PARTITIONS.map(partition => ({ partition, replicas: [partition + 1] }))
+  await admin.createTopics({ topics: ['orders', 'parcels'].map(topic => ({ topic, replicaAssignment })) })
+  const write = async (topic: string) => {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic, messages })
+    return transaction
+  }
+  const stableAt = (topic: string, end: number) =>
+    eventually(
+      () => admin.fetchTopicOffsets(topic),
+      all => all.every(each => Number(each.high) === end)
+    )
+  const moldau = async (...args: string[]) => (await run(cluster, args)).out.toString()
+
+  await t.test('only a committed record can be the one at which a group fails', async t => {
+    await (await write('orders')).abort()
+    const open = await write('orders')
+    const failTwice = async () => {
+      for (let times = 0; times < 2; times++) {
+        const member = await GroupMember.open(remote, 'billing', ['orders'])
+        for (const each of (await member.join()).partitions) member.position({ ...each, offset: 0 })
+        await member.commit()
+        await member.leave()
+      }
+      return (await verdictOf(remote, 'billing')).troubles
+    }
+    t.strictSame(await failTwice(), [])
+    await open.commit()
+    await stableAt('orders', 4)
+    shows(t, await failTwice(), [{ kind: 'failing-record', partitions: PARTITIONS.map(() => ({ offset: 2 })) }])
+    t.match(await moldau('group', 'describe', 'billing'), /orders-0 at offset 2.*\n.*--topic orders:0 --to 3\n/)
+  })
+
+  await t.test('two kafkajs services with one group id', async t => {
+    await (await write('parcels')).commit()
+    await stableAt('parcels', 2)
+    for (const topic of ['orders', 'parcels']) {
+      const consumer = kafka.consumer({ groupId: 'backend', heartbeatInterval: 100, maxWaitTimeInMs: 100 })
+      await consumer.subscribe({ topic })
+      await consumer.run({ eachMessage: async () => {} })
+    }
+    t.match(await moldau('doctor'), /^warning group backend has members with different subscriptions.*\n.*groupId/m)
+    t.match(await moldau('group', 'list'), /backend +Stable +classic +2 +[1-9]\d* +different-subscriptions,unassigned/)
+    const measured = await Promise.all(cluster.nodes.map(each => new GroupMetrics().read(each.broker!.services)))
+    const metrics = [...groupPieces(measured.flat())].join('')
+    t.match(metrics, 'moldau_group_trouble{consumergroup="backend",trouble="unassigned"} 1\n')
+    t.match(metrics, 'kafka_consumergroup_lag_sum{consumergroup="backend",topic="parcels"} 6\n')
+    t.notMatch(metrics, 'current_offset{consumergroup="backend",topic="parcels"')
+  })
+
+  await t.test('the commands judge the groups of a coordinator that gives no verdict', async t => {
+    await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '3' }] })
+    const { groups } = await remote.toCoordinator(
+      'backend',
+      describeGroups,
+      { groups: ['backend', 'billing'] },
+      firstCode
+    )
+    const kinds = [...(await judgeFromOutside(remote, groups)).values()].map(each => each.troubles.map(one => one.kind))
+    t.strictSame(kinds, [['different-subscriptions', 'unassigned'], ['deleted-unread']])
+  })
+})
