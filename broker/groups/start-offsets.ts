@@ -28,12 +28,14 @@ export function isStart({ offset, metadata }: CommittedOffset): boolean {
   return offset === -1 && START.test(metadata)
 }
 
+export const offsetOfStart = ({ metadata }: CommittedOffset): Offset => Number(metadata.slice(PREFIX.length))
+
 export function startOffsetsOf(state: GroupsState, groupId: string, { byName }: Topics, nowMs: TimestampMs): StartOf {
   const hasGroupCommitted = hasCommit(state, groupId)
   return (topic, partition) => {
     const stored = state.offset(groupId, topic, partition)
     if (!stored || !isStart(stored) || stored.topicId !== byName.get(topic)?.topicId) return null
-    const offset = Number(stored.metadata.slice(PREFIX.length))
+    const offset = offsetOfStart(stored)
     return { offset, storedMs: stored.commitTimestamp, nowMs, hasGroupCommitted }
   }
 }

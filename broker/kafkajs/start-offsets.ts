@@ -28,6 +28,8 @@ interface Unknown {
 
 /** The default session timeout of kafkajs. */
 const KEPT_MS = 30_000
+/** A member has asked for its offsets by then. If its first handler hangs, no request of it says so. */
+const BEGUN_MS = 2000
 const NOTED_MAX = 100_000
 /** Added to the age of what is asked for, because the question takes time to arrive. */
 const TRAVEL_MS = 750
@@ -105,6 +107,7 @@ export class StartOffsets {
     const sinceMs = this.#broker.clock.monotonicMs()
     const unknown = this.#unknown.get(client) ?? { groupId, sinceMs, partitions: new Set<string>() }
     for (const each of partitions) unknown.partitions.add(keyOf(each))
+    if (!this.#unknown.has(client)) this.#broker.clock.after(BEGUN_MS, () => void this.#noteBeginnings(client, unknown))
     this.#unknown.set(client, unknown)
   }
 
@@ -117,10 +120,11 @@ export class StartOffsets {
     return this.#store(client, unknown)
   }
 
-  async #store(client: Client, { groupId, sinceMs, partitions }: Unknown): Promise<void> {
-    const { clock, groups } = this.#broker
+  /** For each partition, what the leaders have told the consumers that may be this member. */
+  async #told(client: Client, { sinceMs, partitions }: Unknown): Promise<[Listed, ...Listed[]][]> {
+    const { clock } = this.#broker
     const withinMs = Math.ceil(clock.monotonicMs() - sinceMs) + TRAVEL_MS
-    if (withinMs > KEPT_MS) return
+    if (withinMs > KEPT_MS) return []
     const question = { principal: client.connection.requester.principal, clientId: client.clientId, withinMs }
     const here = this.listedFor(question)
     const elsewhere = await this.#others.ask(findListedOffsets, question)
@@ -129,7 +133,24 @@ export class StartOffsets {
     const listed = [...here, ...elsewhere.flatMap(each => each?.offsets ?? [])].filter(
       each => partitions.has(keyOf(each)) && beginsAtEnd.get(each.topic) !== !each.isLatest
     )
-    const starts = [...grouped(listed, keyOf).values()].flatMap(all => {
+    return [...grouped(listed, keyOf).values()]
+  }
+
+  /** A member that begins at the start of a log needs no stored start, but the lag of its group counts from there. */
+  async #noteBeginnings(client: Client, unknown: Unknown): Promise<void> {
+    const { groups } = this.#broker
+    if (groups.sizeOf(unknown.groupId) === 0) return
+    const atStart = (await this.#told(client, unknown)).filter(all => all.every(each => !each.isLatest))
+    groups.noteBeginnings(
+      unknown.groupId,
+      atStart.map(all => all[0])
+    )
+  }
+
+  async #store(client: Client, unknown: Unknown): Promise<void> {
+    const { groups } = this.#broker
+    const { groupId } = unknown
+    const starts = (await this.#told(client, unknown)).flatMap(all => {
       const offset = startIn(all)
       return offset === null ? [] : { ...all[0], offset }
     })

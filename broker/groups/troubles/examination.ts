@@ -2,6 +2,7 @@
 // that are judged. The caller passes the bounds of `places` to `searches`, runs these, and asks for the `verdict`.
 import { EARLIEST } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
+import { isStart, offsetOfStart } from '../start-offsets.ts'
 import { DEPARTURE_KEPT_MS, isOvertaken, noteKey, type Sighting } from './evidence.ts'
 import type { Bounds, Departure, Loss, MemberFacts, Membership, NextRecord, PartitionFacts, Verdict } from './facts.ts'
 import { judge } from './judge.ts'
@@ -17,6 +18,7 @@ interface Place extends TopicPartition {
   readonly key: string
   readonly committed: Offset
   readonly committedAtMs: TimestampMs
+  readonly storedStart: Offset | null
   readonly owner: MemberFacts | undefined
 }
 
@@ -60,9 +62,11 @@ export class Examination {
     this.places = [...names].sort().flatMap(topic => {
       const { topicId, partitions } = topics.byName.get(topic) ?? { topicId: '', partitions: [] }
       return Array.from({ length: partitions.length }, (_, partition) => {
-        const { offset: committed = -1, commitTimestamp = 0 } = state.offset(groupId, topic, partition) ?? {}
+        const stored = state.offset(groupId, topic, partition)
+        const { offset: committed = -1, commitTimestamp: committedAtMs = 0 } = stored ?? {}
+        const storedStart = stored && isStart(stored) ? offsetOfStart(stored) : null
         const owner = ownerOf({ topic, partition })
-        return { topic, partition, key: noteKey(topicId, partition), committed, committedAtMs: commitTimestamp, owner }
+        return { topic, partition, key: noteKey(topicId, partition), committed, committedAtMs, storedStart, owner }
       })
     })
     this.#committedTopics = new Set(this.places.filter(each => each.committed >= 0).map(each => each.topic))
@@ -133,6 +137,7 @@ export class Examination {
     const { members, stableSinceMs, type } = this.#membership
     const { committed, key, owner, topic } = place
     if (committed >= 0) return committed
+    if (place.storedStart !== null) return Math.max(start, place.storedStart)
     if (committed === EARLIEST) return start
     const beginning = evidence.beginnings.of(this.groupId).get(key)
     const departures = this.#attempts(place).map(each => each.departure)
@@ -174,7 +179,10 @@ export class Examination {
     const { topic, partition, owner, committed } = place
     const { next, notBeforeMs, seenAtMs, records } = sighting
     const loss = this.#lossIn(place, bounds, sighting)
-    const facts = { topic, partition, ...bounds, isCommitted: committed >= 0, isAdvancing, owner, loss }
+    const knowsStart =
+      place.storedStart !== null ||
+      this.#watch.parts.evidence.beginnings.of(this.groupId).get(place.key)?.isExact === true
+    const facts = { topic, partition, ...bounds, isCommitted: committed >= 0, knowsStart, isAdvancing, owner, loss }
     const offset = Math.max(next?.offset ?? Infinity, bounds.start)
     if (next === null || offset >= bounds.end) return { ...facts, waiting: null, departures: [] }
     // Producers choose timestamps, so one counts only within the time in which the record can have arrived.

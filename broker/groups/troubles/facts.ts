@@ -92,6 +92,8 @@ export interface Loss {
 
 export interface PartitionFacts extends TopicPartition, Bounds {
   readonly isCommitted: boolean
+  /** Without a commit: the next member begins where the last one began, and so skips nothing. */
+  readonly knowsStart: boolean
   /** The group has just committed here, and more offsets follow. `waiting` is not looked for then. */
   readonly isAdvancing: boolean
   /** The member that has the partition and subscribes to its topic. */

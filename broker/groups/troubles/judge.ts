@@ -28,7 +28,8 @@ export function judge(group: GroupFacts, nowMs: TimestampMs): Verdict {
   const failing = take(keepsFailing)
   const overdue = overdueIn(group, nowMs)
   const stalled = take(each => each.isCommitted && overdue.has(each))
-  const uncommitted = take(each => !each.isCommitted && (overdue.has(each) || group.members.length === 0))
+  const willSkip = (each: PartitionFacts): boolean => group.members.length === 0 && !each.knowsStart
+  const uncommitted = take(each => !each.isCommitted && (overdue.has(each) || willSkip(each)))
   return {
     troubles: [
       ...differentSubscriptions(group, unassigned, nowMs),

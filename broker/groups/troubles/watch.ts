@@ -51,8 +51,10 @@ export class GroupWatch {
       const removed = this.parts.evidence.late.of(groupId).get(memberId)
       if (removed?.backAtMs === null) removed.hasGivenUp = true
     }
+    const dead = new Set(leaving ? [] : group.disconnected.keys())
     const limitOf = ({ memberId, deadlineMs, sessionTimeoutMs, rebalanceTimeoutMs }: Member): number => {
       if (leaving) return leaving.get(memberId)?.includes(POLL_TIMEOUT) ? rebalanceTimeoutMs : 0
+      if (dead.has(memberId)) return 0
       return deadlineMs <= monotonicMs ? sessionTimeoutMs : rebalanceTimeoutMs
     }
     return () => {

@@ -83,6 +83,7 @@ function verdictOn({ entry, members, committed, topics }: Group, bounds: readonl
         ...each,
         owner,
         isCommitted: from >= 0,
+        knowsStart: false,
         isAdvancing: false,
         waiting: isLeftOut ? { offset, sinceMs: nowMs, records: end - offset } : null,
         departures: [],

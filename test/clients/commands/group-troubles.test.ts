@@ -81,6 +81,21 @@ test('troubles are found in partitions with and without a replica on the coordin
     t.notMatch(metrics, 'current_offset{consumergroup="backend",topic="parcels"')
   })
 
+  await t.test('a kafkajs group that begins at the start has lag before its first commit', async t => {
+    const consumer = cluster.kafka({ clientId: 'audit' }).consumer({ groupId: 'audit', maxWaitTimeInMs: 100 })
+    await consumer.subscribe({ topic: 'parcels', fromBeginning: true })
+    await consumer.run({ autoCommit: false, eachMessage: async () => {} })
+    const { uncommitted } = await eventually(
+      () => verdictOf(remote, 'audit'),
+      each => each.uncommitted.length === 3
+    )
+    shows(
+      t,
+      uncommitted,
+      PARTITIONS.map(partition => ({ partition, offset: 0 }))
+    )
+  })
+
   await t.test('the commands judge the groups of a coordinator that gives no verdict', async t => {
     await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '3' }] })
     const { groups } = await remote.toCoordinator(

@@ -61,6 +61,10 @@ export class TroubleScene extends Scene {
     }
   }
 
+  disconnect(): void {
+    for (const each of this.#members) this.coordinator.memberDisconnected('g', each.memberId)
+  }
+
   async beat(): Promise<void> {
     for (const each of this.#members) await this.coordinator.heartbeat({ ...each, ...GROUP })
   }

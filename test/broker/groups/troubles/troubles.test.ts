@@ -45,6 +45,13 @@ test('a member that dies and is replaced is no trouble', async t => {
   t.equal(scene.troubles(), '')
 })
 
+test('a last member whose connection has ended has no slow handler', async t => {
+  const scene = await TroubleScene.behind()
+  scene.disconnect()
+  await scene.clock.advance(36_000)
+  t.equal(scene.troubles(), '')
+})
+
 test('a poll timeout is a slow handler', async t => {
   const scene = await TroubleScene.behind('range')
   await scene.leave('consumer poll timeout has expired.')
