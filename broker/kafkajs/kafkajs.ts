@@ -85,7 +85,7 @@ export class Kafkajs {
   /** Called after the controlled shutdown. Resolves when the connections can be closed. */
   async sendClientsOn(refuseConnections: () => void): Promise<void> {
     const clients = (): Client[] => this.#direct()
-    if (clients().length === 0 || this.#others.live.length === 0) return
+    if (clients().length + this.writes.clients.length === 0 || this.#others.live.length === 0) return
     const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs: this.#stopBeganMs }
     this.departure = new Departure({ ...parts, clients, refuseConnections })
     await this.departure.run()

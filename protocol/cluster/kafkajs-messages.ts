@@ -18,7 +18,7 @@ export const stopNotice = api({
   ...OWN,
   key: 10_001,
   name: 'StopNotice',
-  request: { brokerId: i32, holdsResponses: bool },
+  request: { brokerId: i32, holdsResponses: bool, isPortClosed: bool },
   response: { isStopping: bool }
 })
 

@@ -170,12 +170,20 @@ class Pending implements Releasable {
     return !client.isForwarded && this.services.kafkajs.writes.hasEarlier(client, write)
   }
 
-  /** Called when a leadership has ended after the append, before the response gets its error. */
+  /** Called while the response still has the offsets of the append. */
   noteAppended(response: PartitionResponse, leaderEpoch: number, endOffset: number): void {
     const write = this.#kept?.get(response)
     if (write && producerId(write.records, 0) === NO_PRODUCER_ID) {
       write.appended = { leaderEpoch, endOffset, result: { ...response } }
     }
+  }
+
+  /** Called when a batch with acks=0 or 1 has succeeded. */
+  watch(response: PartitionResponse, partition: Partition, leaderEpoch: number, endOffset: number): void {
+    const [client, write] = [this.context.kafkajs, this.#kept?.get(response)]
+    if (client === undefined || write === undefined || !partition.hasFollowers) return
+    this.noteAppended(response, leaderEpoch, endOffset)
+    this.services.kafkajs.writes.watch(client, write, partition, endOffset)
   }
 
   forwardIfRefused(response: PartitionResponse): PartitionResponse {
@@ -286,8 +294,8 @@ class Acks implements Waiter {
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER)
       this.#pending.noteAppended(this.#response, this.#leaderEpoch, this.#endOffset)
     if (errorCode !== ErrorCode.NONE) fail(this.#response, errorCode, undefined, this.#partition)
-    else if (isAll && this.#partition.hasTooFewReplicas)
-      fail(this.#response, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    else if (!isAll) this.#pending.watch(this.#response, this.#partition, this.#leaderEpoch, this.#endOffset)
+    else if (this.#partition.hasTooFewReplicas) fail(this.#response, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
     this.#pending.forwardIfRefused(this.#response)
     this.#pending.partitionDone()
   }
@@ -392,7 +400,10 @@ function accepted(
   response.baseOffset = result.baseOffset
   response.logAppendTimeMs = result.logAppendTimeMs
   response.logStartOffset = partition.logStartOffset
-  if (acks === 0) return response
+  if (acks === 0) {
+    pending.watch(response, partition, partition.leaderEpoch, result.lastOffset + 1)
+    return response
+  }
   const awaited = pending.acksOf(response, partition, result.lastOffset + 1)
   if (acks === ACKS_ALL) partition.whenCommitted(result.lastOffset + 1, awaited)
   else partition.whenWritten(result.lastOffset + 1, awaited)

@@ -1,6 +1,7 @@
 // Passes batches of kafkajs on to the leader of their partition. The client gets the leader's response, so an
 // acknowledgement means what it always does. The batches of one connection for one partition keep their order. Their
 // requests count against the memory of the connection until they are answered.
+
 import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
@@ -9,6 +10,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../../protocol/types.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
+import type { Partition } from '../../partitions/partition/partition.ts'
 import { pause } from '../../runtime/waiting.ts'
 import type { Client } from '../clients/client.ts'
 import { type Leader, leaderOf, RETRY_MS } from '../clients/surroundings.ts'
@@ -21,6 +23,8 @@ export interface Write extends TopicPartition {
   readonly request: Pick<RequestOf<typeof produce>, 'transactionalId' | 'acks' | 'timeoutMs'>
   /** A copy of the batch as the client has sent it. */
   readonly records: Buffer
+  /** True if nobody waits for the result, so that the sender will not try again. */
+  readonly isAnswered?: boolean
   /** Set if this broker has appended the batch as the leader, and a second copy would not be seen as a duplicate. */
   appended: { readonly leaderEpoch: LeaderEpoch; readonly endOffset: Offset; readonly result: WriteResult } | null
 }
@@ -44,10 +48,15 @@ const LISTS_WITH_EPOCH = 4
 /** The leader has the time that the client allows, and this much more for the way. */
 const TRAVEL_MS = 2000
 
+/** The limit on copies of batches whose requests are answered. Each also has about 1 KiB of objects. */
+const WATCHED_BYTES_MAX = 16 * 1024 * 1024
+const WATCH_BYTES = 1024
+
 const keyOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
 
 export class ForwardedWrites {
   readonly #queues = new Map<Client, Map<string, Set<Queued>>>()
+  #watchedBytes = 0
 
   /** The clients with batches in progress, also those whose connection has ended. */
   get clients(): Client[] {
@@ -70,6 +79,26 @@ export class ForwardedWrites {
       queue.add({ write, sinceMs: client.broker.clock.monotonicMs(), resolve, reject })
       if (!isRunning) void this.#run(client, write, queue)
     })
+  }
+
+  /** With acks=0 or 1, the client does not wait for the followers. If the leader moves before they have the batch, it
+   *  is passed on all the same. */
+  watch(client: Client, write: Write, partition: Partition, endOffset: Offset): void {
+    const bytes = write.records.length + WATCH_BYTES
+    if (this.#watchedBytes + bytes > WATCHED_BYTES_MAX) return
+    this.#watchedBytes += bytes
+    const release = (): void => {
+      this.#watchedBytes -= bytes
+    }
+    // The whole request would keep its frame in memory.
+    const { transactionalId, acks, timeoutMs } = write.request
+    const kept = { ...write, isAnswered: true, request: { transactionalId, acks, timeoutMs } }
+    const done = (errorCode: number): void => {
+      const result = errorCode === ErrorCode.NONE ? null : this.retry(client, kept, errorCode)
+      if (result === null) release()
+      else void result.finally(release)
+    }
+    partition.whenCommitted(endOffset, { done })
   }
 
   /** A broker that is becoming the leader could refuse one batch and append the next. So batches go one at a time
@@ -99,8 +128,12 @@ export class ForwardedWrites {
   }
 }
 
-function limitMs(client: Client, { topic, partition, request, appended }: Write, errorCode: number): number {
-  if (client.isForwarded && appended === null) return 0
+function limitMs(
+  client: Client,
+  { topic, partition, request, appended, isAnswered }: Write,
+  errorCode: number
+): number {
+  if (client.isForwarded && appended === null && !isAnswered) return 0
   const { broker } = client
   if (!client.canReach(leaderOf(broker, topic, partition)?.leader ?? broker.nodeId)) return 0
   const isTopicKnown = broker.metadata.image.topicsByName.has(topic)
@@ -131,7 +164,7 @@ async function attempt(client: Client, write: Write, leader: Leader): Promise<Wr
     if (state !== 'missing') return state === 'committed' ? appended.result : NOT_LEADER
     write.appended = null
   }
-  if (!client.canForwardTo(leader.leader)) return NOT_LEADER
+  if (client.isForwarded && !write.isAnswered) return NOT_LEADER
   const { transactionalId, acks, timeoutMs } = write.request
   const topicData = [{ name: topic, partitionData: [{ index: partition, records }] }]
   // With acks=0 this broker would not learn of a refusal.

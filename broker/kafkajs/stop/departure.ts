@@ -9,7 +9,7 @@ import { type Client, NEVER } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { type Answer, type Handle, RETRY_MS, type Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
-import { refuseLastWrite } from './last-write.ts'
+import { failure, refuseLastWrite } from './last-write.ts'
 import { digestOf } from './repeats.ts'
 
 export interface DepartureParts {
@@ -26,8 +26,10 @@ export interface DepartureParts {
 
 /** Counted from the beginning of the stop. Members send a heartbeat every 3 s, or every 5 s without partitions. Docker
  *  kills a process after 10 s. */
+const PRODUCERS_FROM_MS = 3300
 const MEMBERS_UNTIL_MS = 5300
-const ALL_UNTIL_MS = 6500
+const PRODUCERS_UNTIL_MS = 6000
+const LAST_WRITES_UNTIL_MS = 7000
 const NOTICE_MS = 250
 /** A connection that was not used in a role for this long is not waited for. */
 const MEMBER_SILENT_MS = 10_000
@@ -47,6 +49,7 @@ export class Departure {
   readonly #parts: DepartureParts
   /** The producers whose next request is refused. */
   readonly #toRefuse = new Set<Client>()
+  readonly #toFail = new Set<Client>()
   /** Connections, and the ids of idempotent producers. A second error could take back sequence numbers that the
    *  producer has used at the new leader since the first. */
   readonly #refused = new Set<Client | number>()
@@ -54,6 +57,7 @@ export class Departure {
   readonly #digests = new Set<string>()
   readonly #sendEqualBatches = new Set<number>()
   #lastWriteCount = 0
+  #untilMs: number
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
   #refreshingUntilMs = NEVER
   #holdsResponses = false
@@ -63,15 +67,21 @@ export class Departure {
 
   constructor(parts: DepartureParts) {
     this.#parts = parts
+    this.#untilMs = parts.beganMs + PRODUCERS_UNTIL_MS
   }
 
   async run(): Promise<void> {
-    const { others, clients } = this.#parts
+    const { others, clients, writes, beganMs } = this.#parts
     await this.#notify()
     void this.#keepNotifying()
-    await this.#sendConsumersOn()
+    const consumersGone = this.#sendConsumersOn()
+    // Producers may need several seconds, so they cannot wait for the slowest member.
+    await Promise.race([consumersGone, this.#until(() => false, beganMs + PRODUCERS_FROM_MS - this.#nowMs())])
     if (!this.#isOver && others.allKnowKafkajs && clients().some(isProducer)) await this.#sendProducersOn()
+    await consumersGone
+    await this.#until(() => writes.clients.length === 0, CLOSE_MS)
     this.#isOver = true
+    if (!this.#hasEnded) await this.#notify()
   }
 
   /** True the first time that a transactional producer looks for its coordinator. It then has to refresh. */
@@ -85,9 +95,11 @@ export class Departure {
   produce(client: Client, request: RequestOf<typeof produce>, handle: Handle<typeof produce>): Answer<typeof produce> {
     // kafkajs may connect again with the same object, and would take the end of this connection for that of the next.
     client.connection.staysHalfOpen = true
+    if (request.acks === 0) return handle(request)
+    if (this.#toFail.has(client) && !this.#hasEnded) return failure(request)
     const { producerId } = client
     if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#noteContent(producerId, request)
-    if (request.acks === 0 || !(this.#toRefuse.delete(client) || this.#hasEnded)) return handle(request)
+    if (!(this.#toRefuse.delete(client) || this.#hasEnded)) return handle(request)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
     const sendsEqualBatches = this.#sendEqualBatches.has(producerId)
@@ -126,50 +138,71 @@ export class Departure {
   }
 
   async #sendProducersOn(): Promise<void> {
-    const { clients, refuseConnections } = this.#parts
-    for (let holds = 1; ; holds++) {
-      await this.#until(() => this.#nowMs() >= this.#refreshingUntilMs, BACKOFF_MS)
-      const busy = await this.#holdUntilQuiet()
-      if (busy === null || holds === HOLDS_MAX || this.#leftMs() < HOLD_MS) break
+    let busy = await this.#holdUntilQuiet()
+    for (let holds = 1; busy !== null && holds < HOLDS_MAX && this.#leftMs() > 2 * HOLD_MS; holds++) {
       await this.#hold(false)
-      // A send that still waits for another broker when it is repeated would go there twice.
-      await this.#until(() => false, REACTION_MS)
-      for (const each of busy) if (!this.#refused.has(identityOf(each))) this.#toRefuse.add(each)
-      await this.#until(() => this.#toRefuse.size + this.#lastWriteCount === 0, BACKOFF_MS)
-      this.#toRefuse.clear()
+      await this.#makeRefresh(busy)
+      busy = await this.#holdUntilQuiet()
     }
+    await this.#failBacklogs(busy ?? [])
+    await this.#closeProducers()
+  }
+
+  /** The other brokers release their responses when the producers have noticed the end. What crosses it is stored. */
+  async #closeProducers(): Promise<void> {
+    const { clients, refuseConnections, writes, beganMs } = this.#parts
     refuseConnections()
     this.#hasEnded = true
+    this.#untilMs = beganMs + LAST_WRITES_UNTIL_MS
     const producers = clients().filter(isProducer)
     for (const { connection } of producers) connection.endAfterResponses()
-    const untilMs = this.#nowMs() + CLOSE_MS
-    const isOpen = () => this.#isWriting() || producers.some(each => !each.connection.signal.aborted)
-    while (isOpen() && this.#nowMs() < untilMs) await pause(this.#parts.broker.clock, RETRY_MS)
+    await this.#until(() => producers.every(each => each.connection.signal.aborted), CLOSE_MS)
+    await this.#until(() => this.#lastWriteCount === 0 && writes.clients.length === 0, this.#leftMs())
     await this.#hold(false)
+  }
+
+  async #makeRefresh(busy: readonly Client[]): Promise<void> {
+    // A send that still waits for another broker when it is repeated would go there twice.
+    await this.#until(() => false, REACTION_MS)
+    for (const each of busy) if (!this.#refused.has(identityOf(each))) this.#toRefuse.add(each)
+    await this.#until(() => this.#toRefuse.size === 0, BACKOFF_MS)
+    this.#toRefuse.clear()
+    // An idempotent producer sends one request at a time, and may have many more that are bound for this broker.
+    const refused = busy.filter(each => this.#refused.has(identityOf(each)))
+    await this.#until(() => this.#lastWriteCount === 0 && this.#areQuiet(refused), this.#leftMs() - 2 * HOLD_MS)
+  }
+
+  /** What an idempotent producer has not sent when the port closes would be dropped silently. An error fails it. */
+  async #failBacklogs(busy: readonly Client[]): Promise<void> {
+    const idempotent = busy.filter(each => each.producerId !== NO_PRODUCER_ID)
+    for (const each of idempotent) this.#toFail.add(each)
+    await this.#until(() => this.#areQuiet(idempotent), HOLD_MS)
+  }
+
+  #areQuiet(producers: readonly Client[]): boolean {
+    return this.#busyAmong(producers, REACTION_MS).length === 0
+  }
+
+  #busyAmong(producers: readonly Client[], withinMs: number): Client[] {
+    const writing = new Set(this.#parts.writes.clients)
+    return producers.filter(each => writing.has(each) || this.#nowMs() - each.wroteMs < withinMs)
   }
 
   /** While the other brokers hold back their responses, a producer that awaits its sends begins no new one. Returns
    *  null if all have paused, and otherwise those that go on. */
   async #holdUntilQuiet(): Promise<Client[] | null> {
-    const { clients, writes } = this.#parts
+    const { clients } = this.#parts
+    await this.#until(() => this.#nowMs() >= this.#refreshingUntilMs, BACKOFF_MS)
     await this.#hold(true)
     const heldMs = this.#nowMs()
-    const wroteAfter = (sinceMs: number) => clients().filter(each => each.wroteMs > sinceMs)
-    const isQuiet = (): boolean => {
-      const sinceMs = this.#nowMs() - REACTION_MS
-      return (
-        sinceMs >= Math.max(heldMs, this.#refreshingUntilMs) && !this.#isWriting() && wroteAfter(sinceMs).length === 0
-      )
-    }
+    const producers = () => clients().filter(each => each.awaitsResponses)
+    const isQuiet = () =>
+      this.#nowMs() - heldMs >= REACTION_MS && this.#lastWriteCount === 0 && this.#areQuiet(producers())
     // A refresh may be waiting behind a response that is held back.
     const hasRefresh = (): boolean => this.#refreshingUntilMs > heldMs
     await this.#until(() => hasRefresh() || isQuiet(), HOLD_MS)
     if (hasRefresh()) return []
-    return isQuiet() ? null : [...wroteAfter(this.#nowMs() - 2 * REACTION_MS), ...writes.clients]
-  }
-
-  #isWriting(): boolean {
-    return this.#lastWriteCount > 0 || this.#parts.writes.clients.length > 0
+    return isQuiet() ? null : this.#busyAmong(producers(), 2 * REACTION_MS)
   }
 
   #hold(holdsResponses: boolean): Promise<void> {
@@ -180,7 +213,11 @@ export class Departure {
   async #notify(): Promise<void> {
     const { broker, others } = this.#parts
     const sentMs = this.#nowMs()
-    const responses = await others.ask(stopNotice, { brokerId: broker.nodeId, holdsResponses: this.#holdsResponses })
+    const responses = await others.ask(stopNotice, {
+      brokerId: broker.nodeId,
+      holdsResponses: this.#holdsResponses,
+      isPortClosed: this.#hasEnded || this.#isOver
+    })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.
     const isSlow = this.#nowMs() - sentMs > NOTICE_MS
     if (others.allKnowKafkajs && responses.every(each => each?.isStopping ?? !isSlow)) this.#isOver = true
@@ -205,7 +242,7 @@ export class Departure {
   }
 
   #leftMs(): number {
-    return this.#isOver ? 0 : this.#parts.beganMs + ALL_UNTIL_MS - this.#nowMs()
+    return this.#isOver ? 0 : this.#untilMs - this.#nowMs()
   }
 
   #nowMs(): number {

@@ -81,6 +81,11 @@ async function failTransaction(request: Request, { client, isAnswered }: LastWri
     const coordinator = coordinatorOf(client, TRANSACTION_STATE, transactionalId ?? '')
     await client.ask(coordinator, initProducerId, { transactionalId, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS })
   }
+  return failure(request)
+}
+
+/** kafkajs does not retry this error, so `send` rejects. */
+export function failure(request: Request): Response {
   return refusal(request, ErrorCode.BROKER_NOT_AVAILABLE)
 }
 

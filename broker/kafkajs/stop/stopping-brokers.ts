@@ -11,7 +11,7 @@ const VALID_MS = 1500
 export class StoppingBrokers {
   readonly #clock: Clock
   readonly #conditions: Conditions
-  readonly #notices = new Map<BrokerId, { readonly holdsResponses: boolean; readonly expiry: Timer }>()
+  readonly #notices = new Map<BrokerId, RequestOf<typeof stopNotice> & { readonly expiry: Timer }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -22,17 +22,19 @@ export class StoppingBrokers {
     return this.#notices.size === 0
   }
 
+  /** Those that still accept connections. */
   get ids(): BrokerId[] {
-    return [...this.#notices.keys()]
+    return [...this.#notices.values()].filter(each => !each.isPortClosed).map(each => each.brokerId)
   }
 
-  noticed({ brokerId, holdsResponses }: RequestOf<typeof stopNotice>): void {
+  noticed(notice: RequestOf<typeof stopNotice>): void {
+    const { brokerId } = notice
     this.#notices.get(brokerId)?.expiry.cancel()
     const expiry = this.#clock.after(VALID_MS, () => {
       this.#notices.delete(brokerId)
       this.#conditions.changed()
     })
-    this.#notices.set(brokerId, { holdsResponses, expiry })
+    this.#notices.set(brokerId, { ...notice, expiry })
     this.#conditions.changed()
   }
 
