@@ -210,6 +210,12 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     if (typeof shard !== 'number') shard.kafkajs.storeStartOffsets(groupId, starts)
   }
 
+  hasUnstableOffsets(groupId: string, topics: readonly { name: string; partitionIndexes: number[] }[]): boolean {
+    const shard = this.#shardOf(groupId)
+    if (typeof shard === 'number') return false
+    return topics.some(each => each.partitionIndexes.some(index => shard.kafkajs.isUnstable(groupId, each.name, index)))
+  }
+
   memberDisconnected(groupId: string, memberId: string): void {
     const shard = this.#shardOf(groupId)
     if (typeof shard !== 'number') shard.kafkajs.memberDisconnected(groupId, memberId)

@@ -60,6 +60,12 @@ export class KafkajsGroups {
     if (members.length === 0) this.#append(groupId, forgottenStarts(state, groupId))
   }
 
+  /** Whether a transaction has an offset for the partition that OffsetFetch does not show yet. */
+  isUnstable(groupId: string, topic: string, partition: number): boolean {
+    const { state } = this.#owner
+    return state.isUnstable(groupId, topic, partition) || state.hasUncommittedMarker(groupId)
+  }
+
   startOffsetsOf(groupId: string): StartOf {
     const { state, topics, now } = this.#owner
     return startOffsetsOf(state, groupId, topics, now().wallMs)

@@ -4,7 +4,7 @@
 // replicas become followers.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { Broker } from '../metadata/image.ts'
-import { type Chance, isCordoned } from './decision.ts'
+import { type Chance, grouped, isCordoned } from './decision.ts'
 
 export interface UsableBroker {
   readonly brokerId: BrokerId
@@ -92,7 +92,7 @@ export class Placement {
     this.#count(present, 'topicLeaders', 'topicReplicas')
     // All leaders are chosen first, so that the choice of followers can then balance the number of replicas per broker.
     const leaders = Array.from({ length: partitionCount }, () => this.#chooseLeader(live))
-    return leaders.map(leader => this.#withFollowers(leader, all, replicationFactor))
+    return ledInTurn(leaders.map(leader => this.#withFollowers(leader, all, replicationFactor)))
   }
 
   #count(partitions: Placed, leaders: 'burden' | 'topicLeaders', all: 'replicas' | 'topicReplicas'): void {
@@ -141,6 +141,15 @@ export class Placement {
     taken.topicReplicas++
     return taken
   }
+}
+
+/** Orders the partitions so that their leaders take turns, as in Kafka. A round-robin assignor then gives each member
+ *  partitions on all brokers, without which kafkajs needs up to 5 s to follow a change. */
+function ledInTurn(partitions: readonly BrokerId[][]): BrokerId[][] {
+  return [...grouped(partitions, ([leader]) => String(leader)).values()]
+    .flatMap(led => led.map((replicas, turn) => ({ replicas, turn })))
+    .sort((a, b) => a.turn - b.turn)
+    .map(each => each.replicas)
 }
 
 function compareLeaders(a: Candidate, b: Candidate): number {

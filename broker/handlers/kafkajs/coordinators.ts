@@ -1,15 +1,21 @@
 // What differs for kafkajs in the APIs of groups and transactions.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
-import type { Api } from '../../../protocol/schema.ts'
+import type { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import type { Api, RequestOf } from '../../../protocol/schema.ts'
 import type { Client } from '../../kafkajs/clients/client.ts'
+import { RETRY_MS } from '../../kafkajs/clients/surroundings.ts'
 import { askCoordinator, ROUTES, type Route } from '../../kafkajs/forwarding/coordinators.ts'
+import { pause } from '../../runtime/waiting.ts'
+import type { Services } from '../base/services.ts'
 import { type Workaround, workaround } from './workaround.ts'
 
 const TRANSACTION_KEY = 1
 /** kafkajs answers a coordinator that it does not know with a refresh of its metadata, and asks again. */
 const UNKNOWN_NODE = -1
 const STOPPING_BROKER_MS = 500
+const MARKER_MS = 2000
 
 const forwarded = <A extends Api>(route: Route<A>): Workaround =>
   workaround(route.api, (request, { client, handle }) => askCoordinator(client, route, request, handle))
@@ -22,8 +28,14 @@ function noteMember(client: Client, member: { groupId: string; memberId: string 
   client.heardMs = client.broker.clock.monotonicMs()
 }
 
+/** Each fetcher of a consumer may join by itself. Handled at the same time, these requests would keep replacing each
+ *  other until the consumer has no retries left. Apache Kafka handles the requests of a connection in turn. */
+const onJoinGroup = workaround(ROUTES.joinGroup.api, (request, { client, handle }) =>
+  client.inTurn(() => askCoordinator(client, ROUTES.joinGroup, request, handle))
+)
+
 const onSyncGroup = workaround(ROUTES.syncGroup.api, async (request, { client, handle }) => {
-  const response = await askCoordinator(client, ROUTES.syncGroup, request, handle)
+  const response = await client.inTurn(() => askCoordinator(client, ROUTES.syncGroup, request, handle))
   noteMember(client, request, response.errorCode)
   return response
 })
@@ -55,11 +67,19 @@ const onOffsetFetch = workaround(ROUTES.offsetFetch.api, async (request, { clien
   const { groupId } = request
   const { startOffsets } = services.kafkajs
   const isMember = client.groupId === groupId
+  if (isMember) await untilStable(request, services)
   const response = await askCoordinator(client, ROUTES.offsetFetch, request, handle)
   if (isMember) await startOffsets.complete(client, groupId, response)
   if (isMember && !client.isForwarded) startOffsets.noteFetched(client, groupId, response)
   return response
 })
+
+/** kafkajs cannot ask for stable offsets (KIP-447). A member that joins again right after the commit of a transaction
+ *  would get the offsets from before it, and do that work twice. */
+async function untilStable({ groupId, topics }: RequestOf<typeof offsetFetch>, { groups, clock }: Services) {
+  const untilMs = clock.monotonicMs() + MARKER_MS
+  while (groups.hasUnstableOffsets(groupId, topics ?? []) && clock.monotonicMs() < untilMs) await pause(clock, RETRY_MS)
+}
 
 /** A transactional producer asks any broker, several times in each transaction. The stopping broker decides for all, so
  *  that the producer refreshes once, and is waited for. */
@@ -74,7 +94,7 @@ const onFindCoordinator = workaround(findCoordinator, async (request, { client, 
 
 export const FOR_COORDINATORS = [
   onFindCoordinator,
-  forwarded(ROUTES.joinGroup),
+  onJoinGroup,
   onSyncGroup,
   onHeartbeat,
   onLeaveGroup,

@@ -1,8 +1,10 @@
 // One connection of kafkajs: what it is used for, and the links on which its requests go to other brokers. Each
 // connection has links of its own, so that its requests keep their order and delay those of no other client.
+
 import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
 import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import { completed } from '../../../protocol/frame.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
@@ -40,7 +42,9 @@ export class Client {
   /** Since when each Fetch has had a partition whose leader could not be reached. */
   unreadSinceMs: number | null = null
   readonly #links = new Map<BrokerId, PeerLink>()
+  #toSelf: Client | null = null
   #requestCount = 0
+  #lastInTurn: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
   constructor(connection: Connection, broker: Surroundings) {
@@ -81,7 +85,11 @@ export class Client {
     this.#requestCount++
     try {
       if (brokerId !== this.broker.nodeId) return await this.#linkTo(brokerId).send(api, version, request, timeoutMs)
-      const response = await this.broker.handle(api, completed(api.request, version, request), this.#context(version))
+      const response = await this.broker.handle(
+        api,
+        completed(api.request, version, request),
+        this.#context(api, version)
+      )
       return completed(api.response, version, response) as ResponseOf<A>
     } catch (error) {
       if (!isFailure(error)) throw error
@@ -90,6 +98,13 @@ export class Client {
       this.#requestCount--
       this.closeUnusedLinks()
     }
+  }
+
+  /** Begins `work` when that of the earlier calls has ended. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#lastInTurn.then(work, work)
+    this.#lastInTurn = result
+    return result
   }
 
   /** Requests in progress outlive their connection, because a producer with acks=0 does not wait for them. */
@@ -133,9 +148,24 @@ export class Client {
     return link
   }
 
-  #context(apiVersion: number): RequestContext {
+  #context(api: Api, apiVersion: number): KafkajsContext {
     const { requester, clientId, listenerName, localAddress, localPort, id: connectionId, signal } = this.connection
     const place = { listener: 'broker', listenerName, localAddress, localPort, connectionId } as const
-    return { ...requester, ...place, apiVersion, correlationId: 0, clientId, isForwarded: false, signal }
+    this.#toSelf ??= new ForwardedToSelf(this)
+    const kafkajs = api === produce ? this.#toSelf : undefined
+    return { kafkajs, ...requester, ...place, apiVersion, correlationId: 0, clientId, isForwarded: false, signal }
+  }
+}
+
+/** The sender of a batch that was to be forwarded, when this broker leads again. If that leadership ends too, the batch
+ *  is looked for at the next leader, like any forwarded one. */
+class ForwardedToSelf extends Client {
+  constructor(origin: Client) {
+    super(origin.connection, origin.broker)
+    this.ask = origin.ask.bind(origin)
+  }
+
+  override get isForwarded(): boolean {
+    return true
   }
 }

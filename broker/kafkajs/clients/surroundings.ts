@@ -34,6 +34,7 @@ export interface Surroundings {
 export interface Leader {
   readonly leader: BrokerId
   readonly leaderEpoch: LeaderEpoch
+  readonly isr: readonly BrokerId[]
 }
 
 /** Undefined if this broker does not know the partition. The leader is -1 if there is none. */

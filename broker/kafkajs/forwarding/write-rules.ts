@@ -11,10 +11,12 @@ export interface RefusedBatch {
   readonly errorCode: number
   readonly isTransactional: boolean
   readonly isTopicKnown: boolean
+  /** Whether another broker than this one is in sync, and so could lead. */
+  readonly hasSuccessor: boolean
 }
 
 /** For how long after its first refusal a batch is tried again; 0 if the client gets the error. */
-export function retryLimitMs({ errorCode, isTransactional, isTopicKnown }: RefusedBatch): number {
+export function retryLimitMs({ errorCode, isTransactional, isTopicKnown, hasSuccessor }: RefusedBatch): number {
   switch (errorCode) {
     case ErrorCode.NOT_LEADER_OR_FOLLOWER:
       return MOVE_MS
@@ -27,6 +29,9 @@ export function retryLimitMs({ errorCode, isTransactional, isTopicKnown }: Refus
     // The verification of a transaction fails with this code while its coordinator moves.
     case ErrorCode.NOT_ENOUGH_REPLICAS:
       return isTransactional ? SHORT_MS : 0
+    // A broker whose disk is full or has failed hands over its leaderships.
+    case ErrorCode.KAFKA_STORAGE_ERROR:
+      return hasSuccessor ? SHORT_MS : 0
     default:
       return 0
   }

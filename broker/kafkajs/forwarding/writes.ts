@@ -135,9 +135,16 @@ function limitMs(
 ): number {
   if (client.isForwarded && appended === null && !isAnswered) return 0
   const { broker } = client
-  if (!client.canReach(leaderOf(broker, topic, partition)?.leader ?? broker.nodeId)) return 0
+  const { leader = broker.nodeId, isr = [] } = leaderOf(broker, topic, partition) ?? {}
+  if (!client.canReach(leader)) return 0
+  const hasSuccessor = isr.some(id => id !== broker.nodeId)
   const isTopicKnown = broker.metadata.image.topicsByName.has(topic)
-  const ofError = retryLimitMs({ errorCode, isTopicKnown, isTransactional: request.transactionalId !== null })
+  const ofError = retryLimitMs({
+    errorCode,
+    isTopicKnown,
+    hasSuccessor,
+    isTransactional: request.transactionalId !== null
+  })
   return Math.min(ofError, Math.max(request.timeoutMs, TRAVEL_MS))
 }
 

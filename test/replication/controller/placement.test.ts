@@ -118,3 +118,8 @@ test('CreateTopics does not put two replicas on one machine while the broker of 
   t.equal(create('a', 3)?.errorCode, ErrorCode.NONE)
   t.equal(create('c', 4)?.errorCode, ErrorCode.NONE, 'replicas share a machine if no further machine is expected')
 })
+
+test('the leaders of a topic take turns', async t => {
+  const leaders = placed(new Placement(brokersOf([{}, {}, {}]), [], seededRandom(1)), 30, 3).map(([leader]) => leader)
+  t.strictSame(leaders.slice(3), leaders.slice(0, -3))
+})

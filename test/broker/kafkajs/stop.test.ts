@@ -1,0 +1,92 @@
+// A broker stops while kafkajs produces and consumes.
+import { test } from 'tap'
+import { OtherBrokers } from '../../../broker/kafkajs/clients/other-brokers.ts'
+import { refuseLastWrite } from '../../../broker/kafkajs/stop/last-write.ts'
+import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { completed } from '../../../protocol/frame.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { Brokers, becomes, SPREAD, toEach, valuesOf, write } from './fixture.ts'
+
+test('producers lose nothing, and a group moves to its new coordinator without a rebalance', async t => {
+  const brokers = await Brokers.start(t)
+  const { cluster } = brokers
+  await brokers.create('orders', SPREAD)
+  const member = await brokers.member('orders')
+  const confirmed: string[] = []
+  let isSending = true
+  const configs = { plain: {}, idempotent: { idempotent: true }, shop: { idempotent: true, transactionalId: 'shop' } }
+  const loops = Object.entries(configs).map(async ([name, config]) => {
+    const producer = cluster.kafka().producer(config)
+    await producer.connect()
+    for (let count = 0; isSending; count++) {
+      const transaction = 'transactionalId' in config ? await producer.transaction() : null
+      await (transaction ?? producer).send({ topic: 'orders', messages: toEach(`${name}${count}`) })
+      await transaction?.commit()
+      confirmed.push(...valuesOf(`${name}${count}`))
+    }
+  })
+  await becomes('a transaction', () => confirmed.includes('shop0-0'))
+  await cluster.restart(brokers.state(CONSUMER_OFFSETS)!.leader)
+  isSending = false
+  await Promise.all(loops)
+  await cluster.produce('orders', toEach('last'))
+  await becomes('the last records', () => valuesOf('last').every(each => member.read.includes(each)))
+
+  const read = new Set(member.read)
+  t.strictSame(
+    confirmed.filter(each => !read.has(each)),
+    []
+  )
+  const { groups } = brokers.services(brokers.state(CONSUMER_OFFSETS)!.leader)
+  t.strictSame([member.joins, member.crashes, groups.historyOf('orders')], [2, 0, []])
+})
+
+test('the request for which a producer gets an error', async t => {
+  const brokers = await Brokers.start(t)
+  const leader = await brokers.open(2)
+  const { kafkajs } = brokers.services(1)
+  await brokers.create('other', [[1]])
+  await write(await brokers.open(1), 'other', 'a')
+  const client = kafkajs.clientOf(brokers.accepted(1).findLast(each => each.mayBeKafkajs && each.clientId !== null)!)
+  const others = new OtherBrokers(client.broker)
+  t.teardown(() => others.close())
+  const at = (baseSequence: number) => ({ producerId: client.producerId, producerEpoch: 0, baseSequence })
+
+  /** A new producer writes 'a' to the leader, unless it `isOnlyHere`, and has 'b' refused by broker 1. */
+  const refuse = async (
+    name: string,
+    o: { isOnlyHere?: true; sendsEqualBatches?: true; transactionalId?: string } = {}
+  ) => {
+    await brokers.create(name, [[2, 3, 1]])
+    client.producerId++
+    if (!o.isOnlyHere) await write(leader, name, 'a', at(0))
+    const records = buildBatch({ ...at(1), records: [{ timestamp: 1, key: null, value: Buffer.from('b') }] })
+    const draft = { ...o, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ records }] }] }
+    const handle = async (request: RequestOf<typeof produce>) => (await client.ask(2, produce, request)) ?? {}
+    const last = { client, others, handle, isAnswered: true, sendsEqualBatches: false, ...o }
+    const { responses } = await refuseLastWrite(completed(produce.request, 7, draft), last)
+    return responses?.[0]?.partitionResponses?.[0]?.errorCode
+  }
+
+  t.equal(await refuse('dropped'), ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await write(leader, 'dropped', 'c', at(1))
+  t.strictSame(await brokers.values('dropped'), ['a', 'b', 'c'], 'is stored, and leaves its sequence to the next')
+
+  await refuse('repeated')
+  t.strictSame(await write(leader, 'repeated', 'b', at(1)), [0, 1])
+  await write(leader, 'repeated', 'c', at(2))
+  await write(leader, 'repeated', 'b', at(3))
+  t.strictSame(await brokers.values('repeated'), ['a', 'b', 'c', 'b'], 'is taken for a repeat only once')
+
+  await refuse('equal', { sendsEqualBatches: true })
+  await write(leader, 'equal', 'b', at(1))
+  t.strictSame(await brokers.values('equal'), ['a', 'b', 'b'], 'is stored twice in doubt')
+
+  await refuse('alone', { isOnlyHere: true })
+  t.strictSame(await brokers.values('alone'), [], 'is not stored if its repetition is certain')
+
+  t.equal(await refuse('failed', { transactionalId: 'shop' }), ErrorCode.BROKER_NOT_AVAILABLE, 'fails a transaction')
+})

@@ -1,0 +1,151 @@
+// What kafkajs sends is stored whole, once and in order when a leader or a coordinator moves.
+import { test } from 'tap'
+import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
+import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { endTxn } from '../../../protocol/messages/end-txn.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { aclOf, oneRecordTo, SECURED, setAcls } from '../rights/users.ts'
+import { Brokers, becomes, SPREAD, toEach, valuesOf, write } from './fixture.ts'
+
+const NOT_LEADER = [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1]
+
+test('writes at a former leader', async t => {
+  const brokers = await Brokers.start(t)
+  const { cluster } = brokers
+
+  for (const [topic, config] of Object.entries({
+    plain: {},
+    idempotent: { idempotent: true },
+    transactional: { idempotent: true, transactionalId: 'shop' }
+  })) {
+    await t.test(`a ${topic} send is stored whole and once`, async t => {
+      await brokers.create(topic, SPREAD)
+      const producer = cluster.kafka().producer(config)
+      await producer.connect()
+      const transaction = 'transactionalId' in config ? await producer.transaction() : null
+      const send = (name: string) => (transaction ?? producer).send({ topic, messages: toEach(name) })
+      await send('a')
+      await brokers.move(topic, [2, 3, 1])
+      t.strictSame(
+        (await send('b')).map(each => each.baseOffset),
+        ['1', '1', '1']
+      )
+      await brokers.move(topic, [3, 2])
+      await send('c')
+      await transaction?.commit()
+      await becomes('the markers', async () => (await brokers.values(topic)).length >= 9)
+      t.strictSame((await brokers.values(topic)).sort(), valuesOf('a', 'b', 'c'))
+    })
+  }
+
+  await t.test('any broker reaches the coordinator of a transaction', async t => {
+    const other = await brokers.open((brokers.state(TRANSACTION_STATE)!.leader % 3) + 1)
+    const request = { transactionalId: 'nobody', committed: true }
+    t.equal((await other.send(endTxn, 1, request)).errorCode, ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+    t.equal((await other.send(endTxn, 3, request)).errorCode, ErrorCode.NOT_COORDINATOR)
+  })
+
+  await t.test('other clients, and requests that have made a hop, are refused', async t => {
+    await brokers.create('refused', [[2, 3, 1]])
+    t.strictSame(await write(await brokers.open(1), 'refused', 'a', { version: 10 }), NOT_LEADER)
+    const named = await brokers.open(1)
+    await named.send(apiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.0.2' })
+    t.strictSame(await write(named, 'refused', 'b'), NOT_LEADER)
+    const forwarding = await brokers.open(1)
+    await forwarding.send(forwardFor, 0, { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' })
+    t.strictSame(await write(forwarding, 'refused', 'c'), NOT_LEADER)
+  })
+
+  await t.test('requests in flight keep their order while the leader goes and returns', async t => {
+    await brokers.create('ordered', [[1, 2, 3]])
+    const connection = await brokers.open(1)
+    const offsets: unknown[] = []
+    let [count, isMoving] = [0, true]
+    const loops = Array.from({ length: 8 }, async () => {
+      while (isMoving) {
+        const number = count++
+        offsets[number] = (await write(connection, 'ordered', `${number}`))[1]
+      }
+    })
+    for (let move = 0; move < 6; move++) await brokers.moveToNext('ordered')
+    isMoving = false
+    await Promise.all(loops)
+    t.strictSame(offsets, [...offsets.keys()])
+    t.strictSame(await brokers.values('ordered'), offsets.map(String))
+  })
+
+  await t.test('a batch that overtakes its predecessor waits for it', async t => {
+    await brokers.create('overtaken', [[2, 3, 1]])
+    const [former, leader] = [await brokers.open(1), await brokers.open(2)]
+    const at = (baseSequence: number) => ({ producerId: 900, producerEpoch: 0, baseSequence })
+    await write(former, 'overtaken', 'a', at(0))
+    const results = await Promise.all([write(leader, 'overtaken', 'c', at(2)), write(former, 'overtaken', 'b', at(1))])
+    t.strictSame(results, [
+      [0, 2],
+      [0, 1]
+    ])
+  })
+
+  await t.test('a batch that the new leader has already is not stored again', async t => {
+    const [next, old, slow] = SPREAD[brokers.controller - 1] as [number, number, number]
+    await brokers.create('copied', [[old, next, slow]])
+    cluster.pause(slow)
+    const written = write(await brokers.open(old), 'copied', 'a')
+    await becomes('the copy', () => brokers.logEnd(next, 'copied') === 1)
+    await brokers.beginMove('copied', [next, old, slow])
+    await becomes('the end of the leadership', () => brokers.services(old).kafkajs.writes.clients.length > 0)
+    cluster.resume(slow)
+    t.strictSame(await written, [0, 0])
+    t.strictSame(await brokers.values('copied'), ['a'])
+  })
+
+  for (const acks of [-1, 1]) {
+    await t.test(`a batch with acks=${acks} that the new leader lacks is passed on`, async t => {
+      const [next, old] = SPREAD[brokers.controller - 1] as [number, number]
+      const topic = `lacked${acks}`
+      await brokers.create(topic, [[old, next]])
+      cluster.cut(old, next)
+      const written = write(await brokers.open(old), topic, 'a', { acks })
+      await becomes('the append', () => brokers.logEnd(old, topic) === 1)
+      await brokers.beginMove(topic, [next, old])
+      await brokers.services(next).partitions.settled()
+      cluster.heal()
+      t.strictSame(await written, [0, 0])
+      await becomes('the record', () => brokers.logEnd(next, topic) === 1)
+      t.strictSame(await write(await brokers.open(next), topic, 'b'), [0, 1])
+    })
+  }
+})
+
+test('a forwarded write has the rights and the quota of its client', async t => {
+  const brokers = await Brokers.start(t, SECURED)
+  await brokers.create('orders', [[2, 3, 1]])
+  const admin = await brokers.open(brokers.controller)
+  await setAcls(admin, [aclOf('WRITE TOPIC', 'orders')])
+  const entity = [{ entityType: 'user', entityName: 'alice' }]
+  await admin.send(alterClientQuotas, 1, { entries: [{ entity, ops: [{ key: 'producer_byte_rate', value: 5 }] }] })
+  await becomes('the quota', () => [1, 2].every(id => brokers.services(id).quotas.hasClientQuotas))
+
+  const response = await (await brokers.open(1, 'alice')).send(produce, 7, oneRecordTo('orders'))
+  t.equal(response.responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)
+  t.ok(response.throttleTimeMs > 0)
+  const atLeader = brokers.accepted(2).flatMap(each => each.forwardedFor?.principal ?? [])
+  t.strictSame(atLeader, ['User:alice'])
+
+  const denied = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1]
+  t.strictSame(await write(await brokers.open(1, 'bob'), 'orders', 'b'), denied)
+  const forBob = await brokers.open(2)
+  await forBob.send(forwardFor, 0, { principal: 'User:bob', clientHost: '127.0.0.1' })
+  t.strictSame(await write(forBob, 'orders', 'c'), denied)
+  const asAdmin = (await brokers.open(2, 'bob')).send(forwardFor, 0, { principal: 'User:admin', clientHost: '::1' })
+  await t.rejects(asAdmin, { code: 'ERR_DISCONNECTED' })
+})
+
+test('without the workarounds, kafkajs is refused like any client', async t => {
+  const brokers = await Brokers.start(t, { 'moldau.kafkajs.workarounds.enable': false })
+  await brokers.create('orders', SPREAD)
+  t.strictSame(await write(await brokers.open(2), 'orders', 'a'), NOT_LEADER)
+})
