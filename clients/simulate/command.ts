@@ -24,7 +24,7 @@ export interface SimOptions extends LayoutOptions {
   /** Hours of simulated time for each run. */
   readonly hours: number
   readonly kinds: readonly FaultKind[]
-  /** By default, all kinds of clients run. */
+  /** By default, all kinds of clients run, except kafkajs. */
   readonly clients?: readonly ClientKind[]
   readonly everyMs?: number
   readonly rest?: number

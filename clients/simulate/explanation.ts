@@ -3,7 +3,7 @@
 
 import { shrink } from './faults/shrink.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
-import { CLIENT_KINDS } from './workloads/run-settings.ts'
+import { USUAL_CLIENTS } from './workloads/run-settings.ts'
 import { type Fault, kindsWith, shownFault } from './world/fault-kinds.ts'
 import { layoutOf } from './world/layout.ts'
 import type { LogLine } from './world/node.ts'
@@ -67,13 +67,13 @@ export function commandFor(
   faults: readonly Fault[] | null,
   drawn: readonly Fault[]
 ): string {
-  const { seed, brokers, machines, features = [], kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS } = options
+  const { seed, brokers, machines, features = [], kinds, everyMs, rest = 1, only, clients = USUAL_CLIENTS } = options
   const words = ['moldau sim', `--seed ${seed}`, `--hours ${hours}`]
   if (brokers !== 3) words.push(`--brokers ${brokers}`)
   if (options.hasMirror) words.push('--mirror')
   if (machines !== undefined) words.push(`--machines ${machines}`)
   if (features.length > 0) words.push(`--with ${features.join(',')}`)
-  if (clients.length < CLIENT_KINDS.length) words.push(`--clients ${clients.join(',')}`)
+  if (clients.join() !== USUAL_CLIENTS.join()) words.push(`--clients ${clients.join(',')}`)
   const possible = kindsWith(features, options.hasMirror)
   const isNone = kinds.length === 0 || faults?.length === 0
   if (isNone) words.push('--faults none')

@@ -21,7 +21,7 @@ export interface RunOptions extends LayoutOptions {
   readonly faults?: readonly Fault[]
   /** Injects only the faults with these numbers. Faults are numbered from 0. */
   readonly only?: readonly number[]
-  /** By default, all kinds of clients run. */
+  /** By default, all kinds of clients run, except kafkajs. */
   readonly clients?: readonly ClientKind[]
   /** Called twice in each simulated second, with the time since the faults began. It is no event of the run. */
   readonly onTime?: (ms: number) => void

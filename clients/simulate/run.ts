@@ -17,7 +17,7 @@ import { WorldArena } from './faults/world-arena.ts'
 import { PAIRS_TOPIC } from './models/admin/replica-adder.ts'
 import { chosen, EVERY_MS, type RunOptions, type RunResult } from './run-options.ts'
 import { TwoClusters } from './two-clusters/run.ts'
-import { CLIENT_KINDS, copiesFor, kindsFor, SKEW_MS, settingsFor } from './workloads/run-settings.ts'
+import { copiesFor, kindsFor, SKEW_MS, settingsFor, USUAL_CLIENTS } from './workloads/run-settings.ts'
 import { TOPIC, UNWATCHED, Workload } from './workloads/workload.ts'
 import { drawFaults, type Fault, LEAST_FOR_LOSS, LOSES_A_COPY } from './world/fault-kinds.ts'
 import { layoutOf } from './world/layout.ts'
@@ -65,7 +65,7 @@ class Run {
 
   constructor(options: RunOptions) {
     this.#o = options
-    const { seed, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = CLIENT_KINDS } = options
+    const { seed, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = USUAL_CLIENTS } = options
     const layout = layoutOf(options, seed)
     const copies = copiesFor(seed, layout.replicationFactor)
     this.#world = new SimulatedCluster({
@@ -157,6 +157,7 @@ class Run {
       { isDiskDamaged: () => injector.damaged >= 0, restart: node => injector.restart(node.id - 1) },
       error => this.#fail(error)
     )
+    this.#beginKafkajs(injector)
     const changes = world.layout.features.length > 0 ? this.#watch.onChange : null
     for (const fault of this.#faults) {
       scheduleFault(world.agenda, { commits: this.#workload.commits, changes }, fault, node => {
@@ -190,6 +191,15 @@ class Run {
     }
     tick()
     return injector
+  }
+
+  #beginKafkajs(injector: Injector): void {
+    const { replicationFactor, features } = this.#world.layout
+    // Changes of roles restart brokers too, which could stop two at once.
+    const isPlanned = this.#faults.length === 0 && replicationFactor >= LEAST_FOR_LOSS && !features.includes('voters')
+    const isWhole = (): boolean => injector.isQuiet && this.#lack() === null
+    const restart = (nodeId: number, downMs: number): void => injector.restart(nodeId - 1, downMs)
+    this.#workload.beginKafkajs({ isPlanned, isWhole, restart }, error => this.#fail(error))
   }
 
   #lookAtAvailability(injector: Injector, isWhole: boolean): void {
@@ -305,6 +315,7 @@ class Run {
       if (watched.isThere) this.#watch.look(watched)
       this.#tiers?.look(node)
     }
+    this.#workload.kafkajs?.lookAtCoordinator()
   }
 
   #fail(error: unknown): void {

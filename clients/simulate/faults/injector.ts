@@ -105,10 +105,10 @@ export class Injector {
   }
 
   /** Restarts a node as an operator would, unless the node is down or paused. */
-  restart(node: number): void {
+  restart(node: number, downMs = 0): void {
     if (!this.#canStrike('restart', node)) return
     this.strikes++
-    void this.#restart(node, 0)
+    void this.#restart(node, downMs)
   }
 
   /** Called periodically. Restarts a broker whose directory fault has ended, because a broker uses a failed directory

@@ -9,7 +9,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, isControl, lastOffset, producerId } from '../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../protocol/records/records.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
-import type { Offset } from '../../../protocol/types.ts'
+import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { checkFetched } from '../checkers/answers.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Transactions } from '../checkers/transactions.ts'
@@ -45,7 +45,7 @@ export interface ReadBatch {
   readonly records: Iterable<LogRecord>
 }
 
-/** Yields the batches of a fetch response. All writes to the partition must be transactional. */
+/** Yields the batches of a fetch response. All writes of a transactional producer must be in transactions. */
 export function* committedBatchesOf(fetched: Fetched): Generator<ReadBatch> {
   const bytes = fetched.records ?? Buffer.alloc(0)
   const listed = (fetched.abortedTransactions ?? []).toSorted((one, other) => one.firstOffset - other.firstOffset)
@@ -114,23 +114,32 @@ export class CommittedReader {
     return next
   }
 
-  async #fetch(fetchOffset: Offset): Promise<Fetched> {
-    const { courier, topic } = this.#o
-    const { clock, random } = courier.room
-    for (;;) {
-      const leader = courier.leaderOf(topic, 0)
-      if (leader !== null) {
-        const maxBytes = 100 + random.below(8000)
-        const partition = { partition: 0, currentLeaderEpoch: leader.leaderEpoch, fetchOffset }
-        const topics = [{ topic, partitions: [{ ...partition, partitionMaxBytes: maxBytes }] }]
-        const limits = { maxWaitMs: MAX_WAIT_MS, minBytes: 1, maxBytes }
-        const request = { ...limits, isolationLevel: READ_COMMITTED, sessionId: 0, sessionEpoch: -1, topics }
-        const answer = await courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
-        const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
-        if (fetched?.errorCode === ErrorCode.NONE) return fetched
-      }
-      await sleep(clock, 50 + random.below(800))
-      await courier.refresh()
+  #fetch(fetchOffset: Offset): Promise<Fetched> {
+    return fetchCommitted(this.#o.courier, { topic: this.#o.topic, partition: 0 }, fetchOffset, MAX_WAIT_MS)
+  }
+}
+
+/** Fetches from the leader with read_committed, until a response has no error. */
+export async function fetchCommitted(
+  courier: Courier,
+  { topic, partition }: TopicPartition,
+  fetchOffset: Offset,
+  maxWaitMs: number
+): Promise<Fetched> {
+  const { clock, random } = courier.room
+  for (;;) {
+    const leader = courier.leaderOf(topic, partition)
+    if (leader !== null) {
+      const maxBytes = 100 + random.below(8000)
+      const asked = { partition, currentLeaderEpoch: leader.leaderEpoch, fetchOffset }
+      const topics = [{ topic, partitions: [{ ...asked, partitionMaxBytes: maxBytes }] }]
+      const limits = { maxWaitMs, minBytes: 1, maxBytes }
+      const request = { ...limits, isolationLevel: READ_COMMITTED, sessionId: 0, sessionEpoch: -1, topics }
+      const answer = await courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
+      const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+      if (fetched?.errorCode === ErrorCode.NONE) return fetched
     }
+    await sleep(clock, 50 + random.below(800))
+    await courier.refresh()
   }
 }

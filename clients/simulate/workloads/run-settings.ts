@@ -9,7 +9,9 @@ import { GROUP_SETTINGS } from './group-workload.ts'
 /** 'basic' stands for producers, consumers, a classic group and an administrator. The 'transactions' clients read the
  *  records of these producers. The next three kinds are groups with the protocol of that name, and
  *  'schemas' are clients of the schema registry. */
-export const CLIENT_KINDS = ['basic', 'transactions', 'consumer', 'streams', 'share', 'schemas'] as const
+export const USUAL_CLIENTS = ['basic', 'transactions', 'consumer', 'streams', 'share', 'schemas'] as const
+/** kafkajs runs only where it is named, because it brings restarts of its own into a run without faults. */
+export const CLIENT_KINDS = [...USUAL_CLIENTS, 'kafkajs'] as const
 export type ClientKind = (typeof CLIENT_KINDS)[number]
 
 /** The largest difference between the wall clock of a broker and the simulated time, except during a clock-jump

@@ -24,6 +24,7 @@ import { Auditor } from '../models/auditor.ts'
 import { Group } from '../models/group.ts'
 import type { GroupId } from '../models/groups/changing-group.ts'
 import { IdleClient } from '../models/idle-client.ts'
+import type { ClusterControl } from '../models/kafkajs/planned-changes.ts'
 import { KEYED_TOPIC, KeyedWriter } from '../models/keyed-writer.ts'
 import { Load } from '../models/load.ts'
 import { Member } from '../models/member.ts'
@@ -41,6 +42,7 @@ import type { Statistics } from '../world/statistics.ts'
 import type { SimulatedCluster } from '../world/world.ts'
 import { ArchiveWorkload, tieringFrom } from './archive-workload.ts'
 import { GroupWorkload } from './group-workload.ts'
+import { KafkajsWorkload } from './kafkajs-workload.ts'
 import { QueueWorkload } from './queue-workload.ts'
 import { type ClientKind, offsetsPartitionsFor, SKEW_MS } from './run-settings.ts'
 import { SCHEMAS_TOPIC, SchemaWorkload } from './schema-workload.ts'
@@ -103,6 +105,8 @@ export class Workload {
   readonly commits: CommitListeners[] = []
   /** Null in a run whose voters do not change. */
   voterChanger: VoterChanger | null = null
+  /** Null in a run without kafkajs. */
+  kafkajs: KafkajsWorkload | null = null
   readonly load: Load
   readonly hosts: string[] = []
   readonly #world: SimulatedCluster
@@ -201,6 +205,21 @@ export class Workload {
     this.voterChanger = new VoterChanger({ ...faults, couriers, voters, candidates, rest: this.#rest })
     this.counts.push(this.voterChanger.counts)
     this.#runVerifier(this.voterChanger, onFailed)
+  }
+
+  beginKafkajs(cluster: ClusterControl, onFailed: (error: unknown) => void): void {
+    if (!this.#clients.includes('kafkajs')) return
+    this.kafkajs = new KafkajsWorkload({
+      courier: this.#courier('kafkajs'),
+      dice: this.#dice.of('kafkajs'),
+      cluster,
+      replicationFactor: this.#world.layout.replicationFactor,
+      rest: this.#rest,
+      isCoordinator: (groupId, nodeId) => this.#isCoordinator(groupId, nodeId),
+      onFailed
+    })
+    this.counts.push(...this.kafkajs.counts)
+    this.#runVerifier(this.kafkajs, onFailed)
   }
 
   #nearest(): Nearest | undefined {

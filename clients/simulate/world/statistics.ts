@@ -41,6 +41,9 @@ export interface Statistics {
   deadLetters: number
   /** Acknowledged registrations. */
   schemas: number
+  kafkajsSends: number
+  kafkajsFailedSends: number
+  plannedChanges: number
   /** Successful changes by the simulated administrator. */
   operations: number
   /** Committed changes of the voter set. */
@@ -96,6 +99,9 @@ export function noStatistics(): Statistics {
     deliveries: 0,
     deadLetters: 0,
     schemas: 0,
+    kafkajsSends: 0,
+    kafkajsFailedSends: 0,
+    plannedChanges: 0,
     disksReplaced: 0,
     underLoadMs: 0,
     operations: 0,
@@ -185,6 +191,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.assignments} assignments, ${s.migrations} migrations and ${s.seeks} seeks in consumer and streams groups`,
     `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
     `${s.schemas} schemas registered`,
+    `${s.kafkajsSends} sends of kafkajs resolved and ${s.kafkajsFailedSends} failed, through ${s.plannedChanges} planned changes`,
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,

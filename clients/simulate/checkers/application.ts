@@ -1,0 +1,123 @@
+// Compares what a kafkajs application was told with the final logs. Through planned changes it must lose and skip
+// nothing. Under faults kafkajs does both by itself, so only the single responses of the brokers are checked.
+import type { Offset } from '../../../protocol/types.ts'
+import { demand } from '../world/violation.ts'
+
+/** The values of the committed records by their offsets, for each partition. */
+export type Logs = ReadonlyMap<string, ReadonlyMap<Offset, string>>
+
+export interface ResolvedSend {
+  readonly values: readonly string[]
+  readonly isIdempotent: boolean
+  /** Where the brokers said that its batches begin. */
+  readonly batches: readonly { readonly partition: string; readonly offset: Offset }[]
+}
+
+/** For this long after its reason, a rebalance may go on: a member notices it after a fetch of 5 s and a heartbeat
+ *  interval of 3 s, and then waits for its other fetches. */
+export const REBALANCE_MS = 15_000
+
+export class ApplicationHistory {
+  /** What the administrator did last, for the messages. */
+  lastChange = 'the start'
+  readonly #isPlanned: boolean
+  readonly #sends: (ResolvedSend & { readonly after: string })[] = []
+  readonly #handled = new Map<string, Map<Offset, string>>()
+  readonly #firstCommits = new Map<string, Offset>()
+  readonly #memberIds = new Map<string, string>()
+  #rebalanceUntilMs = Number.POSITIVE_INFINITY
+  #isClosed = false
+
+  /** `isPlanned` is true in a run without faults. */
+  constructor(isPlanned: boolean) {
+    this.#isPlanned = isPlanned
+  }
+
+  get members(): number {
+    return this.#memberIds.size
+  }
+
+  /** Called before the logs are read in a run with faults, whose clients may never come to rest. */
+  close(): void {
+    this.#isClosed = true
+  }
+
+  resolved(send: ResolvedSend): void {
+    if (!this.#isClosed) this.#sends.push({ ...send, after: this.lastChange })
+  }
+
+  handled(partition: string, offset: Offset, value: string): void {
+    if (this.#isClosed) return
+    const values = this.#handled.get(partition) ?? new Map<Offset, string>()
+    const before = values.get(offset) ?? value
+    demand(before === value, 'reads-committed', () => `${partition}: kafkajs read ${before} and ${value} at ${offset}`)
+    this.#handled.set(partition, values.set(offset, value))
+  }
+
+  committed(partition: string, offset: Offset): void {
+    if (!this.#firstCommits.has(partition)) this.#firstCommits.set(partition, offset)
+  }
+
+  /** Members may join until then. They may at first, and after a new coordinator or new partitions. */
+  allowJoinsUntil(ms: number): void {
+    this.#rebalanceUntilMs = ms
+  }
+
+  joined(member: string, memberId: string, nowMs: number): void {
+    const before = this.#memberIds.get(member) ?? memberId
+    this.#memberIds.set(member, memberId)
+    if (!this.#isPlanned) return
+    demand(before === memberId, 'members-sent-on', () => `${member} lost its member id after ${this.lastChange}`)
+    demand(nowMs <= this.#rebalanceUntilMs, 'group-stays', () => `${member} joined again after ${this.lastChange}`)
+  }
+
+  crashed(member: string, reason: string): void {
+    demand(!this.#isPlanned, 'members-sent-on', () => `${member} crashed after ${this.lastChange}: ${reason}`)
+  }
+
+  checkSends(logs: Logs): void {
+    const copies = new Map<string, number>()
+    for (const log of logs.values()) for (const value of log.values()) copies.set(value, (copies.get(value) ?? 0) + 1)
+    for (const { values, isIdempotent, batches, after } of this.#sends) {
+      for (const value of this.#isPlanned ? values : []) {
+        const count = copies.get(value) ?? 0
+        const isRight = isIdempotent ? count === 1 : count > 0
+        demand(isRight, 'send-whole', () => `${value} was confirmed after ${after}, and is stored ${count} times`)
+      }
+      // After an error kafkajs uses a sequence again for other records, and gets the offset of the first ones.
+      for (const { partition, offset } of isIdempotent && !this.#isPlanned ? [] : batches) {
+        const found = logs.get(partition)?.get(offset) ?? 'nothing'
+        const text = () => `${partition}: the send of ${values[0]} got offset ${offset}, where the log has ${found}`
+        demand(values.includes(found), 'acked-is-committed', text)
+      }
+    }
+  }
+
+  /** The group must have got only what is in the logs, and have left no gap after its first commit. */
+  checkReads(logs: Logs): void {
+    for (const [partition, handled] of this.#handled) {
+      const log = logs.get(partition) ?? new Map<Offset, string>()
+      let highest = 0
+      for (const [offset, value] of handled) {
+        const text = () => `${partition}: kafkajs read ${value} at ${offset}, where the log has ${log.get(offset)}`
+        demand(log.get(offset) === value, 'reads-committed', text)
+        highest = Math.max(highest, offset)
+      }
+      const from = this.#firstCommits.get(partition) ?? highest
+      const gap = [...log.keys()].find(offset => offset >= from && offset < highest && !handled.has(offset))
+      demand(gap === undefined, 'nothing-skipped', () => `${partition}: the group has skipped offset ${gap}`)
+    }
+  }
+
+  /** Names a record that no handler has seen, or returns null. */
+  unread(logs: Logs): string | null {
+    for (const [partition, log] of logs) {
+      for (const [offset, value] of log) {
+        if (this.#handled.get(partition)?.has(offset)) continue
+        const after = this.#sends.find(each => each.values.includes(value))?.after ?? 'an error'
+        return `no handler has seen offset ${offset} of ${partition}: ${value}, sent after ${after}`
+      }
+    }
+    return null
+  }
+}

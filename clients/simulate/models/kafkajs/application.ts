@@ -1,0 +1,195 @@
+// An ordinary application with the real kafkajs on its default settings: plain, idempotent and transactional producers
+// with many records in a send, and a group of two that begins at the ends of the logs.
+import type { Socket } from 'node:net'
+import type * as KafkaJs from 'kafkajs'
+import type { ApplicationHistory } from '../../checkers/application.ts'
+import { type Room, sleep } from '../../world/courier.ts'
+import { simulatedRequire } from '../../world/simulated-require.ts'
+
+export const ORDERS = 'kafkajs-orders'
+/** Gets a record so rarely that most of its partitions have no commit. */
+export const QUIET = 'kafkajs-quiet'
+export const GROUP = 'kafkajs-group'
+export const MEMBERS = ['first', 'second']
+
+interface Service {
+  readonly name: string
+  readonly config: KafkaJs.ProducerConfig
+  readonly atOnce: number
+  readonly longestPauseMs: number
+}
+
+const SERVICES: readonly Service[] = [
+  { name: 'plain', config: {}, atOnce: 3, longestPauseMs: 2000 },
+  { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
+  { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 2000 },
+  {
+    name: 'transactional',
+    config: { idempotent: true, transactionalId: 'kafkajs', maxInFlightRequests: 1 },
+    atOnce: 1,
+    longestPauseMs: 2000
+  }
+]
+const MOST_RECORDS = 10
+/** Around a change, pauses are this many times shorter, so that requests are in flight at its decisive moments. */
+const HURRY = 50
+const NAP_MS = 100
+
+export interface ApplicationOptions {
+  readonly room: Room
+  readonly history: ApplicationHistory
+  /** The pauses are multiplied by this number. */
+  readonly rest: number
+  readonly onFailed: (error: unknown) => void
+}
+
+export class Application {
+  readonly counts = { kafkajsSends: 0, kafkajsFailedSends: 0 }
+  readonly #o: ApplicationOptions
+  readonly #library: typeof KafkaJs
+  #sends = 0
+  #hurryUntilMs = 0
+  #isStopping = false
+
+  constructor(options: ApplicationOptions) {
+    this.#o = options
+    this.#library = simulatedRequire('kafkajs', options.room) as typeof KafkaJs
+  }
+
+  /** The members read until the run ends. */
+  consume(): void {
+    for (const member of MEMBERS) void this.#keepConsuming(member)
+  }
+
+  /** Resolves after `stop`, when the last send has ended. */
+  async produce(): Promise<void> {
+    await Promise.all(SERVICES.map(service => this.#keepSending(service)))
+  }
+
+  stop(): void {
+    this.#isStopping = true
+  }
+
+  /** Resolves when the services have begun to send much more often, which they do for `ms`. */
+  hurry(ms: number): Promise<void> {
+    const { clock } = this.#o.room
+    this.#hurryUntilMs = clock.monotonicMs() + NAP_MS + ms
+    return sleep(clock, NAP_MS)
+  }
+
+  /** A service starts, and so knows of added partitions, sends one record and ends. */
+  async sendOnce(topic: string, partition: number): Promise<void> {
+    const producer = this.#client('once').producer()
+    await this.#send('once', false, 1, async ([message]) => {
+      await producer.connect()
+      return await producer.send({ topic, messages: [{ ...message!, partition }] })
+    })
+    await producer.disconnect()
+  }
+
+  #client(clientId: string): KafkaJs.Kafka {
+    const { bootstrap, network } = this.#o.room
+    const socketFactory: KafkaJs.ISocketFactory = ({ host, port, onConnect }) => {
+      const stream = network.connect(host, port)
+      stream.once('connect', onConnect)
+      const write = stream.write.bind(stream)
+      // kafkajs passes an encoding where a simulated stream takes a callback.
+      return Object.assign(stream, { write: (bytes: Buffer) => write(bytes), unref() {} }) as unknown as Socket
+    }
+    const brokers = [...bootstrap.values()].map(({ host, port }) => `${host}:${port}`)
+    return new this.#library.Kafka({ clientId, brokers, socketFactory, logLevel: this.#library.logLevel.NOTHING })
+  }
+
+  async #keepSending({ name, config, atOnce, longestPauseMs }: Service): Promise<void> {
+    const { random } = this.#o.room
+    while (!this.#isStopping) {
+      // After a failure, the sequences or the transaction of a producer are beyond repair.
+      const producer = this.#client(name).producer(config)
+      const write = async (messages: KafkaJs.Message[]) => {
+        const transaction = config.transactionalId === undefined ? null : await producer.transaction()
+        const batches = await (transaction ?? producer).send({ topic: ORDERS, messages })
+        await transaction?.commit()
+        return batches
+      }
+      const send = () => this.#send(name, config.idempotent === true, 1 + random.below(MOST_RECORDS), write)
+      let works = await succeeds(producer.connect())
+      do {
+        works &&= (await Promise.all(Array.from({ length: 1 + random.below(atOnce) }, send))).every(Boolean)
+        await this.#pause(random.below(longestPauseMs * this.#o.rest))
+      } while (works && !this.#isStopping)
+      void producer.disconnect()
+    }
+  }
+
+  async #pause(ms: number): Promise<void> {
+    const { clock } = this.#o.room
+    for (let leftMs = ms; leftMs > 0 && !this.#isStopping; ) {
+      const speed = clock.monotonicMs() < this.#hurryUntilMs ? HURRY : 1
+      const napMs = Math.min(NAP_MS, Math.ceil(leftMs / speed))
+      await sleep(clock, napMs)
+      leftMs -= napMs * speed
+    }
+  }
+
+  async #send(
+    service: string,
+    isIdempotent: boolean,
+    count: number,
+    write: (messages: KafkaJs.Message[]) => Promise<KafkaJs.RecordMetadata[]>
+  ): Promise<boolean> {
+    const { room, history } = this.#o
+    const number = this.#sends++
+    const values = Array.from({ length: count }, (_, index) => `${service}:${number}:${index}`)
+    const told = await write(values.map(value => ({ key: String(room.random.below(1000)), value }))).catch(() => null)
+    this.counts[told === null ? 'kafkajsFailedSends' : 'kafkajsSends']++
+    if (told === null) return false
+    // A broker that has not answered yet leaves a null in the result.
+    const batches = told
+      .filter(Boolean)
+      .map(each => ({ partition: `${each.topicName}-${each.partition}`, offset: Number(each.baseOffset) }))
+    history.resolved({ values, isIdempotent, batches })
+    return true
+  }
+
+  /** Starts a new consumer whenever kafkajs has given up, as a supervisor would. */
+  async #keepConsuming(member: string): Promise<never> {
+    for (;;) {
+      const consumer = this.#client(member).consumer({ groupId: GROUP })
+      const gaveUp = new Promise<void>(resolve => {
+        consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || resolve())
+      })
+      if (await succeeds(this.#run(consumer, member))) await gaveUp
+      else void consumer.disconnect()
+      await sleep(this.#o.room.clock, 1000)
+    }
+  }
+
+  async #run(consumer: KafkaJs.Consumer, member: string): Promise<void> {
+    const { history, room, onFailed } = this.#o
+    // kafkajs would swallow a violation that a listener throws.
+    const checked = (check: () => void) => Promise.resolve().then(check).catch(onFailed)
+    const { GROUP_JOIN, CRASH, COMMIT_OFFSETS } = consumer.events
+    consumer.on(GROUP_JOIN, ({ payload }) =>
+      checked(() => history.joined(member, payload.memberId, room.clock.monotonicMs()))
+    )
+    consumer.on(CRASH, ({ payload }) => checked(() => history.crashed(member, payload.error.message)))
+    consumer.on(COMMIT_OFFSETS, ({ payload }) => {
+      for (const { topic, partitions } of payload.topics) {
+        for (const { partition, offset } of partitions) history.committed(`${topic}-${partition}`, Number(offset))
+      }
+    })
+    await consumer.connect()
+    await consumer.subscribe({ topics: [ORDERS, QUIET] })
+    await consumer.run({
+      eachMessage: ({ topic, partition, message }) =>
+        checked(() => history.handled(`${topic}-${partition}`, Number(message.offset), String(message.value)))
+    })
+  }
+}
+
+function succeeds(work: Promise<unknown>): Promise<boolean> {
+  return work.then(
+    () => true,
+    () => false
+  )
+}

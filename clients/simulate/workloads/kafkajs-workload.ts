@@ -1,0 +1,100 @@
+// An application with the real kafkajs, and an administrator who makes planned changes meanwhile. At the end the
+// application's topics are read back.
+import type { Offset } from '../../../protocol/types.ts'
+import { ApplicationHistory, type Logs, REBALANCE_MS } from '../checkers/application.ts'
+import { demandSoon } from '../checkers/groups/settled.ts'
+import { committedBatchesOf, fetchCommitted } from '../models/committed-reader.ts'
+import { Application, GROUP, MEMBERS } from '../models/kafkajs/application.ts'
+import { PlannedChanges, type PlannedChangesOptions } from '../models/kafkajs/planned-changes.ts'
+import { sleep } from '../world/courier.ts'
+import type { Statistics } from '../world/statistics.ts'
+
+export interface KafkajsWorkloadOptions extends Omit<PlannedChangesOptions, 'application' | 'history'> {
+  readonly rest: number
+  readonly isCoordinator: (groupId: string, nodeId: number) => boolean
+  readonly onFailed: (error: unknown) => void
+}
+
+const POLL_MS = 100
+/** The time in which brokers learn of new topics, and members that have joined find the ends of the logs. */
+const READY_MS = 1000
+
+export class KafkajsWorkload {
+  readonly counts: readonly Partial<Statistics>[]
+  readonly #o: KafkajsWorkloadOptions
+  readonly #history: ApplicationHistory
+  readonly #application: Application
+  readonly #changes: PlannedChanges
+  #coordinator: number | undefined
+
+  constructor(options: KafkajsWorkloadOptions) {
+    this.#o = options
+    const history = new ApplicationHistory(options.cluster.isPlanned)
+    this.#history = history
+    this.#application = new Application({ ...options, room: options.courier.room, history })
+    this.#changes = new PlannedChanges({ ...options, application: this.#application, history })
+    this.counts = [this.#application.counts, this.#changes.counts]
+  }
+
+  async run(): Promise<void> {
+    const { courier, cluster, onFailed } = this.#o
+    const { clock } = courier.room
+    await this.#changes.createTopics()
+    await sleep(clock, READY_MS)
+    this.#application.consume()
+    while (cluster.isPlanned && this.#history.members < MEMBERS.length) await sleep(clock, POLL_MS)
+    await sleep(clock, READY_MS)
+    this.lookAtCoordinator()
+    this.#history.allowJoinsUntil(clock.monotonicMs())
+    const producing = this.#application.produce().catch(onFailed)
+    await this.#changes.run()
+    this.#application.stop()
+    if (cluster.isPlanned) await producing
+  }
+
+  stop(): void {
+    this.#changes.stop()
+  }
+
+  /** Called after each event. kafkajs finds a new coordinator only by joining again. */
+  lookAtCoordinator(): void {
+    const { courier, isCoordinator } = this.#o
+    if (
+      this.#coordinator === undefined ? this.#history.members < MEMBERS.length : isCoordinator(GROUP, this.#coordinator)
+    )
+      return
+    this.#coordinator = [...courier.room.bootstrap.keys()].find(nodeId => isCoordinator(GROUP, nodeId))
+    this.#history.allowJoinsUntil(courier.room.clock.monotonicMs() + REBALANCE_MS)
+  }
+
+  async verify(): Promise<void> {
+    const { courier, cluster } = this.#o
+    const history = this.#history
+    if (!cluster.isPlanned) history.close()
+    const logs = await this.#readLogs()
+    history.checkSends(logs)
+    if (cluster.isPlanned) await demandSoon(courier.room.clock, 'nothing-skipped', () => history.unread(logs))
+    history.checkReads(logs)
+  }
+
+  async #readLogs(): Promise<Logs> {
+    const partitions = [...this.#changes.sizes].flatMap(([topic, length]) =>
+      Array.from({ length }, (_, partition) => ({ topic, partition }))
+    )
+    const logs = new Map<string, Map<Offset, string>>()
+    for (const { topic, partition } of partitions) logs.set(`${topic}-${partition}`, await this.#read(topic, partition))
+    return logs
+  }
+
+  async #read(topic: string, partition: number): Promise<Map<Offset, string>> {
+    const values = new Map<Offset, string>()
+    for (let position = 0; ; ) {
+      const fetched = await fetchCommitted(this.#o.courier, { topic, partition }, position, POLL_MS)
+      for (const { next, isDelivered, records } of committedBatchesOf(fetched)) {
+        for (const { offset, value } of isDelivered ? records : []) values.set(offset, String(value))
+        position = next
+      }
+      if (position >= fetched.highWatermark) return values
+    }
+  }
+}

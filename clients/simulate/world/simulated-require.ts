@@ -1,0 +1,65 @@
+// Loads a fresh copy of a CommonJS package whose timers, date and random numbers are those of a simulated machine. So a
+// real client runs in the simulator, and a seed still determines every event. The globals of this process stay as they
+// are: each module gets parameters with their names.
+import { readFileSync } from 'node:fs'
+import { createRequire, isBuiltin } from 'node:module'
+import { compileFunction } from 'node:vm'
+import type { Room } from './courier.ts'
+
+interface Timer {
+  cancel(): void
+}
+
+/** kafkajs looks for timed-out requests every 100 ms on each connection, which would be most events of a run. */
+const SHORTEST_INTERVAL_MS = 2000
+const RANDOM_STEPS = 2 ** 32
+const compiled = new Map<string, ReturnType<typeof compileFunction>>()
+
+export function simulatedRequire(name: string, machine: Pick<Room, 'clock' | 'random'>): unknown {
+  const globals = globalsOf(machine)
+  const parameters = ['module', 'exports', 'require', ...Object.keys(globals)]
+  const modules = new Map<string, { exports: unknown }>()
+  const requireFrom = (parent: string) => (specifier: string) => {
+    const real = createRequire(parent)
+    const file = real.resolve(specifier)
+    if (isBuiltin(file) || file.endsWith('.json')) return real(file)
+    const known = modules.get(file)
+    if (known !== undefined) return known.exports
+    const loading = { exports: {} }
+    modules.set(file, loading)
+    const body = compiled.get(file) ?? compileFunction(readFileSync(file, 'utf8'), parameters, { filename: file })
+    compiled.set(file, body)
+    body(loading, loading.exports, remembering(requireFrom(file)), ...Object.values(globals))
+    return loading.exports
+  }
+  return requireFrom(import.meta.url)(name)
+}
+
+/** kafkajs requires an encoder and a decoder for each request, and resolving a name asks the file system. */
+function remembering(load: (specifier: string) => unknown): (specifier: string) => unknown {
+  const loaded = new Map<string, unknown>()
+  return specifier => loaded.get(specifier) ?? loaded.set(specifier, load(specifier)).get(specifier)
+}
+
+function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<string, unknown> {
+  const cancel = (timer?: Timer | null): void => timer?.cancel()
+  return {
+    // An idle connection of kafkajs sets a timer with a negative delay, which does nothing but set the next one.
+    setTimeout: (run: () => void, ms = 0) => (ms < 0 ? null : clock.after(ms, run)),
+    setInterval: (run: () => void, ms: number): Timer => {
+      const next = (): Timer =>
+        clock.after(Math.max(ms, SHORTEST_INTERVAL_MS), () => {
+          timer = next()
+          run()
+        })
+      let timer = next()
+      return { cancel: () => timer.cancel() }
+    },
+    clearTimeout: cancel,
+    clearInterval: cancel,
+    Date: Object.assign(class extends Date {}, { now: () => clock.nowMs() }),
+    Math: Object.create(Math, { random: { value: () => random.below(RANDOM_STEPS) / RANDOM_STEPS } }),
+    // NODE_ENV=test would change how kafkajs retries.
+    process: { env: {} }
+  }
+}
