@@ -26,7 +26,7 @@ import {
 import { nodeRdkafka } from './clients/node-rdkafka.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
-import { upgrade, upgradeFromFirst } from './cluster/upgrade.ts'
+import { upgrade, upgradeFromFirst, upgradeFromSecond } from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
 import { connect } from './connect/connect.ts'
 import { mirrorMaker } from './connect/mirror-maker.ts'
@@ -105,6 +105,7 @@ const suites: Suite[] = [
   moveIn,
   mixed,
   upgrade,
+  upgradeFromSecond,
   upgradeFromFirst,
   securing,
   manual,
@@ -265,7 +266,7 @@ export async function interop(): Promise<number> {
   const chosen = suites.filter(suite => options.only?.includes(suite.name) ?? true)
   if (chosen.length === 0) throw new Error(`--only: the suites are ${suites.map(suite => suite.name).join(', ')}`)
   const newTools = () => (program === undefined ? undefined : new Tools(program))
-  if (options.build === true) await Promise.all([buildSuites(), newTools()?.install()])
+  if (options.build === true) await Promise.all([buildSuites(options.fast === true), newTools()?.install()])
   const folder = mkdtempSync(join(tmpdir(), 'moldau-interop-'))
   const done: Checks[] = []
   // Each lane has tools of its own, because their calls run one after the other.

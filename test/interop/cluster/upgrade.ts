@@ -13,7 +13,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
 import { CLI } from '../../harness/processes.ts'
-import { programOf, RELEASES, type Release } from '../frame/cache.ts'
+import { ONLY_IN_FULL_RUN, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
@@ -30,7 +30,8 @@ const HEAL_LIMIT_MS = 60_000
 const TOGETHER_MS = 2000
 const METADATA_VERSION = 'metadata.version'
 
-export const upgrade = upgradeFrom('0.2.0', 'upgrade')
+export const upgrade = upgradeFrom('0.3.0', 'upgrade')
+export const upgradeFromSecond = upgradeFrom('0.2.0', 'upgrade-0.2.0')
 export const upgradeFromFirst = upgradeFrom('0.1.0', 'upgrade-0.1.0')
 
 function upgradeFrom(release: Release, name: string): Suite {
@@ -40,6 +41,7 @@ function upgradeFrom(release: Release, name: string): Suite {
     async run(target, checks) {
       const { kind, scratch } = target
       if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
+      if (target.fast && release === ONLY_IN_FULL_RUN) return checks.skip('all', 'only without --fast')
       if (!existsSync(programOf(RELEASES[release]))) {
         return checks.skip('all', `release ${release} is not built; run with --build in a clone with its history`)
       }

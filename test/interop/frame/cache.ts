@@ -32,8 +32,10 @@ export const TEST_RUNNERS = {
 export const testRunners = join(cache, `test-runners-${TEST_RUNNERS.jest}-${TEST_RUNNERS.vitest}`)
 
 /** The commit of each release. The upgrade suites start with them. */
-export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c' } as const
+export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c', '0.3.0': 'b5198e7a' } as const
 export type Release = keyof typeof RELEASES
+/** The fast run upgrades only from the oldest and the newest release. */
+export const ONLY_IN_FULL_RUN: Release = '0.2.0'
 const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 export const repository = resolve(import.meta.dirname, '../../../..')
@@ -97,16 +99,17 @@ const nativeSteps: Step[] = [
 /** Two thirds of the packages of a release come with these. */
 const NOT_FOR_BUILDS = ['tap', '@biomejs/biome', 'fast-check', 'playwright-core']
 
+const releaseStep = (commit: string): Step => ({
+  done: programOf(commit),
+  folder: folderOf(commit),
+  command:
+    `git -C '${repository}' archive ${commit} | tar -x` +
+    ` && sed -i.orig -e 's/"compilerOptions": {/& "noCheck": true,/' -e 's/ "test",//' tsconfig.json` +
+    ` && npm pkg delete ${NOT_FOR_BUILDS.map(name => `devDependencies.${name}`).join(' ')}` +
+    ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
+})
+
 const steps: Step[] = [
-  ...Object.values(RELEASES).map(commit => ({
-    done: programOf(commit),
-    folder: folderOf(commit),
-    command:
-      `git -C '${repository}' archive ${commit} | tar -x` +
-      ` && sed -i.orig -e 's/"compilerOptions": {/& "noCheck": true,/' -e 's/ "test",//' tsconfig.json` +
-      ` && npm pkg delete ${NOT_FOR_BUILDS.map(name => `devDependencies.${name}`).join(' ')}` +
-      ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
-  })),
   {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),
@@ -135,7 +138,10 @@ const steps: Step[] = [
 
 /** Builds what is missing. If a step fails, the reason is printed here, and the suite that needs the result is
  *  skipped. */
-export async function buildSuites(): Promise<void> {
+export async function buildSuites(isFast = true): Promise<void> {
+  const releases = Object.entries(RELEASES).flatMap(([release, commit]) =>
+    isFast && release === ONLY_IN_FULL_RUN ? [] : [releaseStep(commit)]
+  )
   const inTurn = async (some: readonly Step[]): Promise<void> => {
     for (const step of some) await build(step)
   }
@@ -143,7 +149,7 @@ export async function buildSuites(): Promise<void> {
   const withMaven = async (): Promise<void> => {
     for (const name of JAVA_PROGRAM_NAMES) await downloadProgram(name)
   }
-  await Promise.all([withMaven(), inTurn(nativeSteps), ...steps.map(build)])
+  await Promise.all([withMaven(), inTurn(nativeSteps), ...[...releases, ...steps].map(build)])
 }
 
 async function build({ done, folder, command }: Step): Promise<void> {
