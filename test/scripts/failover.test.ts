@@ -1,0 +1,95 @@
+// Tests the ledger of `npm run failover`, its verdict, and one event with real processes.
+import { resolve } from 'node:path'
+import { test } from 'tap'
+import { Ledger, NO_COUNTS } from '../../scripts/bench/application/ledger.ts'
+import { isWrong, resultTable, sumOf } from '../../scripts/bench/application/results.ts'
+import type { Result } from '../../scripts/bench/application/round.ts'
+import { Program } from '../../scripts/program.ts'
+
+const ALWAYS = { fromMs: 0, toMs: 1000 }
+
+function ledgerOf(lines: readonly string[], log: readonly string[] = []): Ledger {
+  const ledger = new Ledger()
+  for (const line of lines) ledger.report(line)
+  for (const value of log) ledger.stored('orders-0', value)
+  return ledger
+}
+
+const resultOf = (changes: Partial<Result>): Result => ({
+  ...new Ledger().tally(ALWAYS, 0),
+  event: { name: 'kill', isPlanned: false },
+  where: 'node 1',
+  client: 'moldau/kafkajs',
+  isStuck: false,
+  ...changes
+})
+
+const failover = (words: string) =>
+  new Program([
+    process.execPath,
+    resolve(import.meta.dirname, '../../scripts/examples/failover.js'),
+    ...words.split(' ')
+  ]).ended
+
+test('the ledger tells lost records from skipped ones, and takes the delay to the first handler', async t => {
+  const lines = ['10 sending plain:0 4', '20 confirmed plain:0', '50 handled plain:0:1', '90 handled plain:0:1']
+  const ledger = ledgerOf([...lines, '60 joined first'], ['plain:0:0', 'plain:0:1', 'plain:0:1'])
+  const tally = ledger.tally(ALWAYS, 100)
+  t.strictSame(sumOf([tally]), { ...NO_COUNTS, confirmed: 4, lost: 2, skipped: 1, twice: 1, joins: 1 })
+  t.equal(tally.longestDelayMs, 40)
+  t.strictSame(sumOf([ledger.tally({ fromMs: 0, toMs: 10 }, 100)]), NO_COUNTS)
+  t.equal(ledger.awaitsHandler(ALWAYS), false, 'the group has passed the skipped record')
+  ledger.stored('quiet-0', 'plain:0:2')
+  t.equal(ledger.awaitsHandler(ALWAYS), true)
+})
+
+test('the ledger finds doubled and overtaken records of an idempotent producer, and excuses a failed send', async t => {
+  const lines = ['failed', 'confirmed', 'confirmed'].flatMap((end, n) => [
+    `${n} sending idempotent:${n} 1`,
+    `5 ${end} idempotent:${n}`,
+    `6 handled idempotent:${n}:0`
+  ])
+  const ledger = ledgerOf(
+    lines,
+    [2, 1, 0, 2].map(n => `idempotent:${n}:0`)
+  )
+  const found = { confirmed: 2, failedSends: 1, twice: 1, twiceIdempotent: 1, outOfOrder: 1 }
+  t.strictSame(sumOf([ledger.tally(ALWAYS, 100)]), { ...NO_COUNTS, ...found })
+})
+
+test('an application flows when its earlier sends have ended, and a later one was handled whole', async t => {
+  const ledger = ledgerOf(['1 sending rare:0 1', '20 sending plain:1 2', '21 handled plain:1:0', '22 confirmed rare:0'])
+  t.equal(ledger.flowsSince(10), false)
+  ledger.report('23 handled plain:1:1')
+  t.equal(ledger.flowsSince(10), true)
+  ledger.report('2 sending rare:2 1')
+  t.equal(ledger.flowsSince(10), false)
+})
+
+test('a loss is wrong, except for unchanged kafkajs in an event that is not planned', async t => {
+  t.equal(isWrong(resultOf({ twice: 1, failedSends: 1, longestDelayMs: 9000 })), false)
+  for (const harm of [{ lost: 1 }, { skipped: 1 }, { twiceIdempotent: 1 }, { isStuck: true }]) {
+    const unchanged = { ...harm, client: 'kafkajs' }
+    const cases = [harm, unchanged, { ...unchanged, event: { name: 'elect', isPlanned: true } }]
+    t.strictSame(cases.map(resultOf).map(isWrong), [true, false, true])
+  }
+})
+
+test('the table adds up the counts, and has the median and the maximum of each time', async t => {
+  const table = resultTable([100, 900, 200].map(ms => resultOf({ lost: 2, longestDelayMs: ms, failoverMs: 50 })))
+  t.equal(
+    table.split('\n')[1]?.replace(/ {2,}/g, '|'),
+    'moldau/kafkajs|kill|3|0|6|0|0|0|0|0|0|200; 900|50; 50|150; 850|-'
+  )
+})
+
+test('an unknown event is refused', async t => {
+  const { code, err } = await failover('--events flood')
+  t.strictSame([code, err], [2, 'bench: no event is called flood; --help lists them\n'])
+})
+
+test('both applications lose and skip nothing when their partitions move away and back', async t => {
+  const { code, out, err } = await failover('--events move:1')
+  t.equal(code, 0, `${out}${err}`)
+  t.match(out, /^kafkajs +move +2 +[1-9]\d+ +0 +0 .*\nmoldau\/kafkajs +move +2 +[1-9]\d+ +0 +0 /m)
+})
