@@ -13,6 +13,7 @@ import type { Invariant } from '../../../clients/simulate/world/violation.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
+import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
 import { MIRROR_PLANTS } from './planted-mirror.ts'
 import { QUEUE_PLANTS } from './planted-queues.ts'
 import { SCHEMA_PLANTS } from './planted-schemas.ts'
@@ -27,7 +28,8 @@ export const ALL_PLANTS: readonly Plant[] = [
   ...SCHEMA_PLANTS,
   ...CHANGE_PLANTS,
   ...TIERING_PLANTS,
-  ...MIRROR_PLANTS
+  ...MIRROR_PLANTS,
+  ...KAFKAJS_PLANTS
 ]
 
 export interface Caught {
@@ -183,7 +185,7 @@ async function main(): Promise<void> {
   for (const [each, count] of controlsOf(taken, least)) {
     const { seeds: broken, message } = inProcess(each, BUILD, count)
     const clients = each.clients === undefined ? '' : `, clients: ${each.clients.join(', ')}`
-    const name = `control, nothing planted, ${each.kinds?.join(', ') ?? 'all faults'}${clients}`
+    const name = `control, nothing planted, ${(each.kinds?.join(', ') ?? 'all faults') || 'no faults'}${clients}`
     const end = broken === null ? `nothing seen in ${count} seeds` : `BROKEN after ${broken} seeds, ${message}`
     say({ holds: broken === null, line: `${name}: ${end}` })
   }

@@ -17,22 +17,24 @@ interface Service {
   readonly config: KafkaJs.ProducerConfig
   readonly atOnce: number
   readonly longestPauseMs: number
+  /** Sends on while earlier sends are open, as a web server does. Each such service is in a third of the runs. */
+  readonly neverWaits?: boolean
 }
 
 const SERVICES: readonly Service[] = [
-  { name: 'plain', config: {}, atOnce: 3, longestPauseMs: 2000 },
+  { name: 'plain', config: {}, atOnce: 3, longestPauseMs: 5000 },
+  { name: 'plain-stream', config: {}, atOnce: 1, longestPauseMs: 2500, neverWaits: true },
+  { name: 'idempotent-stream', config: { idempotent: true }, atOnce: 1, longestPauseMs: 2500, neverWaits: true },
   { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
-  { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 2000 },
+  { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 5000 },
   {
     name: 'transactional',
     config: { idempotent: true, transactionalId: 'kafkajs', maxInFlightRequests: 1 },
     atOnce: 1,
-    longestPauseMs: 2000
+    longestPauseMs: 5000
   }
 ]
-const MOST_RECORDS = 10
-/** Around a change, pauses are this many times shorter, so that requests are in flight at its decisive moments. */
-const HURRY = 50
+const MOST_RECORDS = 6
 const NAP_MS = 100
 
 export interface ApplicationOptions {
@@ -48,7 +50,7 @@ export class Application {
   readonly #o: ApplicationOptions
   readonly #library: typeof KafkaJs
   #sends = 0
-  #hurryUntilMs = 0
+  #hurry = { untilMs: 0, speed: 1 }
   #isStopping = false
 
   constructor(options: ApplicationOptions) {
@@ -63,17 +65,18 @@ export class Application {
 
   /** Resolves after `stop`, when the last send has ended. */
   async produce(): Promise<void> {
-    await Promise.all(SERVICES.map(service => this.#keepSending(service)))
+    const services = SERVICES.filter(each => !each.neverWaits || this.#o.room.random.below(3) === 0)
+    await Promise.all(services.map(service => this.#keepSending(service)))
   }
 
   stop(): void {
     this.#isStopping = true
   }
 
-  /** Resolves when the services have begun to send much more often, which they do for `ms`. */
-  hurry(ms: number): Promise<void> {
+  /** Resolves when the services have begun to send `speed` times as often, which they do for `ms`. */
+  hurry({ ms, speed }: { ms: number; speed: number }): Promise<void> {
     const { clock } = this.#o.room
-    this.#hurryUntilMs = clock.monotonicMs() + NAP_MS + ms
+    this.#hurry = { untilMs: clock.monotonicMs() + NAP_MS + ms, speed }
     return sleep(clock, NAP_MS)
   }
 
@@ -100,7 +103,7 @@ export class Application {
     return new this.#library.Kafka({ clientId, brokers, socketFactory, logLevel: this.#library.logLevel.NOTHING })
   }
 
-  async #keepSending({ name, config, atOnce, longestPauseMs }: Service): Promise<void> {
+  async #keepSending({ name, config, atOnce, longestPauseMs, neverWaits }: Service): Promise<void> {
     const { random } = this.#o.room
     while (!this.#isStopping) {
       // After a failure, the sequences or the transaction of a producer are beyond repair.
@@ -111,12 +114,17 @@ export class Application {
         await transaction?.commit()
         return batches
       }
-      const send = () => this.#send(name, config.idempotent === true, 1 + random.below(MOST_RECORDS), write)
       let works = await succeeds(producer.connect())
+      const send = async () => {
+        if (!(await this.#send(name, config.idempotent === true, 1 + random.below(MOST_RECORDS), write))) works = false
+      }
+      let open: Promise<unknown> = Promise.resolve()
       do {
-        works &&= (await Promise.all(Array.from({ length: 1 + random.below(atOnce) }, send))).every(Boolean)
+        if (works) open = Promise.all([open, ...Array.from({ length: 1 + random.below(atOnce) }, send)])
+        if (!neverWaits) await open
         await this.#pause(random.below(longestPauseMs * this.#o.rest))
       } while (works && !this.#isStopping)
+      await open
       void producer.disconnect()
     }
   }
@@ -124,7 +132,7 @@ export class Application {
   async #pause(ms: number): Promise<void> {
     const { clock } = this.#o.room
     for (let leftMs = ms; leftMs > 0 && !this.#isStopping; ) {
-      const speed = clock.monotonicMs() < this.#hurryUntilMs ? HURRY : 1
+      const speed = clock.monotonicMs() < this.#hurry.untilMs ? this.#hurry.speed : 1
       const napMs = Math.min(NAP_MS, Math.ceil(leftMs / speed))
       await sleep(clock, napMs)
       leftMs -= napMs * speed

@@ -31,6 +31,9 @@ const MOST_PARTITIONS = 20
 const POLL_MS = 100
 /** The longest is more than kafkajs's retries last. */
 const DOWN_MS = [0, 1000, 4000, 20_000]
+/** The services send more often around a change, so that requests are in flight at its decisive moments. */
+const AT_A_CHANGE = [0, 100, 100, 500].map(ms => ({ ms, speed: 80 }))
+const THROUGH_A_STOP = { ms: 5000, speed: 15 }
 
 export class PlannedChanges {
   readonly counts = { plannedChanges: 0 }
@@ -64,7 +67,7 @@ export class PlannedChanges {
       await sleep(clock, dice.between(POLL_MS, 8000))
       while (cluster.isPlanned && !cluster.isWhole()) await sleep(clock, POLL_MS)
       if (this.#isStopping) return
-      await application.hurry(dice.pick([0, 200, 200, 600]))
+      await application.hurry(dice.pick(AT_A_CHANGE))
       await this.#change().catch(error => {
         if (!isFailure(error)) throw error
       })
@@ -78,6 +81,7 @@ export class PlannedChanges {
     const choice = dice.below(10)
     // A run with faults has its own restarts.
     if (choice < 4 && cluster.isPlanned) {
+      if (dice.isOneIn(2)) await this.#o.application.hurry(THROUGH_A_STOP)
       const [nodeId, downMs] = [dice.pick(this.#brokers), dice.pick(DOWN_MS)]
       this.#note(`a stop of broker ${nodeId} for ${downMs} ms`)
       cluster.restart(nodeId, downMs)

@@ -1,0 +1,62 @@
+// Tests that the checker of a kafkajs application finds each violation, and excuses what kafkajs does under faults.
+import { test } from 'tap'
+import { ApplicationHistory, type Logs } from '../../../clients/simulate/checkers/application.ts'
+import { violationOf } from '../../../clients/simulate/world/violation.ts'
+
+const logsOf = (...values: string[]): Logs => new Map([['p', new Map(values.entries())]])
+
+/** The violated invariant through planned changes, and the one under faults. */
+function verdictsOf(play: (history: ApplicationHistory) => void): string[] {
+  return [true, false].map(isPlanned => {
+    try {
+      play(new ApplicationHistory(isPlanned))
+      return 'ok'
+    } catch (error) {
+      return violationOf(error).invariant
+    }
+  })
+}
+
+test('a resolved send must be stored whole, at its offset, and once if it is idempotent', async t => {
+  const sent = (isIdempotent: boolean, logs: Logs) =>
+    verdictsOf(history => {
+      history.resolved({ values: ['a', 'b'], isIdempotent, batches: [{ partition: 'p', offset: 0 }] })
+      history.checkSends(logs)
+    })
+  t.strictSame(sent(false, logsOf('a', 'b', 'b')), ['ok', 'ok'])
+  t.strictSame(sent(true, logsOf('a', 'b', 'b')), ['send-whole', 'ok'])
+  t.strictSame(sent(false, logsOf('a')), ['send-whole', 'ok'])
+  t.strictSame(sent(false, logsOf('x', 'a', 'b')), ['acked-is-committed', 'acked-is-committed'])
+})
+
+test('a group must read what the log has, without a gap after its first commit', async t => {
+  const read = (offset: number, value: string) =>
+    verdictsOf(history => {
+      history.committed('p', 1)
+      history.handled('p', offset, value)
+      history.checkReads(logsOf('a', 'b', 'c'))
+    })
+  t.strictSame(read(1, 'b'), ['ok', 'ok'])
+  t.strictSame(read(1, 'x'), ['reads-committed', 'reads-committed'])
+  t.strictSame(read(2, 'c'), ['nothing-skipped', 'nothing-skipped'])
+  const history = new ApplicationHistory(true)
+  history.handled('p', 0, 'a')
+  t.equal(history.unread(logsOf('a')), null)
+  t.match(history.unread(logsOf('a', 'b')), /offset 1 of p/)
+})
+
+test('through planned changes a member joins only for a reason, keeps its id, and does not crash', async t => {
+  const joined = (memberId: string, ms: number) =>
+    verdictsOf(history => {
+      history.joined('first', 'id', 0)
+      history.allowJoinsUntil(10)
+      history.joined('first', memberId, ms)
+    })
+  t.strictSame(joined('id', 10), ['ok', 'ok'])
+  t.strictSame(joined('id', 11), ['group-stays', 'ok'])
+  t.strictSame(joined('other', 10), ['members-sent-on', 'ok'])
+  t.strictSame(
+    verdictsOf(history => history.crashed('first', 'refused')),
+    ['members-sent-on', 'ok']
+  )
+})

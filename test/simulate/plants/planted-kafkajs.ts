@@ -1,0 +1,64 @@
+// Each of these bugs undoes one thing that the broker does for kafkajs. Like the bugs in planted.ts, they are injected
+// into the compiled program to test the simulator. Planned changes alone must find them.
+import { one, type Plant } from './planted.ts'
+
+const OWN = 'broker/kafkajs'
+const DEPARTURE = `${OWN}/stop/departure.js`
+const GROUPS = 'broker/groups/kafkajs-groups.js'
+const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.js`, 'client.canForwardTo(each.leader)', 'false')
+
+const BUGS: readonly Plant[] = [
+  {
+    name: 'kafkajs: a former leader refuses writes',
+    expected: ['send-whole'],
+    changes: one(`${OWN}/forwarding/write-rules.js`, 'return MOVE_MS', 'return 0')
+  },
+  {
+    // Without the first change, the forwarding of fetches would hide the second.
+    name: 'kafkajs: a former leader refuses fetches',
+    expected: ['group-stays'],
+    changes: [...WITHOUT_FORWARDED_FETCH, ...one('broker/fetch/read.js', 'isKafkajs || isInRack', 'isInRack')]
+  },
+  {
+    name: 'kafkajs: a broker that has lost its replica refuses fetches',
+    expected: ['group-stays'],
+    changes: WITHOUT_FORWARDED_FETCH
+  },
+  {
+    name: 'kafkajs: a stopping broker closes the connections of producers at once',
+    expected: ['send-whole'],
+    changes: one(DEPARTURE, 'await this.#sendProducersOn()', 'void 0')
+  },
+  {
+    name: 'kafkajs: a stopping broker does not store the write that it refuses',
+    expected: ['send-whole'],
+    changes: one(`${OWN}/stop/last-write.js`, 'await writesElsewhere(write)', 'false')
+  },
+  {
+    name: 'kafkajs: the repeat of a refused write is stored again',
+    expected: ['send-whole'],
+    changes: one(`${OWN}/stop/repeats.js`, '!expected?.size', 'true')
+  },
+  {
+    name: 'kafkajs: a stopping coordinator leaves its members behind',
+    expected: ['members-sent-on'],
+    changes: one(DEPARTURE, 'await this.#sendConsumersOn()', 'void 0')
+  },
+  {
+    name: 'kafkajs: added partitions cause no rebalance',
+    expected: ['nothing-skipped'],
+    changes: one('broker/groups/coordinator.js', 'shard.kafkajs.beforeHeartbeat(request.groupId)', 'void 0')
+  },
+  {
+    name: 'kafkajs: a group begins added partitions at their end',
+    expected: ['nothing-skipped'],
+    changes: one(GROUPS, 'this.#added.has(group)', 'false')
+  },
+  {
+    name: 'kafkajs: the start of a partition without a commit is forgotten',
+    expected: ['nothing-skipped'],
+    changes: one(GROUPS, 'this.#store(groupId, starts)', 'void 0')
+  }
+]
+
+export const KAFKAJS_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, clients: ['kafkajs'], kinds: [] }))
