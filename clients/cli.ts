@@ -225,7 +225,7 @@ program
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',
-    'a comma-separated list of basic, transactions, consumer, streams, share, schemas and kafkajs; all leaves out kafkajs',
+    'a comma-separated list of basic, transactions, consumer, streams, share and schemas, or all of these; also kafkajs or moldau/kafkajs',
     'all'
   )
   .option('--every <SECONDS>', 'average simulated seconds between two faults', '20')

@@ -3,6 +3,7 @@
 // the violation occurs again.
 import { MoldauError } from '../../protocol/failure.ts'
 import { explain } from './explanation.ts'
+import { LIBRARIES } from './models/kafkajs/application.ts'
 import { RunProgress } from './progress.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { CLIENT_KINDS, type ClientKind } from './workloads/run-settings.ts'
@@ -135,6 +136,8 @@ function clientsFrom(text: string): readonly ClientKind[] {
   if (names.includes('transactions') && !names.includes('basic')) {
     throw refused('--clients transactions also needs basic, whose producers write the input')
   }
+  if (LIBRARIES.every(each => names.includes(each)))
+    throw refused(`--clients takes only one of ${LIBRARIES.join(' and ')}`)
   return names
 }
 

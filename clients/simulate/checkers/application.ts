@@ -1,5 +1,5 @@
 // Compares what a kafkajs application was told with the final logs. Through planned changes it must lose and skip
-// nothing. Under faults kafkajs does both by itself, so only the single responses of the brokers are checked.
+// nothing. Under faults that holds only for moldau/kafkajs; for kafkajs the single responses of the brokers are checked.
 import type { Offset } from '../../../protocol/types.ts'
 import { demand } from '../world/violation.ts'
 
@@ -7,6 +7,9 @@ import { demand } from '../world/violation.ts'
 export type Logs = ReadonlyMap<string, ReadonlyMap<Offset, string>>
 
 export interface ResolvedSend {
+  readonly service: string
+  /** Counts the calls. */
+  readonly number: number
   readonly values: readonly string[]
   readonly isIdempotent: boolean
   /** Where the brokers said that its batches begin. */
@@ -20,24 +23,26 @@ export const REBALANCE_MS = 15_000
 export class ApplicationHistory {
   /** What the administrator did last, for the messages. */
   lastChange = 'the start'
+  readonly isLossless: boolean
   readonly #isPlanned: boolean
+  readonly #isMended: boolean
   readonly #sends: (ResolvedSend & { readonly after: string })[] = []
   readonly #handled = new Map<string, Map<Offset, string>>()
   readonly #firstCommits = new Map<string, Offset>()
   readonly #memberIds = new Map<string, string>()
+  /** Members that have not joined since the coordinator moved. The former one may serve them for any time. */
+  #mayFollow = new Set<string>()
   #rebalanceUntilMs = Number.POSITIVE_INFINITY
   #isClosed = false
 
-  /** `isPlanned` is true in a run without faults. */
-  constructor(isPlanned: boolean) {
+  /** `isPlanned` is true in a run without faults, and `isMended` for moldau/kafkajs. */
+  constructor({ isPlanned, isMended }: { isPlanned: boolean; isMended: boolean }) {
     this.#isPlanned = isPlanned
+    this.#isMended = isMended
+    this.isLossless = isPlanned || isMended
   }
 
-  get members(): number {
-    return this.#memberIds.size
-  }
-
-  /** Called before the logs are read in a run with faults, whose clients may never come to rest. */
+  /** Called before the logs are read if the clients may never come to rest. */
   close(): void {
     this.#isClosed = true
   }
@@ -63,12 +68,18 @@ export class ApplicationHistory {
     this.#rebalanceUntilMs = ms
   }
 
+  coordinatorMoved(nowMs: number): void {
+    this.#mayFollow = new Set(this.#memberIds.keys())
+    this.allowJoinsUntil(nowMs + REBALANCE_MS)
+  }
+
   joined(member: string, memberId: string, nowMs: number): void {
     const before = this.#memberIds.get(member) ?? memberId
     this.#memberIds.set(member, memberId)
     if (!this.#isPlanned) return
     demand(before === memberId, 'members-sent-on', () => `${member} lost its member id after ${this.lastChange}`)
-    demand(nowMs <= this.#rebalanceUntilMs, 'group-stays', () => `${member} joined again after ${this.lastChange}`)
+    const hasReason = this.#mayFollow.delete(member) || nowMs <= this.#rebalanceUntilMs
+    demand(hasReason, 'group-stays', () => `${member} joined again after ${this.lastChange}`)
   }
 
   crashed(member: string, reason: string): void {
@@ -79,16 +90,30 @@ export class ApplicationHistory {
     const copies = new Map<string, number>()
     for (const log of logs.values()) for (const value of log.values()) copies.set(value, (copies.get(value) ?? 0) + 1)
     for (const { values, isIdempotent, batches, after } of this.#sends) {
-      for (const value of this.#isPlanned ? values : []) {
+      for (const value of this.isLossless ? values : []) {
         const count = copies.get(value) ?? 0
         const isRight = isIdempotent ? count === 1 : count > 0
         demand(isRight, 'send-whole', () => `${value} was confirmed after ${after}, and is stored ${count} times`)
       }
       // After an error kafkajs uses a sequence again for other records, and gets the offset of the first ones.
-      for (const { partition, offset } of isIdempotent && !this.#isPlanned ? [] : batches) {
+      for (const { partition, offset } of isIdempotent && !this.isLossless ? [] : batches) {
         const found = logs.get(partition)?.get(offset) ?? 'nothing'
         const text = () => `${partition}: the send of ${values[0]} got offset ${offset}, where the log has ${found}`
         demand(values.includes(found), 'acked-is-committed', text)
+      }
+    }
+    if (this.#isMended) this.#checkOrder()
+  }
+
+  #checkOrder(): void {
+    const newest = new Map<string, Offset>()
+    const inOrder = this.#sends.filter(each => each.isIdempotent).sort((one, other) => one.number - other.number)
+    for (const { service, values, batches } of inOrder) {
+      for (const { partition, offset } of batches) {
+        const key = `${service} ${partition}`
+        const text = () => `${partition}: the send of ${values[0]} has overtaken an earlier one`
+        demand(offset > (newest.get(key) ?? -1), 'send-order', text)
+        newest.set(key, offset)
       }
     }
   }

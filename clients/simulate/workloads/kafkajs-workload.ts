@@ -1,22 +1,23 @@
 // An application with the real kafkajs, and an administrator who makes planned changes meanwhile. At the end the
 // application's topics are read back.
 import type { Offset } from '../../../protocol/types.ts'
-import { ApplicationHistory, type Logs, REBALANCE_MS } from '../checkers/application.ts'
+import { ApplicationHistory, type Logs } from '../checkers/application.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
 import { committedBatchesOf, fetchCommitted } from '../models/committed-reader.ts'
-import { Application, GROUP, MEMBERS } from '../models/kafkajs/application.ts'
+import { Application, GROUP, type Library } from '../models/kafkajs/application.ts'
 import { PlannedChanges, type PlannedChangesOptions } from '../models/kafkajs/planned-changes.ts'
 import { sleep } from '../world/courier.ts'
 import type { Statistics } from '../world/statistics.ts'
 
 export interface KafkajsWorkloadOptions extends Omit<PlannedChangesOptions, 'application' | 'history'> {
+  readonly library: Library
   readonly rest: number
   readonly isCoordinator: (groupId: string, nodeId: number) => boolean
   readonly onFailed: (error: unknown) => void
 }
 
 const POLL_MS = 100
-/** The time in which brokers learn of new topics, and members that have joined find the ends of the logs. */
+/** The time in which brokers learn of new topics. */
 const READY_MS = 1000
 
 export class KafkajsWorkload {
@@ -29,7 +30,10 @@ export class KafkajsWorkload {
 
   constructor(options: KafkajsWorkloadOptions) {
     this.#o = options
-    const history = new ApplicationHistory(options.cluster.isPlanned)
+    const history = new ApplicationHistory({
+      isPlanned: options.cluster.isPlanned,
+      isMended: options.library !== 'kafkajs'
+    })
     this.#history = history
     this.#application = new Application({ ...options, room: options.courier.room, history })
     this.#changes = new PlannedChanges({ ...options, application: this.#application, history })
@@ -37,19 +41,17 @@ export class KafkajsWorkload {
   }
 
   async run(): Promise<void> {
-    const { courier, cluster, onFailed } = this.#o
+    const { courier, onFailed } = this.#o
     const { clock } = courier.room
     await this.#changes.createTopics()
     await sleep(clock, READY_MS)
     this.#application.consume()
-    while (cluster.isPlanned && this.#history.members < MEMBERS.length) await sleep(clock, POLL_MS)
-    await sleep(clock, READY_MS)
-    this.lookAtCoordinator()
+    while (this.#history.isLossless && !this.#application.isReading) await sleep(clock, POLL_MS)
     this.#history.allowJoinsUntil(clock.monotonicMs())
     const producing = this.#application.produce().catch(onFailed)
     await this.#changes.run()
     this.#application.stop()
-    if (cluster.isPlanned) await producing
+    if (this.#history.isLossless) await Promise.all([producing, ...this.#changes.sends])
   }
 
   stop(): void {
@@ -59,21 +61,18 @@ export class KafkajsWorkload {
   /** Called after each event. kafkajs finds a new coordinator only by joining again. */
   lookAtCoordinator(): void {
     const { courier, isCoordinator } = this.#o
-    if (
-      this.#coordinator === undefined ? this.#history.members < MEMBERS.length : isCoordinator(GROUP, this.#coordinator)
-    )
-      return
+    if (this.#coordinator === undefined ? !this.#application.isReading : isCoordinator(GROUP, this.#coordinator)) return
+    if (this.#coordinator !== undefined) this.#history.coordinatorMoved(courier.room.clock.monotonicMs())
     this.#coordinator = [...courier.room.bootstrap.keys()].find(nodeId => isCoordinator(GROUP, nodeId))
-    this.#history.allowJoinsUntil(courier.room.clock.monotonicMs() + REBALANCE_MS)
   }
 
   async verify(): Promise<void> {
-    const { courier, cluster } = this.#o
+    const { courier } = this.#o
     const history = this.#history
-    if (!cluster.isPlanned) history.close()
+    if (!history.isLossless) history.close()
     const logs = await this.#readLogs()
     history.checkSends(logs)
-    if (cluster.isPlanned) await demandSoon(courier.room.clock, 'nothing-skipped', () => history.unread(logs))
+    if (history.isLossless) await demandSoon(courier.room.clock, 'nothing-skipped', () => history.unread(logs))
     history.checkReads(logs)
   }
 

@@ -1,6 +1,7 @@
 // The kinds of clients in a simulated run, and the settings of its brokers.
 
 import { DISK_RESERVE_BYTES } from '../faults/world-arena.ts'
+import { LIBRARIES } from '../models/kafkajs/application.ts'
 import { QUEUE_SETTINGS } from '../models/queue/jobs.ts'
 import { type FaultKind, kindsWith, LEAST_FOR_LOSS, LOSES_A_COPY, NEEDS_COPIES } from '../world/fault-kinds.ts'
 import type { Layout } from '../world/layout.ts'
@@ -11,7 +12,7 @@ import { GROUP_SETTINGS } from './group-workload.ts'
  *  'schemas' are clients of the schema registry. */
 export const USUAL_CLIENTS = ['basic', 'transactions', 'consumer', 'streams', 'share', 'schemas'] as const
 /** kafkajs runs only where it is named, because it brings restarts of its own into a run without faults. */
-export const CLIENT_KINDS = [...USUAL_CLIENTS, 'kafkajs'] as const
+export const CLIENT_KINDS = [...USUAL_CLIENTS, ...LIBRARIES] as const
 export type ClientKind = (typeof CLIENT_KINDS)[number]
 
 /** The largest difference between the wall clock of a broker and the simulated time, except during a clock-jump

@@ -24,6 +24,7 @@ import { Auditor } from '../models/auditor.ts'
 import { Group } from '../models/group.ts'
 import type { GroupId } from '../models/groups/changing-group.ts'
 import { IdleClient } from '../models/idle-client.ts'
+import { LIBRARIES } from '../models/kafkajs/application.ts'
 import type { ClusterControl } from '../models/kafkajs/planned-changes.ts'
 import { KEYED_TOPIC, KeyedWriter } from '../models/keyed-writer.ts'
 import { Load } from '../models/load.ts'
@@ -208,8 +209,10 @@ export class Workload {
   }
 
   beginKafkajs(cluster: ClusterControl, onFailed: (error: unknown) => void): void {
-    if (!this.#clients.includes('kafkajs')) return
+    const library = LIBRARIES.find(each => this.#clients.includes(each))
+    if (library === undefined) return
     this.kafkajs = new KafkajsWorkload({
+      library,
       courier: this.#courier('kafkajs'),
       dice: this.#dice.of('kafkajs'),
       cluster,

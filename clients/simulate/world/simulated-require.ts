@@ -11,13 +11,13 @@ interface Timer {
 }
 
 /** kafkajs looks for timed-out requests every 100 ms on each connection, which would be most events of a run. */
-const SHORTEST_INTERVAL_MS = 2000
+const TIMEOUT_CHECK = { askedMs: 100, usedMs: 2000 }
 const RANDOM_STEPS = 2 ** 32
 const compiled = new Map<string, ReturnType<typeof compileFunction>>()
 
 export function simulatedRequire(name: string, machine: Pick<Room, 'clock' | 'random'>): unknown {
   const globals = globalsOf(machine)
-  const parameters = ['module', 'exports', 'require', ...Object.keys(globals)]
+  const parameters = ['module', 'exports', 'require', '__filename', ...Object.keys(globals)]
   const modules = new Map<string, { exports: unknown }>()
   const requireFrom = (parent: string) => (specifier: string) => {
     const real = createRequire(parent)
@@ -29,7 +29,7 @@ export function simulatedRequire(name: string, machine: Pick<Room, 'clock' | 'ra
     modules.set(file, loading)
     const body = compiled.get(file) ?? compileFunction(readFileSync(file, 'utf8'), parameters, { filename: file })
     compiled.set(file, body)
-    body(loading, loading.exports, remembering(requireFrom(file)), ...Object.values(globals))
+    body(loading, loading.exports, remembering(requireFrom(file)), file, ...Object.values(globals))
     return loading.exports
   }
   return requireFrom(import.meta.url)(name)
@@ -48,7 +48,7 @@ function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<st
     setTimeout: (run: () => void, ms = 0) => (ms < 0 ? null : clock.after(ms, run)),
     setInterval: (run: () => void, ms: number): Timer => {
       const next = (): Timer =>
-        clock.after(Math.max(ms, SHORTEST_INTERVAL_MS), () => {
+        clock.after(ms === TIMEOUT_CHECK.askedMs ? TIMEOUT_CHECK.usedMs : ms, () => {
           timer = next()
           run()
         })
@@ -58,8 +58,9 @@ function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<st
     clearTimeout: cancel,
     clearInterval: cancel,
     Date: Object.assign(class extends Date {}, { now: () => clock.nowMs() }),
+    performance: { now: () => clock.monotonicMs() },
     Math: Object.create(Math, { random: { value: () => random.below(RANDOM_STEPS) / RANDOM_STEPS } }),
     // NODE_ENV=test would change how kafkajs retries.
-    process: { env: {} }
+    process: { env: {}, arch: process.arch, platform: process.platform }
   }
 }

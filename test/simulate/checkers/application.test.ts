@@ -9,7 +9,7 @@ const logsOf = (...values: string[]): Logs => new Map([['p', new Map(values.entr
 function verdictsOf(play: (history: ApplicationHistory) => void): string[] {
   return [true, false].map(isPlanned => {
     try {
-      play(new ApplicationHistory(isPlanned))
+      play(new ApplicationHistory({ isPlanned, isMended: false }))
       return 'ok'
     } catch (error) {
       return violationOf(error).invariant
@@ -20,13 +20,29 @@ function verdictsOf(play: (history: ApplicationHistory) => void): string[] {
 test('a resolved send must be stored whole, at its offset, and once if it is idempotent', async t => {
   const sent = (isIdempotent: boolean, logs: Logs) =>
     verdictsOf(history => {
-      history.resolved({ values: ['a', 'b'], isIdempotent, batches: [{ partition: 'p', offset: 0 }] })
+      history.resolved({
+        service: 's',
+        number: 0,
+        values: ['a', 'b'],
+        isIdempotent,
+        batches: [{ partition: 'p', offset: 0 }]
+      })
       history.checkSends(logs)
     })
   t.strictSame(sent(false, logsOf('a', 'b', 'b')), ['ok', 'ok'])
   t.strictSame(sent(true, logsOf('a', 'b', 'b')), ['send-whole', 'ok'])
   t.strictSame(sent(false, logsOf('a')), ['send-whole', 'ok'])
   t.strictSame(sent(false, logsOf('x', 'a', 'b')), ['acked-is-committed', 'acked-is-committed'])
+})
+
+test('moldau/kafkajs must store its sends and keep their order, also under faults', async t => {
+  const history = new ApplicationHistory({ isPlanned: false, isMended: true })
+  for (const [number, value] of ['a', 'b'].entries()) {
+    const batches = [{ partition: 'p', offset: 1 - number }]
+    history.resolved({ service: 's', number, values: [value], isIdempotent: true, batches })
+  }
+  t.throws(() => history.checkSends(logsOf('b')), /send-whole/)
+  t.throws(() => history.checkSends(logsOf('b', 'a')), /send-order/)
 })
 
 test('a group must read what the log has, without a gap after its first commit', async t => {
@@ -39,7 +55,7 @@ test('a group must read what the log has, without a gap after its first commit',
   t.strictSame(read(1, 'b'), ['ok', 'ok'])
   t.strictSame(read(1, 'x'), ['reads-committed', 'reads-committed'])
   t.strictSame(read(2, 'c'), ['nothing-skipped', 'nothing-skipped'])
-  const history = new ApplicationHistory(true)
+  const history = new ApplicationHistory({ isPlanned: true, isMended: false })
   history.handled('p', 0, 'a')
   t.equal(history.unread(logsOf('a')), null)
   t.match(history.unread(logsOf('a', 'b')), /offset 1 of p/)

@@ -6,11 +6,14 @@ import type { ApplicationHistory } from '../../checkers/application.ts'
 import { type Room, sleep } from '../../world/courier.ts'
 import { simulatedRequire } from '../../world/simulated-require.ts'
 
+export const LIBRARIES = ['kafkajs', 'moldau/kafkajs'] as const
+export type Library = (typeof LIBRARIES)[number]
+
 export const ORDERS = 'kafkajs-orders'
 /** Gets a record so rarely that most of its partitions have no commit. */
 export const QUIET = 'kafkajs-quiet'
 export const GROUP = 'kafkajs-group'
-export const MEMBERS = ['first', 'second']
+const MEMBERS = ['first', 'second']
 
 interface Service {
   readonly name: string
@@ -38,6 +41,7 @@ const MOST_RECORDS = 6
 const NAP_MS = 100
 
 export interface ApplicationOptions {
+  readonly library: Library
   readonly room: Room
   readonly history: ApplicationHistory
   /** The pauses are multiplied by this number. */
@@ -49,13 +53,19 @@ export class Application {
   readonly counts = { kafkajsSends: 0, kafkajsFailedSends: 0 }
   readonly #o: ApplicationOptions
   readonly #library: typeof KafkaJs
+  readonly #fetching = new Set<string>()
   #sends = 0
   #hurry = { untilMs: 0, speed: 1 }
   #isStopping = false
 
   constructor(options: ApplicationOptions) {
     this.#o = options
-    this.#library = simulatedRequire('kafkajs', options.room) as typeof KafkaJs
+    this.#library = simulatedRequire(options.library, options.room) as typeof KafkaJs
+  }
+
+  /** True when the members know where they begin. Until then the group skips what is sent. */
+  get isReading(): boolean {
+    return this.#fetching.size === MEMBERS.length
   }
 
   /** The members read until the run ends. */
@@ -155,7 +165,7 @@ export class Application {
     const batches = told
       .filter(Boolean)
       .map(each => ({ partition: `${each.topicName}-${each.partition}`, offset: Number(each.baseOffset) }))
-    history.resolved({ values, isIdempotent, batches })
+    history.resolved({ service, number, values, isIdempotent, batches })
     return true
   }
 
@@ -176,7 +186,8 @@ export class Application {
     const { history, room, onFailed } = this.#o
     // kafkajs would swallow a violation that a listener throws.
     const checked = (check: () => void) => Promise.resolve().then(check).catch(onFailed)
-    const { GROUP_JOIN, CRASH, COMMIT_OFFSETS } = consumer.events
+    const { GROUP_JOIN, CRASH, COMMIT_OFFSETS, FETCH } = consumer.events
+    consumer.on(FETCH, () => this.#fetching.add(member))
     consumer.on(GROUP_JOIN, ({ payload }) =>
       checked(() => history.joined(member, payload.memberId, room.clock.monotonicMs()))
     )

@@ -42,6 +42,7 @@ export class PlannedChanges {
     [ORDERS, 4],
     [QUIET, 8]
   ])
+  readonly sends: Promise<void>[] = []
   readonly #o: PlannedChangesOptions
   readonly #brokers: readonly BrokerId[]
   #quietSends = 0
@@ -140,6 +141,7 @@ export class PlannedChanges {
   /** Under faults a send can take minutes. */
   async #sendOnce(topic: string, partition: number): Promise<void> {
     const sent = this.#o.application.sendOnce(topic, partition)
+    this.sends.push(sent)
     if (this.#o.cluster.isPlanned) await sent
   }
 
