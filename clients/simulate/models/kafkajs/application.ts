@@ -26,8 +26,8 @@ interface Service {
 
 const SERVICES: readonly Service[] = [
   { name: 'plain', config: {}, atOnce: 3, longestPauseMs: 5000 },
-  { name: 'plain-stream', config: {}, atOnce: 1, longestPauseMs: 2500, neverWaits: true },
-  { name: 'idempotent-stream', config: { idempotent: true }, atOnce: 1, longestPauseMs: 2500, neverWaits: true },
+  { name: 'plain-stream', config: {}, atOnce: 1, longestPauseMs: 1500, neverWaits: true },
+  { name: 'idempotent-stream', config: { idempotent: true }, atOnce: 1, longestPauseMs: 1500, neverWaits: true },
   { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
   { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 5000 },
   {

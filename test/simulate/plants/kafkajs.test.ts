@@ -1,0 +1,45 @@
+// Tests simulated clusters with the real kafkajs and moldau/kafkajs. The simulator must also find bugs of
+// planted-kafkajs.ts.
+import { test } from 'tap'
+import { optionsFrom } from '../../../clients/simulate/command.ts'
+import { simulate } from '../../../clients/simulate/run.ts'
+import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
+import { longOnly } from '../../form.ts'
+import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
+import { plant, search, verdictOf } from './plants.ts'
+
+const PLANNED = { seed: 1, ms: 10_000, brokers: 3, kinds: [], clients: ['kafkajs'] } as const
+
+test('kafkajs loses and skips nothing through planned changes, and a seed determines its run', async t => {
+  const [one, other] = [await simulate(PLANNED), await simulate(PLANNED)]
+  t.equal(one.violation?.message, undefined)
+  t.equal(one.traceHash, other.traceHash)
+  t.ok(one.statistics.kafkajsSends > 0 && one.statistics.plannedChanges > 0)
+})
+
+test('moldau/kafkajs loses and skips nothing when brokers die, hang and vanish', longOnly, async t => {
+  const faults = (['kill', 'pause', 'power-loss'] as const).map(
+    (kind, node): Fault => ({ atMs: 4000 + 9000 * node, kind, node, other: 3, ms: 8000, dice: 1 })
+  )
+  const { violation, statistics } = await simulate({ ...PLANNED, ms: 30_000, faults, clients: ['moldau/kafkajs'] })
+  t.equal(violation?.message, undefined)
+  t.ok(statistics.kafkajsSends > 0)
+})
+
+test('a run takes only one of the two packages', async t => {
+  const texts = { seed: '1', runs: '1', hours: '1', brokers: '3', faults: 'all', every: '1', rest: '1', shrink: '0' }
+  t.throws(() => optionsFrom({ ...texts, clients: 'kafkajs,moldau/kafkajs' }), /only one of/)
+})
+
+/** These seeds find the bugs. If a code change alters the events, the search goes on with the next. */
+const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 1, 'leaves its members': 1 }
+
+for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
+  const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes(words))!
+  test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
+    const tree = t.testdir()
+    plant(planted, tree)
+    const { holds, line } = verdictOf(planted, await search(planted, tree, { firstSeed, seeds: 60, ms: 18_000 }))
+    t.ok(holds, line)
+  })
+}
