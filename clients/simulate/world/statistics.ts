@@ -164,6 +164,7 @@ export function inOneLine(s: Statistics): string {
     return `${head}${s.transactions} transactions, ${s.mirrorRemedies} stopped partitions mended`
   return (
     head +
+    (s.kafkajsSends > 0 ? `${s.kafkajsSends} sends of kafkajs, ` : '') +
     `${percent(s.underLoadMs, s.simulatedMs)} under load, ${s.elections} elections, ${s.quorumEpochs} quorum epochs, ` +
     `${s.generations} generations, ${s.operations} operations, ${s.snapshotsWritten} snapshots written and ${s.snapshotsFetched} fetched, ` +
     `${s.transactions} transactions, ${s.assignments} assignments, ${s.deliveries} deliveries, ` +

@@ -42,7 +42,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
     expected: ['members-sent-on'],
-    changes: one(DEPARTURE, 'await this.#sendConsumersOn()', 'void 0')
+    changes: one(DEPARTURE, 'this.#sendConsumersOn()', 'void 0')
   },
   {
     name: 'kafkajs: added partitions cause no rebalance',

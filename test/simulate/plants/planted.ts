@@ -170,8 +170,8 @@ export const PLANTS: readonly Plant[] = [
     expected: ['acked-is-committed'],
     changes: one(
       'broker/handlers/records/produce.js',
-      'if (acks === 0)\n        return response;\n    const awaited',
-      "if (acks === 0 || result.kind === 'duplicate')\n        return response;\n    const awaited"
+      'const awaited = pending.acksOf(',
+      "if (result.kind === 'duplicate') return response;\n    const awaited = pending.acksOf("
     )
   },
   {
