@@ -26,7 +26,6 @@ interface Seen {
   readonly place: Place
   readonly bounds: Bounds
   sighting: Sighting
-  isAdvancing: boolean
 }
 
 /** Asks for the first record of an application from `from` on and below `end`. */
@@ -78,14 +77,13 @@ export class Examination {
     for (const place of this.places) {
       const bounds = boundsOf(place)
       if (bounds === null) continue
-      const seen = { place, bounds, sighting: this.#sight(place, bounds), isAdvancing: false }
+      const seen = { place, bounds, sighting: this.#sight(place, bounds) }
       this.#seen.push(seen)
       const { emptyUntil, next, seenAtMs, notBeforeMs: sinceMs } = seen.sighting
       const from = Math.max(emptyUntil, bounds.start)
       const isFresh = seenAtMs === this.#nowMs && this.#nowMs - place.committedAtMs < ADVANCING_MS
       if (next !== null || from >= bounds.end) continue
-      seen.isAdvancing = isFresh && place.owner !== undefined && this.#attempts(place).length === 0
-      if (seen.isAdvancing) continue
+      if (isFresh && place.committed >= 0 && place.owner && this.#attempts(place).length === 0) continue
       const found = (result: NextRecord | Offset): void => {
         const [record, until] = typeof result === 'number' ? [null, result] : [result, result.offset]
         seen.sighting = { ...seen.sighting, next: record, emptyUntil: from > emptyUntil ? emptyUntil : until }
@@ -175,14 +173,14 @@ export class Examination {
     }
   }
 
-  #factsOf({ place, bounds, sighting, isAdvancing }: Seen): PartitionFacts {
-    const { topic, partition, owner, committed } = place
+  #factsOf({ place, bounds, sighting }: Seen): PartitionFacts {
+    const { topic, partition, owner, committed, committedAtMs } = place
     const { next, notBeforeMs, seenAtMs, records } = sighting
     const loss = this.#lossIn(place, bounds, sighting)
     const knowsStart =
       place.storedStart !== null ||
       this.#watch.parts.evidence.beginnings.of(this.groupId).get(place.key)?.isExact === true
-    const facts = { topic, partition, ...bounds, isCommitted: committed >= 0, knowsStart, isAdvancing, owner, loss }
+    const facts = { topic, partition, ...bounds, isCommitted: committed >= 0, knowsStart, committedAtMs, owner, loss }
     const offset = Math.max(next?.offset ?? Infinity, bounds.start)
     if (next === null || offset >= bounds.end) return { ...facts, waiting: null, departures: [] }
     // Producers choose timestamps, so one counts only within the time in which the record can have arrived.
@@ -198,9 +196,9 @@ export class Examination {
     const { topic, partition, key, committed } = place
     // The bounds are newer than `committed`, and Kafka Streams deletes records as soon as it has committed them.
     const isCurrent = state.offset(this.groupId, topic, partition)?.offset === committed
-    if (isCurrent && isOvertaken(committed, bounds.start, sighting)) {
-      return { from: committed, start: bounds.start, resumedAt: null }
-    }
+    // A group that commits nothing may have read far beyond its start.
+    const from = this.#committedTopics.has(topic) ? (place.storedStart ?? committed) : committed
+    if (isCurrent && isOvertaken(from, bounds.start, sighting)) return { from, start: bounds.start, resumedAt: null }
     const noted = evidence.resets.of(this.groupId).get(key)
     if (noted?.start === null && noted.atMs <= this.#nowMs) this.#watch.settle(this.groupId, place, noted, bounds)
     const reset = evidence.resets.of(this.groupId).get(key)

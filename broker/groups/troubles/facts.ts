@@ -94,8 +94,8 @@ export interface PartitionFacts extends TopicPartition, Bounds {
   readonly isCommitted: boolean
   /** Without a commit: the next member begins where the last one began, and so skips nothing. */
   readonly knowsStart: boolean
-  /** The group has just committed here, and more offsets follow. `waiting` is not looked for then. */
-  readonly isAdvancing: boolean
+  /** 0 if unknown. */
+  readonly committedAtMs: TimestampMs
   /** The member that has the partition and subscribes to its topic. */
   readonly owner: MemberFacts | undefined
   /** Null unless a record is known to wait. `records` is their number when they were first seen. */

@@ -123,23 +123,23 @@ function failingRecord(partitions: readonly PartitionFacts[]): Trouble[] {
 
 /** The partitions whose owner should have committed by now. */
 function overdueIn(group: GroupFacts, nowMs: TimestampMs): ReadonlySet<PartitionFacts> {
-  const loads = new Map<MemberFacts, { workMs: number; quietMs: number }>()
-  for (const { owner, waiting, isAdvancing } of group.partitions) {
-    if (owner === undefined || (waiting === null && !isAdvancing)) continue
-    const { workMs, quietMs } = loads.get(owner) ?? { workMs: 0, quietMs: Infinity }
-    loads.set(owner, {
-      workMs: workMs + Math.min(BATCH_MS, (waiting?.records ?? 0) * RECORD_MS),
-      quietMs: Math.min(quietMs, nowMs - (waiting?.sinceMs ?? nowMs))
-    })
+  const owned = new Map<MemberFacts, PartitionFacts[]>(group.members.map(each => [each, []]))
+  for (const each of group.partitions) if (each.owner) owned.get(each.owner)?.push(each)
+  return new Set([...owned].flatMap(([owner, all]) => overdueAmong(all, patienceWith(owner, group), nowMs)))
+}
+
+/** A member handles one batch after another, so a partition may wait for one turn of each of the others. */
+function overdueAmong(owned: readonly PartitionFacts[], patienceMs: number, nowMs: TimestampMs): PartitionFacts[] {
+  let [workMs, advancedAtMs] = [0, 0]
+  for (const { waiting, committedAtMs } of owned) {
+    workMs += Math.min(BATCH_MS, (waiting?.records ?? 0) * RECORD_MS)
+    // A commit after the wait began has only repeated the offset.
+    advancedAtMs = Math.max(advancedAtMs, Math.min(committedAtMs, waiting?.sinceMs ?? nowMs))
   }
-  const overdue = group.partitions.filter(({ owner, waiting }) => {
-    const load = owner && loads.get(owner)
-    if (!load || waiting === null) return false
-    // A member handles one batch after another, so a partition may wait for all others, as long as these advance.
-    const workMs = load.quietMs >= BATCH_MS ? BATCH_MS : load.workMs
-    return nowMs - waiting.sinceMs >= Math.max(patienceWith(owner, group), workMs)
-  })
-  return new Set(overdue)
+  const turnMs = Math.max(patienceMs, Math.min(BATCH_MS, workMs))
+  const roundMs = Math.max(workMs, turnMs + Math.min(BATCH_MS, (owned.length - 1) * turnMs))
+  const limitMs = nowMs - advancedAtMs >= turnMs ? turnMs : roundMs
+  return owned.filter(({ waiting }) => waiting !== null && nowMs - waiting.sinceMs >= limitMs)
 }
 
 /** The time within which the member has promised to handle a record. In Java, the rebalance timeout is

@@ -7,6 +7,7 @@ import type { Topics } from '../assigned/context.ts'
 import type { AssignedGroup } from '../assigned/group.ts'
 import type { ClassicGroup, Member } from '../classic/group.ts'
 import type { Input } from '../classic/step-context.ts'
+import { isStart, offsetOfStart } from '../start-offsets.ts'
 import { type CommitRequest, isFromOutside } from '../state/offset-requests.ts'
 import type { GroupsState } from '../state/state.ts'
 import { type Evidence, isOvertaken, noteKey, type Reset } from './evidence.ts'
@@ -113,6 +114,8 @@ export class GroupWatch {
         } else if (before && before.offset >= 0 && before.offset !== to) {
           const isFirst = before.commitTimestamp <= changedAtMs(group)
           this.#moved(groupId, { topic, partition, key }, before.offset, to, isFirst)
+        } else if (before && to < 0 && isStart(before)) {
+          this.#moved(groupId, { topic, partition, key }, offsetOfStart(before), to, true)
         }
       }
     }

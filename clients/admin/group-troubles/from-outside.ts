@@ -84,7 +84,7 @@ function verdictOn({ entry, members, committed, topics }: Group, bounds: readonl
         owner,
         isCommitted: from >= 0,
         knowsStart: false,
-        isAdvancing: false,
+        committedAtMs: 0,
         waiting: isLeftOut ? { offset, sinceMs: nowMs, records: end - offset } : null,
         departures: [],
         loss: isOvertaken(from, start) ? { from, start, resumedAt: null } : null

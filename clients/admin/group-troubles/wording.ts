@@ -74,14 +74,14 @@ const WORDS: Record<TroubleKind, (trouble: Trouble, group: string) => Words> = {
   }),
   'deleted-unread': deletedUnread,
   uncommitted: (trouble, group) => ({
-    text: `has committed nothing in ${names(trouble)}, where it lags by ${plural(sum(trouble, 'records'), 'record')}${holder(trouble)}`,
+    text: `has committed nothing and does not advance in ${places(trouble)}, where it lags by ${plural(sum(trouble, 'records'), 'record')}${holder(trouble)}`,
     advice: `check that the handler returns and that its offsets are committed (autoCommit or commitOffsets()), and subscribe with fromBeginning: true (auto.offset.reset=earliest); to store the position of a partition, run ${seekFirst(group, trouble, 0)}`
   })
 }
 
 function holder(trouble: Trouble): string {
   if (trouble.clients.length === 0) return '; a consumer that starts at the end skips them'
-  return `: ${clients(trouble)} does not advance in ${places(trouble)}, for ${ageText(trouble.forMs)} now`
+  return `: ${clients(trouble)} is still a member, but has not moved on for ${ageText(trouble.forMs)}`
 }
 
 function slowHandler(trouble: Trouble): Words {

@@ -99,6 +99,33 @@ test('a member that does not advance is stalled, even if it repeats its commit',
   t.equal(scene.troubles(), '', 'a new coordinator does not know for how long the member has had the partition')
 })
 
+test('a partition may wait for one turn of the others, and no longer', async t => {
+  const scene = await TroubleScene.behind()
+  const found: string[] = []
+  for (const offset of [1, 2, 3]) {
+    scene.write(1, 1)
+    await scene.pass(20)
+    await scene.commitAt(1, offset)
+    found.push(scene.troubles())
+  }
+  t.strictSame(found, ['', '', 'stalled 0@2+3'])
+})
+
+test('a stored start is a position: a stop skips nothing, but a deletion can overtake it', async t => {
+  const scene = await TroubleScene.empty()
+  await scene.join({})
+  scene.coordinator.storeStartOffsets('g', [{ topic: 't', partition: 0, offset: 0 }])
+  await scene.commitAt(1, 0)
+  await scene.leave()
+  scene.write(0, 5)
+  shows(t, scene.verdict(), { troubles: [], uncommitted: [{ records: 5 }] })
+  scene.logStart = 3
+  t.equal(scene.troubles(), 'deleted-unread 0@0+3')
+  await scene.join({})
+  await scene.commitAt(0, LATEST)
+  shows(t, scene.verdict().troubles, [{ partitions: [{ records: 3, skipped: 2 }] }])
+})
+
 test('a large batch gets more time', async t => {
   const scene = await TroubleScene.behind()
   scene.write(0, 1000)
