@@ -22,6 +22,9 @@ interface Sources extends Pick<GroupParts, 'config' | 'clock' | 'metadata' | 'pa
 const SEARCHES_MAX = 128
 const SEARCHES_MS = 1000
 const HERE = -1
+/** A broker examines so many partitions at a time, for all callers together. That limits the memory. */
+const ROUND_PARTITIONS = 20_000
+const lastRounds = new WeakMap<GroupCoordinator, Promise<void>>()
 
 export function linksOf({ metadata, clock, config, security }: Sources): OpenLink {
   return id => linkTo(id, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
@@ -33,11 +36,38 @@ export async function verdictsOf(
   sources: Sources,
   openLink = linksOf(sources)
 ): Promise<Map<string, Verdict>> {
+  const left = new Set(groupIds)
+  const verdicts = new Map<string, Verdict>()
+  const run = () => examineSome(left, verdicts, sources, openLink)
+  while (left.size > 0) {
+    const round = lastRounds.get(sources.groups)?.then(run, run) ?? run()
+    lastRounds.set(sources.groups, round)
+    await round
+  }
+  return verdicts
+}
+
+/** Begins the examinations of one round, and removes their groups from `left`. */
+function* roundOf(left: Set<string>, { groups }: Sources): Generator<Examination> {
+  let partitions = 0
+  for (const groupId of left) {
+    if (partitions >= ROUND_PARTITIONS) return
+    left.delete(groupId)
+    const examination = groups.examine(groupId)
+    partitions += 1 + (examination?.places.length ?? 0)
+    if (examination !== null) yield examination
+  }
+}
+
+async function examineSome(
+  left: Set<string>,
+  verdicts: Map<string, Verdict>,
+  sources: Sources,
+  openLink: OpenLink
+): Promise<void> {
   const examinations: Examination[] = []
   const remote: RemotePartition[] = []
-  await inSlices(systemClock, new Set(groupIds), groupId => {
-    const examination = sources.groups.examine(groupId)
-    if (examination === null) return
+  await inSlices(systemClock, roundOf(left, sources), examination => {
     examinations.push(examination)
     for (const each of examination.places) {
       if (localBounds(each, sources) !== null) continue
@@ -62,9 +92,7 @@ export async function verdictsOf(
     }
   })
   await Promise.all([...byBroker].map(([brokerId, searches]) => searchAt(brokerId, searches, sources, openLink)))
-  const verdicts = new Map<string, Verdict>()
   await inSlices(systemClock, examinations, each => verdicts.set(each.groupId, each.verdict()))
-  return verdicts
 }
 
 function leaderOf({ topic, partition }: TopicPartition, { metadata }: Sources): number {

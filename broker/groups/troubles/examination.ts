@@ -159,7 +159,9 @@ export class Examination {
     const [ownerId, { start }] = [place.owner?.id, bounds]
     const wasWaiting =
       known !== undefined && (known.next !== null || (known.emptyUntil === position && known.start <= position))
-    if (wasWaiting && known.ownerId === ownerId) return { ...known, start }
+    // The members of a classic group do not read while it rebalances.
+    const isPaused = this.#membership.type === 'classic' && this.#membership.stableSinceMs === null
+    if (wasWaiting && !isPaused && known.ownerId === ownerId) return { ...known, start }
     const examinedAtMs = examined.of(this.groupId).get('') ?? 0
     return {
       position,

@@ -42,12 +42,14 @@ export class TroubleScene extends Scene {
     this.#timestamps[partition]!.push(null)
   }
 
+  sendJoin(topics = ['t']) {
+    const protocols = [{ name: this.#assignor, metadata: encodeSubscription(0, { topics }) }]
+    return this.coordinator.joinGroup({ ...JOINING, protocolType: 'consumer', protocols }, CLIENT)
+  }
+
   /** Fills the empty group with new members. */
   async join(...members: { topics?: string[]; owns?: number[] }[]): Promise<void> {
-    const joining = members.map(({ topics = ['t'] }) => {
-      const protocols = [{ name: this.#assignor, metadata: encodeSubscription(0, { topics }) }]
-      return this.coordinator.joinGroup({ ...JOINING, protocolType: 'consumer', protocols }, CLIENT)
-    })
+    const joining = members.map(each => this.sendJoin(each.topics))
     await this.clock.advance(300)
     this.#members = await Promise.all(joining)
     const assignments = members.map(({ owns: partitions = [0, 1] }, index) => ({

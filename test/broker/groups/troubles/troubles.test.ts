@@ -126,6 +126,15 @@ test('a stored start is a position: a stop skips nothing, but a deletion can ove
   shows(t, scene.verdict().troubles, [{ partitions: [{ records: 3, skipped: 2 }] }])
 })
 
+test('nobody is stalled while the group rebalances', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.pass(20)
+  t.equal(scene.troubles(), '')
+  void scene.sendJoin()
+  await scene.pass(20)
+  t.equal(scene.troubles(), '')
+})
+
 test('a large batch gets more time', async t => {
   const scene = await TroubleScene.behind()
   scene.write(0, 1000)
