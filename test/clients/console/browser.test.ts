@@ -153,8 +153,9 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   // has left.
   await member.join()
   await member.leave()
-  await member.join()
-  await member.leave()
+  const successor = await GroupMember.open(remote, 'billing', ['orders'])
+  await successor.join()
+  await successor.leave()
   await page.getByText(/Group billing keeps failing in orders-0 at offset 0/).waitFor()
   await page.getByRole('button', { name: 'Close' }).first().click()
   await page.getByRole('button', { name: 'Delete' }).click()
