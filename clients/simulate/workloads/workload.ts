@@ -68,6 +68,8 @@ const WRITERS = [
   { isIdempotent: false, inFlight: 1 }
 ]
 const MEMBERS = 3
+/** The further away a client is, the more often one of its requests crosses the end of its connection. */
+const KAFKAJS_DISTANCES_MS = [0, 3, 15, 30]
 
 interface Model {
   run(): Promise<void>
@@ -211,9 +213,16 @@ export class Workload {
   beginKafkajs(cluster: ClusterControl, onFailed: (error: unknown) => void): void {
     const library = LIBRARIES.find(each => this.#clients.includes(each))
     if (library === undefined) return
+    const courier = this.#courier('kafkajs')
+    const { brokers, network } = this.#world
+    const [own, ms] = [this.hosts.at(-1)!, this.#dice.of('distance').pick(KAFKAJS_DISTANCES_MS)]
+    for (const { host } of brokers) {
+      network.delay(own, host, ms)
+      network.delay(host, own, ms)
+    }
     this.kafkajs = new KafkajsWorkload({
       library,
-      courier: this.#courier('kafkajs'),
+      courier,
       dice: this.#dice.of('kafkajs'),
       cluster,
       replicationFactor: this.#world.layout.replicationFactor,

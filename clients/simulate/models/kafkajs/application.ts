@@ -20,14 +20,14 @@ interface Service {
   readonly config: KafkaJs.ProducerConfig
   readonly atOnce: number
   readonly longestPauseMs: number
-  /** Sends on while earlier sends are open, as a web server does. Each such service is in a third of the runs. */
+  /** Sends on while earlier sends are open, as a web server does. Each such service is in half of the runs. */
   readonly neverWaits?: boolean
 }
 
 const SERVICES: readonly Service[] = [
   { name: 'plain', config: {}, atOnce: 3, longestPauseMs: 5000 },
-  { name: 'plain-stream', config: {}, atOnce: 1, longestPauseMs: 1500, neverWaits: true },
-  { name: 'idempotent-stream', config: { idempotent: true }, atOnce: 1, longestPauseMs: 1500, neverWaits: true },
+  { name: 'plain-stream', config: {}, atOnce: 1, longestPauseMs: 1200, neverWaits: true },
+  { name: 'idempotent-stream', config: { idempotent: true }, atOnce: 1, longestPauseMs: 1200, neverWaits: true },
   { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
   { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 5000 },
   {
@@ -75,7 +75,7 @@ export class Application {
 
   /** Resolves after `stop`, when the last send has ended. */
   async produce(): Promise<void> {
-    const services = SERVICES.filter(each => !each.neverWaits || this.#o.room.random.below(3) === 0)
+    const services = SERVICES.filter(each => !each.neverWaits || this.#o.room.random.below(2) === 0)
     await Promise.all(services.map(service => this.#keepSending(service)))
   }
 

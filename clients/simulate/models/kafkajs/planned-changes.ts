@@ -33,7 +33,7 @@ const POLL_MS = 100
 const DOWN_MS = [0, 1000, 4000, 20_000]
 /** The services send more often around a change, so that requests are in flight at its decisive moments. */
 const AT_A_CHANGE = [0, 50, 50, 300].map(ms => ({ ms, speed: 80 }))
-const THROUGH_A_STOP = { ms: 4500, speed: 8 }
+const THROUGH_A_STOP = { ms: 4500, speed: 10 }
 
 export class PlannedChanges {
   readonly counts = { plannedChanges: 0 }
@@ -65,7 +65,7 @@ export class PlannedChanges {
     const { courier, dice, cluster, application } = this.#o
     const { clock } = courier.room
     for (;;) {
-      await sleep(clock, dice.between(POLL_MS, 8000))
+      await sleep(clock, dice.between(POLL_MS, 5000))
       while (cluster.isPlanned && !cluster.isWhole()) await sleep(clock, POLL_MS)
       if (this.#isStopping) return
       await application.hurry(dice.pick(AT_A_CHANGE))
@@ -82,7 +82,7 @@ export class PlannedChanges {
     const choice = dice.below(10)
     // A run with faults has its own restarts.
     if (choice < 4 && cluster.isPlanned) {
-      if (dice.isOneIn(2)) await this.#o.application.hurry(THROUGH_A_STOP)
+      if (!dice.isOneIn(4)) await this.#o.application.hurry(THROUGH_A_STOP)
       const [nodeId, downMs] = [dice.pick(this.#brokers), dice.pick(DOWN_MS)]
       this.#note(`a stop of broker ${nodeId} for ${downMs} ms`)
       cluster.restart(nodeId, downMs)
