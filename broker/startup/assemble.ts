@@ -250,6 +250,8 @@ function registrationOf(
     onRegistered: brokerEpoch => storeBrokerEpoch(files, catalog.directory, brokerEpoch, isSyncedBeforeAck)
   })
   registration.followMetadata(metadata)
+  // The controller refuses replicas for a cordoned broker until a heartbeat says otherwise.
+  config.onChange(() => registration.reportNow())
   return registration
 }
 
