@@ -24,6 +24,7 @@ const WITHOUT_SESSION = -1
 const onProduce = workaround(produce, (request, { client, services: { kafkajs }, handle }) => {
   if (client.isForwarded) return handle(request)
   client.wroteMs = client.connection.receivedMs
+  client.isTransactional = request.transactionalId !== null
   client.awaitsResponses = request.acks !== 0
   const records = request.topicData[0]?.partitionData[0]?.records
   if (records && records.length >= BATCH_HEADER_BYTES) client.producerId = producerId(records, 0)

@@ -33,6 +33,7 @@ export class Client {
   /** Whether the member takes this broker for its coordinator. */
   isCoordinatedHere = false
   producerId = NO_PRODUCER_ID
+  isTransactional = false
   /** False for a producer with acks=0, which nothing can make pause or refresh. */
   awaitsResponses = true
   /** Monotonic times of the latest use as a producer, for Fetch, and as a member. */

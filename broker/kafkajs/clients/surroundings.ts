@@ -22,6 +22,7 @@ export interface Surroundings {
   readonly config: BrokerConfig
   readonly clock: Clock
   readonly logger: Logger
+  readonly hostGateway: string | null
   /** Connects to the inter-broker listeners. */
   readonly network: Network
   readonly metadata: MetadataCache

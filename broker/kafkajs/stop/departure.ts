@@ -1,5 +1,6 @@
 // Sends the kafkajs clients of a stopping broker to the others, after its leaderships have moved. Until then their
 // requests are forwarded. Each kind of client notices a stop safely in only one way; README.md lists them.
+
 import { stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
 import type { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
@@ -10,7 +11,8 @@ import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { type Answer, type Handle, RETRY_MS, type Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
 import { failure, refuseLastWrite } from './last-write.ts'
-import { digestOf } from './repeats.ts'
+import { mayHaveProxy } from './proxies.ts'
+import { SentContents } from './repeats.ts'
 
 export interface DepartureParts {
   readonly broker: Surroundings
@@ -38,10 +40,11 @@ const FETCHER_SILENT_MS = 1000
 const REACTION_MS = 150
 /** kafkajs repeats a request after 240 to 360 ms. */
 const BACKOFF_MS = 450
+/** How long the next request of a producer behind a proxy is waited for. */
+const BEHIND_PROXY_MS = 1500
 const HOLD_MS = 600
 const HOLDS_MAX = 3
 const CLOSE_MS = 750
-const DIGESTS_MAX = 10_000
 
 export class Departure {
   /** True once a Fetch ends its connection. */
@@ -54,8 +57,7 @@ export class Departure {
    *  producer has used at the new leader since the first. */
   readonly #refused = new Set<Client | number>()
   readonly #transactionalIds = new Set<string>()
-  readonly #digests = new Set<string>()
-  readonly #sendEqualBatches = new Set<number>()
+  readonly #contents = new SentContents()
   #lastWriteCount = 0
   #untilMs: number
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
@@ -98,27 +100,16 @@ export class Departure {
     if (request.acks === 0) return handle(request)
     if (this.#toFail.has(client) && !this.#hasEnded) return failure(request)
     const { producerId } = client
-    if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#noteContent(producerId, request)
+    if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#contents.note(producerId, request)
     if (!(this.#toRefuse.delete(client) || this.#hasEnded)) return handle(request)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
-    const sendsEqualBatches = this.#sendEqualBatches.has(producerId)
+    const sendsEqualBatches = this.#contents.mayRepeat(producerId)
     const write = { client, others: this.#parts.others, handle, isAnswered: !this.#hasEnded, sendsEqualBatches }
     return refuseLastWrite(request, write).finally(() => {
       this.#lastWriteCount--
       this.#refreshingUntilMs = this.#nowMs() + BACKOFF_MS
     })
-  }
-
-  #noteContent(producerId: number, { topicData }: RequestOf<typeof produce>): void {
-    if (this.#digests.size > DIGESTS_MAX) this.#digests.clear()
-    for (const { name, partitionData } of topicData) {
-      for (const { records } of partitionData) {
-        const key = `${producerId} ${name} ${records && digestOf(records)}`
-        if (this.#digests.has(key)) this.#sendEqualBatches.add(producerId)
-        this.#digests.add(key)
-      }
-    }
   }
 
   /** Members go first. A consumer whose Fetch fails forgets this broker, and cannot commit through it any more. */
@@ -138,10 +129,13 @@ export class Departure {
   }
 
   async #sendProducersOn(): Promise<void> {
+    const isActive = (each: Client) => each.awaitsResponses && this.#nowMs() - each.wroteMs < BEHIND_PROXY_MS
+    const proxied = this.#parts.clients().filter(each => isActive(each) && !each.isTransactional && isProxied(each))
+    if (proxied.length > 0) await this.#makeRefresh(proxied, BEHIND_PROXY_MS)
     let busy = await this.#holdUntilQuiet()
     for (let holds = 1; busy !== null && holds < HOLDS_MAX && this.#leftMs() > 2 * HOLD_MS; holds++) {
       await this.#hold(false)
-      await this.#makeRefresh(busy)
+      await this.#makeRefresh(busy, BACKOFF_MS)
       busy = await this.#holdUntilQuiet()
     }
     await this.#failBacklogs(busy ?? [])
@@ -161,11 +155,11 @@ export class Departure {
     await this.#hold(false)
   }
 
-  async #makeRefresh(busy: readonly Client[]): Promise<void> {
+  async #makeRefresh(busy: readonly Client[], waitMs: number): Promise<void> {
     // A send that still waits for another broker when it is repeated would go there twice.
     await this.#until(() => false, REACTION_MS)
     for (const each of busy) if (!this.#refused.has(identityOf(each))) this.#toRefuse.add(each)
-    await this.#until(() => this.#toRefuse.size === 0, BACKOFF_MS)
+    await this.#until(() => this.#toRefuse.size === 0, waitMs)
     this.#toRefuse.clear()
     // An idempotent producer sends one request at a time, and may have many more that are bound for this broker.
     const refused = busy.filter(each => this.#refused.has(identityOf(each)))
@@ -248,6 +242,13 @@ export class Departure {
   #nowMs(): number {
     return this.#parts.broker.clock.monotonicMs()
   }
+}
+
+function isProxied({ connection, broker: { config, metadata, nodeId, hostGateway } }: Client): boolean {
+  const { listenerName, remoteAddress, localAddress, localPort } = connection
+  const protocol = config.listeners.find(each => each.name === listenerName)?.protocol
+  const advertised = metadata.image.brokers.get(nodeId)?.endPoints.find(each => each.name === listenerName)
+  return mayHaveProxy({ protocol, advertised, hostGateway, remoteAddress, localAddress, localPort })
 }
 
 const isProducer = (client: Client): boolean => client.wroteMs !== NEVER

@@ -24,7 +24,7 @@ export interface LastWrite {
   readonly handle: Handle<typeof produce>
   /** False if the connection has ended. */
   readonly isAnswered: boolean
-  /** True if the producer was seen to send the same content twice. Equal content then proves no repetition. */
+  /** True if the producer may send the same content twice. Equal content then proves no repetition. */
   readonly sendsEqualBatches: boolean
 }
 

@@ -1,8 +1,10 @@
 // Batches of idempotent producers that a stopping broker has stored, and then answered with an error (last-write.ts).
 // kafkajs takes back their sequence numbers, and either drops them or sends them again, with new timestamps and perhaps
 // other sequence numbers. So they are stored without a producer, and a repeat is recognised by its content.
+
 import { createHash } from 'node:crypto'
 import type { expectRepeats } from '../../../protocol/cluster/kafkajs-messages.ts'
+import type { produce } from '../../../protocol/messages/produce.ts'
 import * as batches from '../../../protocol/records/batch.ts'
 import { decodeRecords, isBadBatch } from '../../../protocol/records/records.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
@@ -14,6 +16,7 @@ type Expected = RequestOf<typeof expectRepeats>
 
 /** kafkajs repeats a send after 0.3 s. */
 const EXPECTED_MS = 3000
+const DIGESTS_MAX = 10_000
 
 export class Repeats {
   readonly #clock: Clock
@@ -50,6 +53,31 @@ export class Repeats {
     if (result.kind === 'refused') return result
     expected.delete(stored)
     return { ...result, kind: 'duplicate', baseOffset: stored.baseOffset }
+  }
+}
+
+/** What idempotent producers have sent to a stopping broker. */
+export class SentContents {
+  readonly #digests = new Set<string>()
+  readonly #byProducer = new Map<number, 'one request' | 'distinct' | 'equal'>()
+
+  note(producerId: number, { topicData }: RequestOf<typeof produce>): void {
+    if (this.#digests.size > DIGESTS_MAX) this.#digests.clear()
+    const before = this.#byProducer.get(producerId)
+    if (before === 'equal') return
+    this.#byProducer.set(producerId, before === undefined ? 'one request' : 'distinct')
+    for (const { name, partitionData } of topicData) {
+      for (const { records } of partitionData) {
+        const key = `${producerId} ${name} ${records && digestOf(records)}`
+        if (this.#digests.has(key)) this.#byProducer.set(producerId, 'equal')
+        this.#digests.add(key)
+      }
+    }
+  }
+
+  /** Whether two sends of the producer may have the same content. */
+  mayRepeat(producerId: number): boolean {
+    return this.#byProducer.get(producerId) !== 'distinct'
   }
 }
 

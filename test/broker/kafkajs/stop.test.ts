@@ -1,7 +1,10 @@
 // A broker stops while kafkajs produces and consumes.
+
 import { test } from 'tap'
 import { OtherBrokers } from '../../../broker/kafkajs/clients/other-brokers.ts'
 import { refuseLastWrite } from '../../../broker/kafkajs/stop/last-write.ts'
+import { mayHaveProxy, type Route } from '../../../broker/kafkajs/stop/proxies.ts'
+import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
@@ -89,4 +92,27 @@ test('the request for which a producer gets an error', async t => {
   t.strictSame(await brokers.values('alone'), [], 'is not stored if its repetition is certain')
 
   t.equal(await refuse('failed', { transactionalId: 'shop' }), ErrorCode.BROKER_NOT_AVAILABLE, 'fails a transaction')
+})
+
+test('equal content counts as a repetition only if the producer has shown distinct content', async t => {
+  const contents = new SentContents()
+  const after = (value: string, timestamp: number): boolean => {
+    const records = buildBatch({ records: [{ timestamp, key: null, value: Buffer.from(value) }] })
+    contents.note(1, completed(produce.request, 7, { topicData: [{ name: 'orders', partitionData: [{ records }] }] }))
+    return contents.mayRepeat(1)
+  }
+  t.strictSame(['a', 'b', 'a', 'c'].map(after), [true, false, true, true])
+})
+
+test('a proxy is suspected where the client has not connected to the advertised address', async t => {
+  const direct = { protocol: 'PLAINTEXT', hostGateway: null, remoteAddress: '192.0.2.1', localAddress: '192.0.2.7' }
+  const at = (host: string, port: number, more: Partial<Route> = {}) =>
+    mayHaveProxy({ ...direct, localPort: 9092, advertised: { host, port }, ...more })
+  t.strictSame(
+    [at('kafka-1', 9092), at('192.0.2.7', 9092), at('localhost', 9092, { localAddress: '::1' })],
+    [false, false, false]
+  )
+  t.strictSame([at('kafka-1', 19092), at('192.0.2.9', 9092), at('localhost', 9092)], [true, true, true])
+  t.equal(at('kafka-1', 9092, { hostGateway: '192.0.2.1' }), true)
+  t.equal(at('kafka-1', 19092, { protocol: 'SSL' }), false)
 })
