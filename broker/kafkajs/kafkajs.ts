@@ -1,7 +1,7 @@
 // The kafkajs clients of this broker, and the parts that work for them.
 import type { findProducer } from '../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestHeader } from '../../protocol/frame.ts'
-import type { RequestOf } from '../../protocol/schema.ts'
+import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { Connection } from '../net/connection.ts'
 import { Client, NEVER } from './clients/client.ts'
 import { OtherBrokers } from './clients/other-brokers.ts'
@@ -15,6 +15,8 @@ import { StoppingBrokers } from './stop/stopping-brokers.ts'
 
 /** No send of kafkajs waits longer for one of its brokers, by default. */
 const SEND_MS = 30_000
+/** A producer whose batch was forwarded longer ago may have refreshed its metadata since. */
+const FORWARDED_MS = 3000
 
 export class Kafkajs {
   readonly writes = new ForwardedWrites()
@@ -71,11 +73,16 @@ export class Kafkajs {
     return client
   }
 
-  hasProducer({ clientId, producerId }: RequestOf<typeof findProducer>): boolean {
-    const sinceMs = this.#broker.clock.monotonicMs() - SEND_MS
-    return this.#direct().some(
+  findProducer({ clientId, producerId }: RequestOf<typeof findProducer>): ResponseOf<typeof findProducer> {
+    const { clock, nodeId } = this.#broker
+    const sinceMs = clock.monotonicMs() - SEND_MS
+    const found = this.#direct().filter(
       each => each.wroteMs > sinceMs && each.producerId === producerId && each.clientId === clientId
     )
+    const forwarded = found
+      .flatMap(each => [...each.forwarded.values()])
+      .filter(each => each.atMs > clock.monotonicMs() - FORWARDED_MS)
+    return { isFound: found.length > 0, formerLeaders: forwarded.map(each => ({ ...each, brokerId: nodeId })) }
   }
 
   stopBegins(): void {
@@ -87,7 +94,7 @@ export class Kafkajs {
     const clients = (): Client[] => this.#direct()
     if (clients().length + this.writes.clients.length === 0 || this.#others.live.length === 0) return
     const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs: this.#stopBeganMs }
-    this.departure = new Departure({ ...parts, clients, refuseConnections })
+    this.departure = new Departure({ ...parts, repeats: this.repeats, clients, refuseConnections })
     await this.departure.run()
   }
 

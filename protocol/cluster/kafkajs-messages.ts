@@ -4,6 +4,9 @@ import { api, array, bool, i32, i64, text } from '../schema.ts'
 
 const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as const
 
+/** Partitions for which a producer writes to a broker that forwards them. */
+const FORMER_LEADERS = array({ topic: text, partition: i32, brokerId: i32 })
+
 /** The first request of a connection. All later ones are those of this client, and are not forwarded again. */
 export const forwardFor = api({
   ...OWN,
@@ -28,7 +31,7 @@ export const findProducer = api({
   key: 10_002,
   name: 'FindProducer',
   request: { clientId: text, producerId: i64 },
-  response: { isFound: bool }
+  response: { isFound: bool, formerLeaders: FORMER_LEADERS }
 })
 
 /** Names batches that are stored, although their idempotent producer has got an error. */
@@ -36,7 +39,11 @@ export const expectRepeats = api({
   ...OWN,
   key: 10_003,
   name: 'ExpectRepeats',
-  request: { producerId: i64, batches: array({ topic: text, digest: text, baseOffset: i64 }) },
+  request: {
+    producerId: i64,
+    batches: array({ topic: text, digest: text, baseOffset: i64 }),
+    formerLeaders: FORMER_LEADERS
+  },
   response: {}
 })
 

@@ -26,7 +26,7 @@ const ANSWERS = new Map([
     kafkajs.stopping.noticed(request)
     return { isStopping: kafkajs.isStopping }
   }),
-  entry(messages.findProducer, (request, { kafkajs }) => ({ isFound: kafkajs.hasProducer(request) })),
+  entry(messages.findProducer, (request, { kafkajs }) => kafkajs.findProducer(request)),
   entry(messages.expectRepeats, (request, { kafkajs }) => {
     kafkajs.repeats.expect(request)
     return {}

@@ -57,10 +57,23 @@ const onListOffsets = workaround(listOffsets, async (request, { client, services
 })
 
 const onMetadata = workaround(metadata, (request, call) => {
-  const { stopping, departure } = call.services.kafkajs
-  if (stopping.isEmpty && departure === null) return call.handle(request)
-  return andThen(call.handle(request), response => withStoppingBrokers(response, call))
+  const { stopping, departure, repeats } = call.services.kafkajs
+  if (stopping.isEmpty && repeats.isEmpty && departure === null) return call.handle(request)
+  return andThen(call.handle(request), response => withStoppingBrokers(withFormerLeaders(response, call), call))
 })
+
+function withFormerLeaders(
+  response: ResponseDraft<typeof metadata>,
+  { client, services }: Call<typeof metadata>
+): ResponseDraft<typeof metadata> {
+  const topics = new Map(response.topics?.map(each => [each.name, each.partitions]))
+  for (const { topic, partition, brokerId } of services.kafkajs.repeats.formerLeadersOf(client.producerId)) {
+    const listed = topics.get(topic)?.[partition]
+    if (listed && response.brokers?.some(each => each.nodeId === brokerId))
+      Object.assign(listed, { leaderId: brokerId })
+  }
+  return response
+}
 
 /** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a
  *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. */

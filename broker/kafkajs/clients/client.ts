@@ -7,7 +7,7 @@ import { completed } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import type { BrokerId } from '../../../protocol/types.ts'
+import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { interBrokerAddress } from '../../controller/broker-sessions.ts'
 import type { Connection } from '../../net/connection.ts'
 import { PeerLink } from '../../net/peers.ts'
@@ -40,6 +40,8 @@ export class Client {
   wroteMs = NEVER
   fetchedMs = NEVER
   heardMs = NEVER
+  /** The partitions whose batches were forwarded, each with the latest time. */
+  readonly forwarded = new Map<string, TopicPartition & { readonly atMs: number }>()
   /** Since when each Fetch has had a partition whose leader could not be reached. */
   unreadSinceMs: number | null = null
   readonly #links = new Map<BrokerId, PeerLink>()

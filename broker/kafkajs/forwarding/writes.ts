@@ -71,12 +71,15 @@ export class ForwardedWrites {
   /** Takes over a batch that this broker has refused. Returns null if the client has to get that error. */
   retry(client: Client, write: Write, errorCode: number): Promise<WriteResult> | null {
     if (limitMs(client, write, errorCode) <= 0) return null
+    const { topic, partition } = write
+    const atMs = client.broker.clock.monotonicMs()
+    if (leaderOf(client.broker, topic, partition)) client.forwarded.set(keyOf(write), { topic, partition, atMs })
     const queues = this.#queues.get(client) ?? new Map<string, Set<Queued>>()
     const queue = queues.get(keyOf(write)) ?? new Set<Queued>()
     const isRunning = queues.has(keyOf(write))
     this.#queues.set(client, queues.set(keyOf(write), queue))
     return new Promise((resolve, reject) => {
-      queue.add({ write, sinceMs: client.broker.clock.monotonicMs(), resolve, reject })
+      queue.add({ write, sinceMs: atMs, resolve, reject })
       if (!isRunning) void this.#run(client, write, queue)
     })
   }

@@ -12,11 +12,12 @@ import { type Answer, type Handle, RETRY_MS, type Surroundings } from '../client
 import type { ForwardedWrites } from '../forwarding/writes.ts'
 import { failure, refuseLastWrite } from './last-write.ts'
 import { mayHaveProxy } from './proxies.ts'
-import { SentContents } from './repeats.ts'
+import { type Repeats, SentContents } from './repeats.ts'
 
 export interface DepartureParts {
   readonly broker: Surroundings
   readonly others: OtherBrokers
+  readonly repeats: Repeats
   readonly writes: ForwardedWrites
   /** The open connections that come from kafkajs itself. */
   readonly clients: () => Client[]
@@ -105,7 +106,7 @@ export class Departure {
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
     const sendsEqualBatches = this.#contents.mayRepeat(producerId)
-    const write = { client, others: this.#parts.others, handle, isAnswered: !this.#hasEnded, sendsEqualBatches }
+    const write = { ...this.#parts, client, handle, isAnswered: !this.#hasEnded, sendsEqualBatches }
     return refuseLastWrite(request, write).finally(() => {
       this.#lastWriteCount--
       this.#refreshingUntilMs = this.#nowMs() + BACKOFF_MS

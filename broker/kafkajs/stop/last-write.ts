@@ -13,7 +13,7 @@ import type { Client } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import type { Handle } from '../clients/surroundings.ts'
 import { coordinatorOf } from '../forwarding/coordinators.ts'
-import { digestOf, removeProducer } from './repeats.ts'
+import { digestOf, type Repeats, removeProducer } from './repeats.ts'
 
 type Request = RequestOf<typeof produce>
 type Response = ResponseDraft<typeof produce>
@@ -21,6 +21,7 @@ type Response = ResponseDraft<typeof produce>
 export interface LastWrite {
   readonly client: Client
   readonly others: OtherBrokers
+  readonly repeats: Repeats
   readonly handle: Handle<typeof produce>
   /** False if the connection has ended. */
   readonly isAnswered: boolean
@@ -69,7 +70,11 @@ async function storeWithoutProducer(request: Request, write: LastWrite): Promise
       return digest && errorCode === ErrorCode.NONE ? { topic, digest, baseOffset } : []
     })
   )
-  await write.others.ask(expectRepeats, { producerId: write.client.producerId, batches })
+  const { clientId, producerId } = write.client
+  const found = await write.others.ask(findProducer, { clientId, producerId })
+  const formerLeaders = found.flatMap(each => each?.formerLeaders ?? [])
+  write.repeats.expect({ producerId, batches: [], formerLeaders })
+  await write.others.ask(expectRepeats, { producerId, batches, formerLeaders })
 }
 
 /** A batch of a transaction cannot be stored without its producer. So the application must learn of the failure:

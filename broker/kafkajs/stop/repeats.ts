@@ -20,7 +20,7 @@ const DIGESTS_MAX = 10_000
 
 export class Repeats {
   readonly #clock: Clock
-  readonly #byProducer = new Map<number, Set<Expected['batches'][number]>>()
+  readonly #byProducer = new Map<number, Expected>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -30,28 +30,36 @@ export class Repeats {
     return this.#byProducer.size === 0
   }
 
-  expect({ producerId, batches: stored }: Expected): void {
-    const expected = new Set(stored)
+  expect(expected: Expected): void {
+    const { producerId } = expected
     this.#byProducer.set(producerId, expected)
     this.#clock.after(EXPECTED_MS, () => {
       if (this.#byProducer.get(producerId) === expected) this.#byProducer.delete(producerId)
     })
   }
 
+  /** The leaders that the producer has to see in its metadata. With the true ones, it would also repeat the parts of its
+   *  send that other brokers have forwarded. */
+  formerLeadersOf(producerId: number): Expected['formerLeaders'] {
+    return this.#byProducer.get(producerId)?.formerLeaders ?? []
+  }
+
   /** For a repeat, appends a batch without records, as compaction leaves one. It uses up the sequence numbers. */
   readonly append: AppendValid = (partition, batch) => {
     const expected = this.#byProducer.get(batches.producerId(batch, 0))
-    if (!expected?.size) return appendNow(partition, batch)
+    if (!expected?.batches.length) return appendNow(partition, batch)
     const digest = digestOf(batch)
     // A record without a key gets another partition when it is repeated.
-    const stored = [...expected].find(each => each.digest === digest && each.topic === partition.topicPartition.topic)
+    const stored = expected.batches.find(
+      each => each.digest === digest && each.topic === partition.topicPartition.topic
+    )
     if (!stored) return appendNow(partition, batch)
     const empty = Buffer.alloc(batches.BATCH_HEADER_BYTES)
     const attributes = batches.attributesOf({ timestampType: batches.timestampTypeOf(batch, 0) })
     batches.writeHeader(empty, { ...headerOf(batch), attributes, recordCount: 0 })
     const result = appendNow(partition, empty)
     if (result.kind === 'refused') return result
-    expected.delete(stored)
+    expected.batches = expected.batches.filter(each => each !== stored)
     return { ...result, kind: 'duplicate', baseOffset: stored.baseOffset }
   }
 }

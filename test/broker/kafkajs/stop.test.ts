@@ -8,6 +8,7 @@ import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
@@ -69,7 +70,7 @@ test('the request for which a producer gets an error', async t => {
     const records = buildBatch({ ...at(1), records: [{ timestamp: 1, key: null, value: Buffer.from('b') }] })
     const draft = { ...o, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ records }] }] }
     const handle = async (request: RequestOf<typeof produce>) => (await client.ask(2, produce, request)) ?? {}
-    const last = { client, others, handle, isAnswered: true, sendsEqualBatches: false, ...o }
+    const last = { client, others, repeats: kafkajs.repeats, handle, isAnswered: true, sendsEqualBatches: false, ...o }
     const { responses } = await refuseLastWrite(completed(produce.request, 7, draft), last)
     return responses?.[0]?.partitionResponses?.[0]?.errorCode
   }
@@ -83,6 +84,15 @@ test('the request for which a producer gets an error', async t => {
   await write(leader, 'repeated', 'c', at(2))
   await write(leader, 'repeated', 'b', at(3))
   t.strictSame(await brokers.values('repeated'), ['a', 'b', 'c', 'b'], 'is taken for a repeat only once')
+
+  await write(leader, 'other', 'b', { ...at(0), producerId: client.producerId + 1 })
+  await refuse('stale')
+  const { topics } = await leader.send(metadata, 6, { topics: [{ name: 'other' }] })
+  t.equal(
+    topics[0]?.partitions[0]?.leaderId,
+    2,
+    'leaves a forwarded part of its send with the broker that has answered'
+  )
 
   await refuse('equal', { sendsEqualBatches: true })
   await write(leader, 'equal', 'b', at(1))
