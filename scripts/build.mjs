@@ -163,6 +163,8 @@ async function buildKafkajs(build) {
     format: 'cjs',
     platform: 'node',
     packages: 'external',
+    plugins: [{ name: 'zstd', setup: each => each.onLoad({ filter: /zstd-package\.js$/ }, containedZstd) }],
+    loader: { '.wasm': 'base64' },
     // Native codecs are looked for from this file. In an application's bundle, it may have no name.
     define: { 'import.meta.url': 'ownFile' },
     banner: {
@@ -174,6 +176,19 @@ const ownFile = require('node:path').resolve(typeof __filename === 'string' ? __
     logLevel: 'warning'
   })
   fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), "export * from 'kafkajs'\n")
+}
+
+/** In place of protocol/records/zstd-package.ts. Before Node 22.15, a bundled application has no other zstd. */
+function containedZstd() {
+  return {
+    resolveDir: dirname(createRequire(join(root, 'package.json')).resolve('@bokuweb/zstd-wasm')),
+    contents: `/*! Contains @bokuweb/zstd-wasm (MIT licence), a build of Meta's Zstandard (BSD licence). */
+      export const zstdPackage = () => ({
+        wasm: require('./module.js').Module,
+        code: Buffer.from(require('./zstd.wasm'), 'base64'),
+        compress: require('./simple/compress.js').compress
+      })`
+  }
 }
 
 /** What `require('moldau')` loads, and its types. */

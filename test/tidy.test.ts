@@ -34,7 +34,7 @@ const ROOMS: Record<string, readonly string[]> = {
     'storage/files/files-node.ts',
     'storage/files/spare-descriptors.ts',
     'storage/store/directory-store.ts',
-    'protocol/records/zstd-engines.ts',
+    'protocol/records/zstd-package.ts',
     'broker/net/plain-socket.ts',
     'clients/cli.ts',
     'clients/'

@@ -32,6 +32,7 @@ export interface Address {
 export interface Exchange {
   readonly request: { apiName: string; apiVersion: number; encode(): Promise<{ buffer: Buffer }> }
   readonly response: { decode(bytes: Buffer): Promise<unknown>; parse(decoded: unknown): Promise<unknown> }
+  readonly requestTimeout?: number | undefined
   readonly logResponseError?: boolean
 }
 

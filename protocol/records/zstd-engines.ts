@@ -1,10 +1,9 @@
 // The three implementations of Zstandard: node:zlib on Node.js 22.15 and later, the system's libzstd on Linux, and a
 // WebAssembly package, which works everywhere and takes twice as long. Each is loaded on first use.
-import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { isMainThread } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import { openCLibrary } from './c-library.ts'
+import { zstdPackage } from './zstd-package.ts'
 
 /** Decompresses one frame. Throws if the frame is damaged or has more than `maxBytes`. With `isBorrowed`, the next call
  *  may overwrite the result. */
@@ -79,13 +78,10 @@ declare const WebAssembly: {
 
 /** Uses the module inside the package, because the package's own functions load asynchronously and copy each result. */
 export function engineInWasm(): Engine {
-  const inPackage = createRequire(createRequire(import.meta.url).resolve('@bokuweb/zstd-wasm'))
-  const { Module: wasm } = inPackage('./module.js') as { Module: WasmModule }
-  const { compress } = inPackage('./simple/compress.js') as { compress(bytes: Buffer, level: number): Uint8Array }
+  const { wasm, code, compress } = zstdPackage<WasmModule>()
   if (!wasm.calledRun) {
     wasm.instantiateWasm = (imports, receive) => {
-      const code = new WebAssembly.Module(readFileSync(inPackage.resolve('./zstd.wasm')))
-      const instance = new WebAssembly.Instance(code, imports)
+      const instance = new WebAssembly.Instance(new WebAssembly.Module(code), imports)
       receive(instance)
       return instance.exports
     }

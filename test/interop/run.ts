@@ -46,6 +46,8 @@ import { javaFiles } from './java/files.ts'
 import { javaGroups } from './java/groups.ts'
 import { javaTools } from './java/tools.ts'
 import { manual } from './manual/manual.ts'
+import { installedPackage } from './mended/installed.ts'
+import { kafkajsOwnTests } from './mended/own-tests.ts'
 import { mirror } from './mirror/mirror.ts'
 import { mixed } from './move/mixed/mixed.ts'
 import { move } from './move/move.ts'
@@ -75,6 +77,8 @@ const suites: Suite[] = [
   kafkajs,
   commands,
   testKit,
+  installedPackage,
+  kafkajsOwnTests,
   kcat,
   python,
   javaTools,
@@ -142,7 +146,7 @@ const OVERLAPPING: readonly (readonly Queue[])[] = [
         ...[manual, chart, wine, streams, testKit, move, tiering, moveIn, container, securing, javaGroups, upgrade],
         ...[upgradeFromFirst, schemas, commands, groupProtocolsThree, transactions, javaTools, security],
         ...[runningGroups, groupProtocols, mirrorMaker, javaCluster, connect, avroJava, compression, alerts, protoc],
-        ...[python, replicas, voters, javaFiles, javaTransactions]
+        ...[installedPackage, python, replicas, voters, javaFiles, javaTransactions]
       ]
     },
     // These sleep for minutes, and need almost no processor time.

@@ -19,6 +19,8 @@ import { Brokers } from './brokers.ts'
 import { type Broker, Connections, through, withErrors } from './connections.ts'
 
 const REQUEST_TIMEOUT_MS = 30_000
+/** `brokers` can be a function that calls another service. While a broker is connected, its result is kept this long. */
+const SEEDS_MS = 2000
 
 export class Cluster extends PlainCluster {
   readonly #options: ClusterOptions
@@ -47,8 +49,12 @@ export class Cluster extends PlainCluster {
       const connectionPool = new Connections({ ...this.#options, ...address }, () => this.refreshIfOlder())
       return this.brokerPool.createBroker({ connectionPool, logger: this.#options.logger }) as Broker
     }
+    let seededMs = 0
     return new Brokers(create, async () => {
-      await this.connectionPoolBuilder.build() // Gets the list, and checks it.
+      if (!this.isConnected() || performance.now() > seededMs + SEEDS_MS) {
+        seededMs = performance.now()
+        await this.connectionPoolBuilder.build() // Gets the list, and checks it.
+      }
       return this.#seeds.latest
         .map(each => each.split(':'))
         .map(([host, port]) => ({ host: host!, port: Number(port) }))
@@ -69,13 +75,17 @@ export class Cluster extends PlainCluster {
     if (brokers !== this.#brokers) return
     this.#brokers = this.#noBrokers()
     this.#topics.clear()
-    this.#refreshedMs = Number.NEGATIVE_INFINITY
+    this.expireMetadata()
     Object.assign(this.brokerPool, { brokers: {}, metadata: null })
     await brokers.close()
   }
 
   /** A closed connection does not mean that the broker is gone. The metadata decides. */
   removeBroker(): void {
+    this.expireMetadata()
+  }
+
+  expireMetadata(): void {
     this.#refreshedMs = Number.NEGATIVE_INFINITY
   }
 
@@ -160,6 +170,7 @@ export class Cluster extends PlainCluster {
 
   /** One attempt to learn the partitions of these topics, which are kept up to date from then on. */
   async learn(topics: string[]): Promise<void> {
+    if (this.isOlder() && topics.some(each => this.knows(each))) await this.refresh()
     const missing = topics.filter(each => !this.knows(each))
     if (missing.length === 0) return
     await this.#loadNamed(missing)

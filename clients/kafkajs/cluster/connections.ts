@@ -19,6 +19,7 @@ class Connection extends PlainConnection {
   #opening: Promise<unknown> | undefined
   #isSpent = false
   #loss: Error | undefined
+  #join: Exchange | undefined
 
   constructor(options: object) {
     super(options)
@@ -66,8 +67,16 @@ class Connection extends PlainConnection {
     return super.authenticate().catch(error => this.#fail(error))
   }
 
-  override send(exchange: Exchange): Promise<unknown> {
-    return super.send(exchange).catch(error => this.#fail(error))
+  override async send(exchange: Exchange): Promise<unknown> {
+    if (exchange.request.apiName === 'JoinGroup') this.#join = exchange
+    try {
+      // A join may take longer than other requests, and so may those that wait behind it.
+      return await super.send(this.#join ? { ...exchange, requestTimeout: this.#join.requestTimeout } : exchange)
+    } catch (error) {
+      return this.#fail(error as Failure)
+    } finally {
+      if (this.#join === exchange) this.#join = undefined
+    }
   }
 
   #fail(error: Failure): never {

@@ -2,7 +2,7 @@
 import type { Consumer, ConsumerConfig, Logger, PartitionAssigner } from 'kafkajs'
 import type { Cluster } from '../cluster/cluster.ts'
 import { kafkajs, plainConsumer } from '../internals.ts'
-import { Patience } from '../waiting.ts'
+import { ignore, Patience } from '../waiting.ts'
 import { GroupView } from './group-view.ts'
 import { TURN_MS } from './polls.ts'
 
@@ -18,19 +18,33 @@ export function createConsumer(options: ConsumerConfig & { cluster: Cluster; log
     (create: PartitionAssigner): PartitionAssigner =>
     given =>
       create(Object.assign(given, { cluster }))
+  // kafkajs restarts a consumer that fails while it stops, which keeps the process alive.
+  const restartOnFailure = async (error: Error): Promise<boolean> => {
+    const decide = options.retry?.restartOnFailure
+    return !view.hasStopped && (!decide || (await decide(error))) && !view.hasStopped
+  }
   const plain = plainConsumer({
     ...options,
     cluster: view.asCluster(),
+    retry: { ...options.retry, restartOnFailure },
     partitionAssigners: (options.partitionAssigners ?? [kafkajs.PartitionAssigners.roundRobin]).map(onRealCluster),
     heartbeatInterval: options.heartbeatInterval ?? HEARTBEAT_MS,
     // This is how long the loop of a broker without partitions sleeps. Polls get the time of the application.
     maxWaitTimeInMs: Math.min(maxWaitTime, TURN_MS)
   })
+  let starting: Promise<unknown> | undefined
+  // After a failed start, run() waits for `restartOnFailure`, which may itself wait for stop().
+  plain.on(plain.events.STOP, () => {
+    starting = undefined
+  })
   plain.on(plain.events.FETCH_START, ({ payload }) => view.polls.release(String(payload.nodeId)))
 
-  const ending = (end: () => Promise<void>) => (): Promise<void> => {
-    view.setStopped(true)
-    return end()
+  const ending = (end: () => Promise<void>) => async (): Promise<void> => {
+    patience.setEnding(true)
+    // kafkajs cannot stop a consumer that is joining, and the group would wait for its session to end.
+    if (starting !== undefined) await starting
+    view.hasStopped = true
+    await end()
   }
   return {
     ...plain,
@@ -45,8 +59,13 @@ export function createConsumer(options: ConsumerConfig & { cluster: Cluster; log
       }
     },
     run(config) {
-      view.setStopped(false)
-      return plain.run(config)
+      patience.setEnding(false)
+      view.hasStopped = false
+      const started = plain.run(config)
+      starting ??= started.catch(ignore).then(() => {
+        starting = undefined
+      })
+      return started
     },
     stop: ending(plain.stop),
     disconnect: ending(plain.disconnect)

@@ -27,7 +27,7 @@ interface Options {
 export class GroupView {
   readonly positions: Positions
   readonly polls: Polls
-  #isStopped = false
+  hasStopped = false
   readonly #options: Options
   readonly #coordinator: Coordinator
   readonly #nodeIds = new Set<string>()
@@ -40,11 +40,6 @@ export class GroupView {
     this.#coordinator = new Coordinator(cluster, { groupId }, patience)
     this.positions = new Positions(cluster, this.#coordinator, groupId, logger)
     this.polls = new Polls(cluster, this.positions)
-  }
-
-  setStopped(isStopped: boolean): void {
-    this.#isStopped = isStopped
-    this.#options.patience.setEnding(isStopped)
   }
 
   asCluster(): Cluster {
@@ -84,8 +79,8 @@ export class GroupView {
 
   async #beforeFetch(): Promise<void> {
     const { cluster } = this.#options
-    // kafkajs overlooks a stop() that comes while it joins or restarts, and would go on consuming.
-    if (this.#isStopped) throw new kafkajs.KafkaJSNonRetriableError('The consumer was stopped while it started')
+    // kafkajs overlooks a stop() that comes while it restarts, and would go on consuming.
+    if (this.hasStopped) throw new kafkajs.KafkaJSNonRetriableError('The consumer was stopped while it restarted')
     if (this.#sizes.size === 0) return cluster.refreshMetadataIfNecessary()
     cluster.refreshIfOlder(METADATA_MS).catch(ignore)
     for (const [topic, size] of this.#sizes) {

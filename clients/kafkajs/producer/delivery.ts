@@ -164,7 +164,7 @@ export class Delivery {
     // The failure also counts for the batches behind this one, or each would wait out its retries in turn.
     if (!queue.isResting) queue.waiting = queue.waiting.filter(goesOn)
     if (goesOn(batch)) queue.putBack(batch)
-    if (queue.waiting.length === 0) cluster.removeBroker()
+    if (queue.waiting.length === 0) cluster.expireMetadata()
     if (queue.isResting || queue.waiting.length === 0) return
     queue.isResting = true
     const rest = () => pause(pauseMsAfter(batch.count)).then(() => cluster.refresh().catch(ignore))

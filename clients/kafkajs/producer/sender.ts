@@ -40,7 +40,7 @@ export class Sender {
   }
 
   /** Resolves when the sends that were called until now have ended. */
-  idle(): Promise<unknown> {
+  idle(): Promise<PromiseSettledResult<unknown>[]> {
     return Promise.allSettled(this.#open)
   }
 
@@ -48,7 +48,7 @@ export class Sender {
     // The application may use its arrays again while the send waits.
     const topicMessages = (given.topicMessages ?? []).map(({ topic, messages }) => ({
       topic,
-      messages: messages?.slice()
+      messages: messages && [...messages]
     }))
     const batch = { ...given, topicMessages }
     await this.#checks.sendBatch(batch)
@@ -63,11 +63,8 @@ export class Sender {
 
   async #handOnLater(batch: ProducerBatch, topics: string[]): Outcomes {
     const { cluster, patience } = this.#options
-    const learn = async (topic: string): Promise<void> => {
-      if (cluster.isOlder() && cluster.knows(topic)) await cluster.refresh()
-      await cluster.learn([topic])
-    }
-    const learned = Promise.all(topics.map(each => this.#learning.run(each, () => patience.repeat(() => learn(each)))))
+    const learn = (topic: string) => patience.repeat(() => cluster.learn([topic]))
+    const learned = Promise.all(topics.map(each => this.#learning.run(each, () => learn(each))))
     const turn = Promise.allSettled([learned, ...topics.map(each => this.#lastInLine.get(each))])
       .then(() => learned)
       .then(() => ({ outcomes: this.#handOn(batch) }))

@@ -100,7 +100,7 @@ export class Transactions implements Identities {
       }),
       commit: whileOpen(async () => {
         isOpen = false
-        await this.sender.idle()
+        for (const each of await this.sender.idle()) if (each.status === 'rejected') this.#doubt ??= each.reason
         isOpen = this.#doubt !== undefined
         this.#refuseInDoubt()
         await identity.commit()

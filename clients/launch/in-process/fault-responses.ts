@@ -29,6 +29,13 @@ const REFUSALS: Readonly<Record<string, (request: Body, errorCode: number) => Bo
   Metadata: (request, errorCode) => ({
     topics: each(request.topics, topic => ({ ...namesOf(topic), errorCode }))
   }),
+  AddPartitionsToTxn: (request, errorCode) => ({
+    errorCode,
+    resultsByTopicV3AndBelow: each(request.v3AndBelowTopics, ({ name, partitions }) => ({
+      name,
+      resultsByPartition: each(partitions, partitionIndex => ({ partitionIndex, partitionErrorCode: errorCode }))
+    }))
+  }),
   ListOffsets: byPartition,
   OffsetCommit: byPartition
 }

@@ -1,0 +1,205 @@
+// The producer of `moldau/kafkajs`, with refused requests and lost responses.
+import plain from 'kafkajs'
+import tap, { test } from 'tap'
+import { startBroker } from '../../../clients/index.ts'
+import * as mended from '../../../clients/kafkajs/index.ts'
+import { numbers, Stage, sorted, spread } from './stage.ts'
+
+const broker = await startBroker()
+tap.teardown(() => broker.stop())
+tap.afterEach(() => broker.faults.clear())
+const retry = { retries: 1, initialRetryTime: 1 }
+const refuseAll = () => broker.faults.fail('Produce', 'NOT_ENOUGH_REPLICAS', { times: Number.POSITIVE_INFINITY })
+
+test('it exports what kafkajs does, and leaves the codecs of kafkajs alone', async t => {
+  const others = Object.entries(plain).filter(([name, value]) => Reflect.get(mended, name) !== value)
+  t.strictSame(
+    others.map(([name]) => name),
+    ['Kafka', 'CompressionCodecs']
+  )
+  t.throws(plain.CompressionCodecs[plain.CompressionTypes.LZ4], /not implemented/)
+})
+
+test('idempotent sends at once are stored once and in order after a lost response, and get their own offsets', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true })
+  stage.loseResponse('Produce')
+  const results = await Promise.all(numbers(50).map(each => put([each])))
+  await put(['50'])
+  t.strictSame(await stage.stored(), numbers(51))
+  t.strictSame(
+    results.map(([each]) => each?.baseOffset),
+    numbers(50)
+  )
+})
+
+test('a record without a key keeps its partition in a retry', async t => {
+  const stage = await new Stage(t, broker).create(2)
+  const { send } = await stage.producer({ idempotent: true })
+  stage.loseResponse('Produce')
+  await send({ topic: stage.topic, messages: [{ value: '0' }] })
+  t.strictSame(await stage.stored(), ['0'])
+})
+
+test('half a response does not spoil the next connection', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true })
+  stage.loseResponse('Produce', 10)
+  await put(['0'])
+  t.strictSame(await stage.stored(), ['0'])
+})
+
+test('the send after one with an unknown outcome is not taken for its repetition', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true, retry })
+  stage.loseResponse('Produce', 0, refuseAll)
+  await t.rejects(put(['0']), plain.KafkaJSNumberOfRetriesExceeded)
+  broker.faults.clear()
+  await put(['1'])
+  t.strictSame(await stage.stored(), ['0', '1'])
+})
+
+test('a refused partition does not take back the sequence of a stored one, and fails no other send', async t => {
+  const stage = await new Stage(t, broker).create(2)
+  const { put, send } = await stage.producer({ idempotent: true })
+  const { topic } = stage
+  await t.rejects(
+    send({ topic, messages: [...spread(['0']), { partition: 1, value: Buffer.alloc(2 ** 21) }] }),
+    /larger than/
+  )
+  const outcomes = await Promise.allSettled([
+    put(['1']),
+    send({ topic, messages: [{ partition: 0, value: 7 as never }] }),
+    put(['2'])
+  ])
+  t.strictSame(
+    outcomes.map(each => each.status),
+    ['fulfilled', 'rejected', 'fulfilled']
+  )
+  t.strictSame(await stage.stored(), numbers(3))
+})
+
+test('an idempotent producer goes on when the leader has forgotten it', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true })
+  await put(['0'])
+  broker.faults.fail('Produce', 'UNKNOWN_PRODUCER_ID')
+  await put(['1'])
+  t.strictSame(await stage.stored(), numbers(2))
+})
+
+test('a send to a partition that does not exist fails, and one to an added partition is stored', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ retry })
+  await t.rejects(put(['1'], 2), /does not host/)
+  await t.rejects(put(['none']), /partition of a message is NaN/)
+  await stage.admin.createPartitions({ topicPartitions: [{ topic: stage.topic, count: 2 }] })
+  await stage.stored()
+  await put(['1'], 2)
+  t.strictSame(await stage.stored(), ['1'])
+})
+
+for (const allowAutoTopicCreation of [false, true]) {
+  test(`a deleted topic breaks no other and stays deleted, with automatic creation ${allowAutoTopicCreation}`, async t => {
+    const stage = await new Stage(t, broker).create()
+    await stage.create(1, 'gone')
+    const { put, send } = await stage.producer({ allowAutoTopicCreation, metadataMaxAge: 0 })
+    await send({ topic: 'gone', messages: spread(['0']) })
+    await stage.admin.deleteTopics({ topics: ['gone'] })
+    await put(['0'])
+    await put(['1'])
+    t.notOk((await stage.admin.listTopics()).includes('gone'))
+  })
+}
+
+test('disconnect() waits for the sends before it', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put, disconnect } = await stage.producer()
+  broker.faults.fail('Produce', 'NOT_LEADER_OR_FOLLOWER', { times: 3 })
+  const sent = put(['0'])
+  await disconnect()
+  t.strictSame(await stage.stored(), ['0'])
+  await sent
+})
+
+test('each request of a transaction is repeated, and the commit waits for the sends', async t => {
+  const stage = await new Stage(t, broker).create(2)
+  const { topic } = stage
+  for (const api of ['AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit'] as const)
+    broker.faults.fail(api, 'NOT_COORDINATOR')
+  stage.loseResponse('EndTxn')
+  const transaction = await (await stage.producer({ transactionalId: topic })).transaction()
+  await transaction.sendOffsets({
+    consumerGroupId: topic,
+    topics: [{ topic, partitions: [{ partition: 0, offset: '1' }] }]
+  })
+  await Promise.all([transaction.send({ topic, messages: spread(numbers(4), 2) }), transaction.commit()])
+  const consumer = await stage.consumer({ groupId: 'reader' })
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run(stage)
+  t.strictSame(await stage.handledWith(numbers(4)), numbers(4))
+})
+
+test('a transaction with a send of unknown outcome can only be aborted, and the next one is stored', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { topic } = stage
+  await stage.member()
+  const producer = await stage.producer({ transactionalId: topic })
+  const first = await producer.transaction()
+  stage.loseResponse('Produce', 0, () => broker.faults.fail('Produce', 'UNKNOWN_SERVER_ERROR'))
+  await t.rejects(first.send({ topic, messages: spread(['0']) }))
+  await t.rejects(first.commit(), /must be aborted/)
+  await first.abort()
+  const second = await producer.transaction()
+  await second.send({ topic, messages: spread(['1']), compression: plain.CompressionTypes.LZ4 })
+  await second.commit()
+  t.strictSame(await stage.handledWith(['1']), ['1'])
+})
+
+test('every codec is written and read', async t => {
+  const stage = await new Stage(t, broker).create(2)
+  await stage.member()
+  const { send } = await stage.producer()
+  // Only compression gets such a batch below the broker's limit.
+  const headers = { filling: Buffer.alloc(2 ** 20) }
+  for (const compression of [1, 2, 3, 4]) {
+    await send({
+      topic: stage.topic,
+      compression,
+      messages: spread(numbers(4, 4 * compression), 2).map(each => ({ ...each, headers }))
+    })
+  }
+  t.strictSame(sorted(await stage.stored()), numbers(16, 4))
+  t.strictSame(await stage.handledWith(numbers(16, 4)), numbers(16, 4))
+})
+
+test('no timer gets a negative time', async t => {
+  const timers = t.capture(globalThis, 'setTimeout', setTimeout)
+  await new Stage(t, broker).create()
+  t.strictSame(
+    timers()
+      .map(each => Number(each.args[1]))
+      .filter(ms => ms < 0),
+    []
+  )
+})
+
+test('a connection that breaks during the login is tried again, and a wrong password is not', async t => {
+  const secured = await startBroker({
+    settings: {
+      listeners: 'SASL_PLAINTEXT://127.0.0.1:0',
+      'inter.broker.listener.name': 'SASL_PLAINTEXT',
+      'sasl.enabled.mechanisms': 'PLAIN',
+      'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+      'listener.name.sasl_plaintext.plain.sasl.jaas.config':
+        'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";'
+    }
+  })
+  t.teardown(() => secured.stop())
+  const withPassword = (password: string) =>
+    new Stage(t, secured, { sasl: { mechanism: 'plain', username: 'a', password } })
+  const stage = withPassword('b')
+  stage.loseResponse('SaslAuthenticate')
+  await t.resolves(stage.producer())
+  await t.rejects(withPassword('c').producer(), plain.KafkaJSSASLAuthenticationError)
+})

@@ -1,0 +1,134 @@
+// An application for the tests of `moldau/kafkajs`, on sockets that can lose data. With PLAIN_KAFKAJS=1 it uses plain
+// kafkajs, to show that a test fails there. Its time limits are an hour, so a client that waits for one fails the test.
+import { EventEmitter, once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import plain, {
+  type ConsumerConfig,
+  type EachMessagePayload,
+  type KafkaConfig,
+  type LogEntry,
+  type ProducerConfig
+} from 'kafkajs'
+import type { Test } from 'tap'
+import type { Inspection } from '../../../clients/index.ts'
+import { Kafka } from '../../../clients/kafkajs/index.ts'
+
+const HOUR_MS = 3_600_000
+const KEYS = { Produce: 0, Fetch: 1, JoinGroup: 11, EndTxn: 26, SaslAuthenticate: 36 }
+
+export const numbers = (count: number, from = 0): string[] =>
+  Array.from({ length: count }, (_, index) => `${from + index}`)
+export const sorted = (values: Iterable<string>): string[] =>
+  [...values].sort((one, other) => Number(one) - Number(other))
+export const spread = (values: string[], partitions = 1) =>
+  values.map(value => ({ value, partition: Number(value) % partitions }))
+
+let stages = 0
+
+export class Stage {
+  /** Also the id of the group. */
+  readonly topic = `topic-${stages++}`
+  readonly kafka: plain.Kafka
+  readonly admin: plain.Admin
+  readonly logs: LogEntry['log'][] = []
+  readonly handled: string[] = []
+  joins = 0
+  /** Nothing reaches these ports. */
+  readonly silent = new Set<number>()
+  /** Emits the key of each request, with its socket. */
+  readonly #requests = new EventEmitter()
+  readonly #changes = new EventEmitter()
+  readonly #clients: { disconnect(): Promise<void> }[] = []
+  readonly #brokers: Inspection
+
+  constructor(t: Test, brokers: Inspection & { bootstrap: string }, config: Partial<KafkaConfig> = {}) {
+    this.#brokers = brokers
+    this.kafka = new (process.env.PLAIN_KAFKAJS ? plain.Kafka : Kafka)({
+      brokers: brokers.bootstrap.split(','),
+      requestTimeout: HOUR_MS,
+      connectionTimeout: HOUR_MS,
+      logCreator: () => entry => this.logs.push(entry.log),
+      socketFactory: ({ host, port, onConnect }) => this.#watched(connect(port, host, onConnect), port),
+      ...config
+    })
+    this.admin = this.kafka.admin()
+    t.teardown(() => Promise.all([this.admin, ...this.#clients].map(each => each.disconnect())))
+  }
+
+  #watched(socket: Socket, port: number): Socket {
+    const write = socket.write.bind(socket)
+    socket.write = (bytes: Buffer) => {
+      this.#requests.emit(`${bytes.readInt16BE(4)}`, socket)
+      return this.silent.has(port) || write(bytes)
+    }
+    return socket
+  }
+
+  atNext(api: keyof typeof KEYS, action: (socket: Socket) => void): void {
+    this.#requests.once(`${KEYS[api]}`, action)
+  }
+
+  /** The broker handles the next request, and the connection breaks after `bytes` of its response. */
+  loseResponse(api: keyof typeof KEYS, bytes = 0, then = (): void => {}): void {
+    this.atNext(api, socket => {
+      const [receive] = socket.listeners('data')
+      socket.removeAllListeners('data').once('data', data => {
+        receive!(data.subarray(0, bytes))
+        then()
+        socket.destroy(new Error('lost'))
+      })
+    })
+  }
+
+  async create(numPartitions = 1, topic = this.topic): Promise<this> {
+    await this.admin.createTopics({ topics: [{ topic, numPartitions }], waitForLeaders: false })
+    await this.#brokers.records(topic)
+    return this
+  }
+
+  async producer(config: ProducerConfig = {}) {
+    const producer = this.kafka.producer(config)
+    this.#clients.push(producer)
+    await producer.connect()
+    return {
+      ...producer,
+      put: (values: string[], partitions = 1) =>
+        producer.send({ topic: this.topic, messages: spread(values, partitions) })
+    }
+  }
+
+  async consumer(config: Partial<ConsumerConfig> = {}): Promise<plain.Consumer> {
+    const maxWaitTimeInMs = process.env.PLAIN_KAFKAJS ? 100 : HOUR_MS / 2
+    const consumer = this.kafka.consumer({ groupId: this.topic, maxWaitTimeInMs, ...config })
+    this.#clients.push(consumer)
+    consumer.on('consumer.group_join', () => this.#changes.emit('change', this.joins++))
+    await consumer.subscribe({ topic: this.topic })
+    return consumer
+  }
+
+  readonly eachMessage = async ({ message }: EachMessagePayload): Promise<void> => {
+    this.handled.push(String(message.value))
+    this.#changes.emit('change')
+  }
+
+  /** Resolves when the member has sent its first fetch. */
+  async member(config: Partial<ConsumerConfig> = {}): Promise<plain.Consumer> {
+    const consumer = await this.consumer(config)
+    await Promise.all([once(this.#requests, `${KEYS.Fetch}`), consumer.run({ eachMessage: this.eachMessage })])
+    return consumer
+  }
+
+  async until(holds: () => boolean): Promise<void> {
+    while (!holds()) await once(this.#changes, 'change')
+  }
+
+  /** All that was handled, once that includes these values. */
+  async handledWith(values: string[]): Promise<string[]> {
+    await this.until(() => values.every(each => this.handled.includes(each)))
+    return sorted(this.handled)
+  }
+
+  async stored(): Promise<string[]> {
+    return (await this.#brokers.records(this.topic)).map(each => String(each.value))
+  }
+}
