@@ -139,6 +139,7 @@ export interface PlainCluster {
   readonly brokerPool: {
     brokers: Record<string, PlainBroker>
     metadata: Metadata | null
+    seedBroker: PlainBroker | undefined
     createBroker(options: object): PlainBroker
   }
   retrier<T>(attempt: (bail: (error: Error) => void) => Promise<T>): Promise<T>

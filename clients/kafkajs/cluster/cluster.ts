@@ -66,7 +66,8 @@ export class Cluster extends PlainCluster {
   }
 
   async connect(): Promise<void> {
-    if (!this.isConnected()) await this.#retry(isRetriable, () => this.askAny(async () => {}))
+    if (this.isConnected()) return
+    this.brokerPool.seedBroker = await this.#retry(isRetriable, () => this.askAny(async broker => broker))
   }
 
   async disconnect(): Promise<void> {

@@ -73,7 +73,10 @@ export const installedPackage: Suite = {
     await check('webpack', async () => {
       const config = { mode: 'production', target: 'node', entry: './imported.mjs', output: { path: scratch } }
       const report = "(error, stats) => console.log(error ?? stats.toString('errors-warnings'))"
-      assert.equal(await node('-e', `require('webpack')(${JSON.stringify(config)}, ${report})`), '\n')
+      assert.equal(
+        await node('-e', `require('webpack')(${JSON.stringify(config)}, ${report})`),
+        'webpack compiled successfully\n'
+      )
       await prints(join(scratch, 'main.js'))
     })
   }
