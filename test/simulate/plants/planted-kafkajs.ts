@@ -37,7 +37,12 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: the repeat of a refused write is stored again',
     expected: ['send-whole'],
-    changes: one(`${OWN}/stop/repeats.js`, '!expected?.size', 'true')
+    changes: one(`${OWN}/stop/repeats.js`, '!expected?.batches.length', 'true')
+  },
+  {
+    name: 'kafkajs: a refused producer learns the true leaders of the parts that were forwarded',
+    expected: ['send-whole'],
+    changes: one('broker/handlers/kafkajs/records.js', 'formerLeadersOf(client.producerId)', 'formerLeadersOf(null)')
   },
   {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
