@@ -99,17 +99,7 @@ export class Stage {
 
   async consumer(config: Partial<ConsumerConfig> = {}): Promise<plain.Consumer> {
     const maxWaitTimeInMs = process.env.PLAIN_KAFKAJS ? 100 : HOUR_MS / 2
-    // Under another name, because moldau spares the groups of kafkajs's assigner some of the faults that are tested.
-    const assigner: plain.PartitionAssigner = given => ({
-      ...plain.PartitionAssigners.roundRobin(given),
-      name: 'other'
-    })
-    const consumer = this.kafka.consumer({
-      groupId: this.topic,
-      partitionAssigners: [assigner],
-      maxWaitTimeInMs,
-      ...config
-    })
+    const consumer = this.kafka.consumer({ groupId: this.topic, maxWaitTimeInMs, ...config })
     this.#clients.push(consumer)
     consumer.on('consumer.group_join', () => this.#changes.emit('change', this.joins++))
     await consumer.subscribe({ topic: this.topic })
