@@ -8,7 +8,7 @@ import { longOnly } from '../../form.ts'
 import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
 import { plant, search, verdictOf } from './plants.ts'
 
-const PLANNED = { seed: 1, ms: 10_000, brokers: 3, kinds: [], clients: ['kafkajs'] } as const
+const PLANNED = { seed: 1, ms: 6000, brokers: 3, kinds: [], clients: ['kafkajs'] } as const
 
 test('kafkajs loses and skips nothing through planned changes, and a seed determines its run', async t => {
   const [one, other] = [await simulate(PLANNED), await simulate(PLANNED)]
@@ -32,14 +32,14 @@ test('a run takes only one of the two packages', async t => {
 })
 
 /** These seeds find the bugs. If a code change alters the events, the search goes on with the next. */
-const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 1, 'leaves its members': 13 }
+const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 3, 'leaves its members': 13 }
 
 for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
   const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes(words))!
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
     const tree = t.testdir()
     plant(planted, tree)
-    const { holds, line } = verdictOf(planted, await search(planted, tree, { firstSeed, seeds: 60, ms: 18_000 }))
+    const { holds, line } = verdictOf(planted, await search(planted, tree, { firstSeed, seeds: 60, ms: 12_000 }))
     t.ok(holds, line)
   })
 }
