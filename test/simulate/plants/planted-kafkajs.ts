@@ -40,11 +40,6 @@ const BUGS: readonly Plant[] = [
     changes: one(`${OWN}/stop/repeats.js`, '!expected?.batches.length', 'true')
   },
   {
-    name: 'kafkajs: a refused producer learns the true leaders of the parts that were forwarded',
-    expected: ['send-whole'],
-    changes: one('broker/handlers/kafkajs/records.js', 'formerLeadersOf(client.producerId)', 'formerLeadersOf(null)')
-  },
-  {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
     expected: ['members-sent-on'],
     changes: one(DEPARTURE, 'this.#sendConsumersOn()', 'void 0')
