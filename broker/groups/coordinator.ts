@@ -216,6 +216,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return topics.some(each => each.partitionIndexes.some(index => shard.kafkajs.isUnstable(groupId, each.name, index)))
   }
 
+  topicGrew(topic: string, before: number, count: number): void {
+    for (const shard of this.shards.values())
+      if (shard.status === 'active') shard.kafkajs.topicGrew(topic, before, count)
+  }
+
   memberDisconnected(groupId: string, memberId: string): void {
     const shard = this.#shardOf(groupId)
     if (typeof shard !== 'number') shard.kafkajs.memberDisconnected(groupId, memberId)

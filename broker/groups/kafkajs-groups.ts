@@ -60,6 +60,16 @@ export class KafkajsGroups {
     if (members.length === 0) this.#append(groupId, forgottenStarts(state, groupId))
   }
 
+  /** Called when a topic has got the partitions from `before` on. A stopped group does not show which client it uses, but
+   *  only kafkajs is given a start. */
+  topicGrew(topic: string, before: number, count: number): void {
+    const { state, live } = this.#owner
+    const starts = Array.from({ length: count - before }, (_, at) => ({ topic, partition: before + at, offset: 0 }))
+    for (const { groupId, members } of live().all.values()) {
+      if (members.size === 0 && state.offsets.get(groupId)?.has(topic)) this.#store(groupId, starts)
+    }
+  }
+
   /** Whether a transaction has an offset for the partition that OffsetFetch does not show yet. */
   isUnstable(groupId: string, topic: string, partition: number): boolean {
     const { state } = this.#owner

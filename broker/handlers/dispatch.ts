@@ -93,8 +93,11 @@ export class Dispatch {
     const context = contextOf(header, connection, listener, holds)
     if (connection.mayBeKafkajs && listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
     let metered: MeteredRequest | null = null
-    if (meteredSinceMs !== null && !isExempt(found.api, request, context, this.#services)) {
+    // A stopping broker has to see all requests of kafkajs at once.
+    const isSentOn = context.kafkajs !== undefined && kafkajs.departure !== null
+    if (meteredSinceMs !== null && !isSentOn && !isExempt(found.api, request, context, this.#services)) {
       metered = new MeteredRequest(this.#services, found.api, context, connection)
+      metered.shorten = context.kafkajs?.shortenThrottle
       metered.arrived(request, frame.length, meteredSinceMs)
     }
     if (holds) {

@@ -38,6 +38,7 @@ export class Kafkajs {
     this.repeats = new Repeats(broker.clock)
     this.stopping = new StoppingBrokers(broker.clock)
     this.startOffsets = new StartOffsets(broker, this.#others)
+    if (this.#isEnabled) reportGrownTopics(broker)
     broker.metadata.onChange((image, delta) => {
       for (const brokerId of delta.brokers) {
         const { fenced = true, inControlledShutdown = false } = image.brokers.get(brokerId) ?? {}
@@ -106,4 +107,19 @@ export class Kafkajs {
   #direct(): Client[] {
     return [...this.#clients.values()].filter(each => !each.isForwarded && each.connection.mayBeKafkajs)
   }
+}
+
+function reportGrownTopics({ metadata, groups }: Surroundings): void {
+  const counts = new Map([...metadata.image.topicsById].map(([topicId, topic]) => [topicId, topic.partitions.length]))
+  metadata.onChange((image, delta) => {
+    for (const { topicId } of delta.deletedTopics.values()) counts.delete(topicId)
+    for (const topicId of delta.partitions.keys()) {
+      const topic = image.topicsById.get(topicId)
+      if (topic === undefined) continue
+      const { length } = topic.partitions
+      const before = counts.get(topicId) ?? length
+      counts.set(topicId, length)
+      if (length > before) groups.topicGrew(topic.name, before, length)
+    }
+  })
 }

@@ -46,6 +46,10 @@ export class Mutes {
     this.#mutes.set(connection, { client, untilMs: this.#clock.monotonicMs() + ms, end })
   }
 
+  end(connection: MutedConnection): void {
+    this.#mutes.get(connection)?.end()
+  }
+
   unmute(isAffected: (client: Client) => boolean): void {
     for (const { client, end } of this.#mutes.values()) if (isAffected(client)) end()
   }

@@ -12,12 +12,15 @@ import { interBrokerAddress } from '../../controller/broker-sessions.ts'
 import type { Connection } from '../../net/connection.ts'
 import { PeerLink } from '../../net/peers.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import { knowsKafkajs, type Surroundings } from './surroundings.ts'
+import { isInCluster, knowsKafkajs, type Surroundings } from './surroundings.ts'
 import { versionOf } from './versions.ts'
 
 export const NEVER = Number.NEGATIVE_INFINITY
 /** Above the time that a coordinator waits for a commit. */
 const RESPONSE_MS = 7000
+const TOLD_THROTTLE_MS = 500
+/** Well below the 30 s after which kafkajs gives up a request. */
+const UNREAD_MS_MAX = 15_000
 
 export interface KafkajsContext extends RequestContext {
   /** Set if kafkajs has sent the request. */
@@ -42,6 +45,8 @@ export class Client {
   heardMs = NEVER
   /** The partitions whose batches were forwarded, each with the latest time. */
   readonly forwarded = new Map<string, TopicPartition & { readonly atMs: number }>()
+  /** Until then, the client keeps its requests to itself. */
+  throttledUntilMs = NEVER
   /** Since when each Fetch has had a partition whose leader could not be reached. */
   unreadSinceMs: number | null = null
   readonly #links = new Map<BrokerId, PeerLink>()
@@ -101,6 +106,15 @@ export class Client {
       this.#requestCount--
       this.closeUnusedLinks()
     }
+  }
+
+  /** A throttled producer holds back one part of a send while the others leave, and would lose it at a stop. So that
+   *  part waits in the muted connection instead. */
+  readonly shortenThrottle = (throttleMs: number): number => {
+    if (this.wroteMs === NEVER || !isInCluster(this.broker)) return throttleMs
+    const toldMs = Math.max(Math.min(throttleMs, TOLD_THROTTLE_MS), throttleMs - UNREAD_MS_MAX)
+    this.throttledUntilMs = Math.max(this.throttledUntilMs, this.broker.clock.monotonicMs() + toldMs)
+    return toldMs
   }
 
   /** Begins `work` when that of the earlier calls has ended. */

@@ -1,4 +1,5 @@
 // What the workarounds for kafkajs need from the broker.
+
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
@@ -7,6 +8,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Network } from '../../net/network.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import type { Quotas } from '../../quotas/quotas.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Later } from '../../runtime/later.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -27,6 +29,7 @@ export interface Surroundings {
   readonly network: Network
   readonly metadata: MetadataCache
   readonly authorizer: Authorizer
+  readonly quotas: Quotas
   readonly groups: GroupCoordinator
   /** Calls this broker's handler of an API. */
   handle(api: Api, request: RequestOf<Api>, context: RequestContext): Answer<Api>

@@ -74,7 +74,8 @@ export class Departure {
   }
 
   async run(): Promise<void> {
-    const { others, clients, writes, beganMs } = this.#parts
+    const { others, clients, writes, beganMs, broker } = this.#parts
+    for (const { connection } of clients()) broker.quotas.mutes.end(connection)
     await this.#notify()
     void this.#keepNotifying()
     const consumersGone = this.#sendConsumersOn()
@@ -130,6 +131,8 @@ export class Departure {
   }
 
   async #sendProducersOn(): Promise<void> {
+    const isThrottled = (each: Client) => each.throttledUntilMs > this.#nowMs()
+    await this.#until(() => !this.#parts.clients().some(isThrottled), this.#leftMs() - 2 * HOLD_MS)
     const isActive = (each: Client) => each.awaitsResponses && this.#nowMs() - each.wroteMs < BEHIND_PROXY_MS
     const proxied = this.#parts.clients().filter(each => isActive(each) && !each.isTransactional && isProxied(each))
     if (proxied.length > 0) await this.#makeRefresh(proxied, BEHIND_PROXY_MS)
@@ -151,9 +154,14 @@ export class Departure {
     this.#untilMs = beganMs + LAST_WRITES_UNTIL_MS
     const producers = clients().filter(isProducer)
     for (const { connection } of producers) connection.endAfterResponses()
-    await this.#until(() => producers.every(each => each.connection.signal.aborted), CLOSE_MS)
-    await this.#until(() => this.#lastWriteCount === 0 && writes.clients.length === 0, this.#leftMs())
+    const haveNoticed = () => producers.every(each => each.connection.signal.aborted)
+    const isStored = () => this.#lastWriteCount === 0 && writes.clients.length === 0
+    await this.#until(haveNoticed, CLOSE_MS)
+    await this.#until(isStored, this.#leftMs())
     await this.#hold(false)
+    // A program whose event loop is blocked makes its next send before it sees the end of the connection.
+    await this.#until(haveNoticed, beganMs + PRODUCERS_UNTIL_MS - this.#nowMs())
+    await this.#until(isStored, this.#leftMs())
   }
 
   async #makeRefresh(busy: readonly Client[], waitMs: number): Promise<void> {

@@ -107,6 +107,17 @@ test('groups', async t => {
     await member.consumer.disconnect()
   })
 
+  await t.test('so are those that are added while the group is stopped', async t => {
+    await admin.createPartitions({ topicPartitions: [{ topic: 'grown', count: 4 }] })
+    await becomes('the partition', () => [1, 2, 3].every(id => brokers.state('grown', 3, id)))
+    await cluster.produce('grown', [{ partition: 3, value: 'early' }])
+    const { read, consumer } = await brokers.member('grown')
+    await cluster.produce('grown', [{ partition: 3, value: 'late' }])
+    await becomes('the last record', () => read.includes('late'))
+    t.strictSame(read, ['early', 'late'])
+    await consumer.disconnect()
+  })
+
   await t.test('two joins of one member on one connection both succeed', async t => {
     const request = { groupId: 'twice', sessionTimeoutMs: 60_000, protocolType: 'jobs', protocols: [{ name: 'any' }] }
     const open = () => brokers.open(brokers.state(CONSUMER_OFFSETS)!.leader)

@@ -8,6 +8,7 @@ import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
+import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -46,6 +47,20 @@ test('producers lose nothing, and a group moves to its new coordinator without a
   )
   const { groups } = brokers.services(brokers.state(CONSUMER_OFFSETS)!.leader)
   t.strictSame([member.joins, member.crashes, groups.historyOf('orders')], [2, 0, []])
+})
+
+test('the part of a send that a quota holds back is stored', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('orders', SPREAD)
+  const entity = [{ entityType: 'client-id', entityName: 'limited' }]
+  const entries = [{ entity, ops: [{ key: 'producer_byte_rate', value: 1000 }] }]
+  await (await brokers.open(1)).send(alterClientQuotas, 1, { entries })
+  await becomes('the quota', () => brokers.services(1).quotas.hasClientQuotas)
+  const producer = brokers.cluster.kafka({ clientId: 'limited' }).producer()
+  await producer.connect()
+  await producer.send({ topic: 'orders', messages: [{ partition: 0, key: Buffer.alloc(24_000), value: 'large' }] })
+  await Promise.all([producer.send({ topic: 'orders', messages: toEach('a') }), brokers.cluster.restart(1)])
+  t.strictSame((await brokers.values('orders')).sort(), [...valuesOf('a'), 'large'])
 })
 
 test('the request for which a producer gets an error', async t => {
