@@ -50,14 +50,16 @@ export class KafkajsGroups {
   beforeGeneration(groupId: string, { members }: GroupMetadata): void {
     const { state, topics, live } = this.#owner
     const group = live().get(groupId)
+    const before = state.metadata.get(groupId)?.members ?? []
     if (group?.protocolType === 'consumer' && this.#added.has(group)) {
-      const added = partitionsAddedSince(state.metadata.get(groupId)?.members ?? [], topics)
+      const added = partitionsAddedSince(before, topics)
       this.#store(
         groupId,
         added.map(each => ({ ...each, offset: 0 }))
       )
     }
-    if (members.length === 0) this.#append(groupId, forgottenStarts(state, groupId))
+    const memberIds = new Set(members.map(each => each.memberId))
+    if (!before.some(each => memberIds.has(each.memberId))) this.#append(groupId, forgottenStarts(state, groupId))
   }
 
   /** Called when a topic has got the partitions from `before` on. A stopped group does not show which client it uses, but

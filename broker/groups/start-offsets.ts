@@ -59,7 +59,8 @@ export function decideStarts(
   })
 }
 
-/** For a group whose last member has left. An application that commits nothing expects to begin anew. */
+/** For a group whose members are all gone or replaced. An application that has committed nothing expects to begin
+ *  anew, perhaps with another `fromBeginning`. */
 export function forgottenStarts(state: GroupsState, groupId: string): GroupRecord[] {
   if (hasCommit(state, groupId)) return []
   return [...state.offsetsOf(groupId)]

@@ -158,10 +158,15 @@ test('groups', async t => {
     }
     const { connection, memberId, generationId } = await join()
     await connection.send(syncGroup, 3, { groupId: 'killed', memberId, generationId })
+    groups().storeStartOffsets('killed', [{ topic: 'moved', partition: 0, offset: 1 }])
+    t.equal(groups().offsetCountOf('killed'), 1)
     await connection.close()
     await cluster.advance('10s')
     t.equal(groups().sizeOf('killed'), 1, 'the end of a connection alone removes nobody')
-    t.equal((await join()).members.length, 1)
+    const next = await join()
+    t.equal(next.members.length, 1)
+    await next.connection.send(syncGroup, 3, { ...next, groupId: 'killed' })
+    t.equal(groups().offsetCountOf('killed'), 0, 'without a commit, it begins anew')
   })
 })
 
