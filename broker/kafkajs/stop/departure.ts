@@ -46,6 +46,8 @@ const BEHIND_PROXY_MS = 1500
 const HOLD_MS = 600
 const HOLDS_MAX = 3
 const CLOSE_MS = 750
+/** The time that a producer gets to connect again, beside the round trips. */
+const RECONNECT_MS = 30
 
 export class Departure {
   /** True once a Fetch ends its connection. */
@@ -54,6 +56,8 @@ export class Departure {
   /** The producers whose next request is refused. */
   readonly #toRefuse = new Set<Client>()
   readonly #toFail = new Set<Client>()
+  /** The producers' connections that this side has closed. */
+  readonly #ended = new Set<Client>()
   /** Connections, and the ids of idempotent producers. A second error could take back sequence numbers that the
    *  producer has used at the new leader since the first. */
   readonly #refused = new Set<Client | number>()
@@ -64,7 +68,7 @@ export class Departure {
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
   #refreshingUntilMs = NEVER
   #holdsResponses = false
-  #hasEnded = false
+  #isPortClosed = false
   /** True if no other broker stays, or when the departure is complete. Nothing is waited for then. */
   #isOver = false
 
@@ -85,29 +89,30 @@ export class Departure {
     await consumersGone
     await this.#until(() => writes.clients.length === 0, CLOSE_MS)
     this.#isOver = true
-    if (!this.#hasEnded) await this.#notify()
+    if (!this.#isPortClosed) await this.#notify()
   }
 
   /** True the first time that a transactional producer looks for its coordinator. It then has to refresh. */
   mustRefresh(transactionalId: string): boolean {
-    if (this.#hasEnded || this.#transactionalIds.has(transactionalId)) return false
+    if (this.#transactionalIds.has(transactionalId)) return false
     this.#transactionalIds.add(transactionalId)
     this.#refreshingUntilMs = this.#nowMs() + BACKOFF_MS
-    return true
+    return !this.#isPortClosed
   }
 
   produce(client: Client, request: RequestOf<typeof produce>, handle: Handle<typeof produce>): Answer<typeof produce> {
     // kafkajs may connect again with the same object, and would take the end of this connection for that of the next.
     client.connection.staysHalfOpen = true
     if (request.acks === 0) return handle(request)
-    if (this.#toFail.has(client) && !this.#hasEnded) return failure(request)
+    const isAnswered = !this.#ended.has(client)
+    if (this.#toFail.has(client) && isAnswered) return failure(request)
     const { producerId } = client
     if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#contents.note(producerId, request)
-    if (!(this.#toRefuse.delete(client) || this.#hasEnded)) return handle(request)
+    if (!this.#toRefuse.delete(client) && isAnswered) return handle(request)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
     const sendsEqualBatches = this.#contents.mayRepeat(producerId)
-    const write = { ...this.#parts, client, handle, isAnswered: !this.#hasEnded, sendsEqualBatches }
+    const write = { ...this.#parts, client, handle, isAnswered, sendsEqualBatches }
     return refuseLastWrite(request, write).finally(() => {
       this.#lastWriteCount--
       this.#refreshingUntilMs = this.#nowMs() + BACKOFF_MS
@@ -136,6 +141,19 @@ export class Departure {
     const isActive = (each: Client) => each.awaitsResponses && this.#nowMs() - each.wroteMs < BEHIND_PROXY_MS
     const proxied = this.#parts.clients().filter(each => isActive(each) && !each.isTransactional && isProxied(each))
     if (proxied.length > 0) await this.#makeRefresh(proxied, BEHIND_PROXY_MS)
+    await this.#pauseProducers()
+    // A send that began before its producer saw the end may connect again for further parts. So the port closes later.
+    const reconnectMs = await this.#endProducers()
+    if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
+    this.#parts.refuseConnections()
+    this.#isPortClosed = true
+    await this.#endProducers()
+    if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
+    await this.#storeLastWrites()
+  }
+
+  /** Ends while the other brokers hold back their responses. */
+  async #pauseProducers(): Promise<void> {
     let busy = await this.#holdUntilQuiet()
     for (let holds = 1; busy !== null && holds < HOLDS_MAX && this.#leftMs() > 2 * HOLD_MS; holds++) {
       await this.#hold(false)
@@ -143,25 +161,45 @@ export class Departure {
       busy = await this.#holdUntilQuiet()
     }
     await this.#failBacklogs(busy ?? [])
-    await this.#closeProducers()
   }
 
-  /** The other brokers release their responses when the producers have noticed the end. What crosses it is stored. */
-  async #closeProducers(): Promise<void> {
-    const { clients, refuseConnections, writes, beganMs } = this.#parts
-    refuseConnections()
-    this.#hasEnded = true
+  /** Closes this side of the producers' connections. Returns the time in which one would connect and write again. */
+  async #endProducers(): Promise<number> {
+    const sinceMs = this.#nowMs()
+    const producers = this.#openProducers()
+    for (const each of producers) {
+      this.#ended.add(each)
+      each.connection.endAfterResponses()
+    }
+    await this.#until(() => producers.every(hasClosed), CLOSE_MS)
+    return Math.min(2 * REACTION_MS, RECONNECT_MS + 2 * (this.#nowMs() - sinceMs))
+  }
+
+  async #haveReturned(withinMs: number): Promise<boolean> {
+    const haveReturned = () => this.#isRefreshing() || this.#openProducers().some(each => each.awaitsResponses)
+    await this.#until(haveReturned, withinMs)
+    return haveReturned()
+  }
+
+  /** What crosses the end of a connection is stored before the other brokers let its send resolve. */
+  async #storeLastWrites(): Promise<void> {
+    const { writes, beganMs } = this.#parts
     this.#untilMs = beganMs + LAST_WRITES_UNTIL_MS
-    const producers = clients().filter(isProducer)
-    for (const { connection } of producers) connection.endAfterResponses()
-    const haveNoticed = () => producers.every(each => each.connection.signal.aborted)
     const isStored = () => this.#lastWriteCount === 0 && writes.clients.length === 0
-    await this.#until(haveNoticed, CLOSE_MS)
+    await this.#endProducers()
     await this.#until(isStored, this.#leftMs())
     await this.#hold(false)
     // A program whose event loop is blocked makes its next send before it sees the end of the connection.
-    await this.#until(haveNoticed, beganMs + PRODUCERS_UNTIL_MS - this.#nowMs())
+    await this.#until(() => [...this.#ended].every(hasClosed), beganMs + PRODUCERS_UNTIL_MS - this.#nowMs())
     await this.#until(isStored, this.#leftMs())
+  }
+
+  #openProducers(): Client[] {
+    return this.#parts.clients().filter(each => isProducer(each) && !this.#ended.has(each))
+  }
+
+  #isRefreshing(): boolean {
+    return this.#lastWriteCount > 0 || this.#nowMs() < this.#refreshingUntilMs
   }
 
   async #makeRefresh(busy: readonly Client[], waitMs: number): Promise<void> {
@@ -195,7 +233,9 @@ export class Departure {
    *  null if all have paused, and otherwise those that go on. */
   async #holdUntilQuiet(): Promise<Client[] | null> {
     const { clients } = this.#parts
-    await this.#until(() => this.#nowMs() >= this.#refreshingUntilMs, BACKOFF_MS)
+    await this.#until(() => this.#lastWriteCount === 0, HOLD_MS)
+    if (this.#holdsResponses && this.#isRefreshing()) await this.#hold(false)
+    await this.#until(() => !this.#isRefreshing(), BACKOFF_MS)
     await this.#hold(true)
     const heldMs = this.#nowMs()
     const producers = () => clients().filter(each => each.awaitsResponses)
@@ -219,7 +259,7 @@ export class Departure {
     const responses = await others.ask(stopNotice, {
       brokerId: broker.nodeId,
       holdsResponses: this.#holdsResponses,
-      isPortClosed: this.#hasEnded || this.#isOver
+      isPortClosed: this.#isPortClosed || this.#isOver
     })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.
     const isSlow = this.#nowMs() - sentMs > NOTICE_MS
@@ -260,6 +300,7 @@ function isProxied({ connection, broker: { config, metadata, nodeId, hostGateway
   return mayHaveProxy({ protocol, advertised, hostGateway, remoteAddress, localAddress, localPort })
 }
 
+const hasClosed = (client: Client): boolean => client.connection.signal.aborted
 const isProducer = (client: Client): boolean => client.wroteMs !== NEVER
 const identityOf = (client: Client): Client | number =>
   client.producerId === NO_PRODUCER_ID ? client : client.producerId
