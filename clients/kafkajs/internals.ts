@@ -15,6 +15,7 @@ import producer from 'kafkajs/src/producer/index.js'
 import messageProducer from 'kafkajs/src/producer/messageProducer.js'
 import Encoder from 'kafkajs/src/protocol/encoder.js'
 import protocolErrors from 'kafkajs/src/protocol/error.js'
+import apiVersions from 'kafkajs/src/protocol/requests/apiVersions/index.js'
 import retryDefaults from 'kafkajs/src/retry/defaults.js'
 
 export interface Failure extends Error {
@@ -187,3 +188,6 @@ export const errorOf: (code: number) => Failure = protocolErrors.createErrorFrom
 export const RETRY_DEFAULTS: Required<Public.RetryOptions> = retryDefaults
 export const createEncoder = (bytes: Buffer): { buffer: Buffer } => new Encoder().writeBuffer(bytes)
 export const BrokerNotFound: new (message: string) => Error = main.KafkaJSBrokerNotFound
+
+export const apiVersionsAt = (version: number): Exchange =>
+  (apiVersions as { protocol(of: { version: number }): () => Exchange }).protocol({ version })()

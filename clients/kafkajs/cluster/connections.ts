@@ -1,7 +1,15 @@
 // The two connections to one broker. kafkajs uses a connection object again for the next socket, with the half-read
 // response and the listeners of the last one, and cannot stop waiting for a response. Here each socket has an object of
 // its own, which can be cut.
-import { type Exchange, type Failure, kafkajs, type PlainBroker, PlainConnection, PlainPool } from '../internals.ts'
+import {
+  apiVersionsAt,
+  type Exchange,
+  type Failure,
+  kafkajs,
+  type PlainBroker,
+  PlainConnection,
+  PlainPool
+} from '../internals.ts'
 import { ignore, whileSilent } from '../waiting.ts'
 
 export type Broker = PlainBroker & { connectionPool: Connections }
@@ -20,6 +28,7 @@ class Connection extends PlainConnection {
   #isSpent = false
   #loss: Error | undefined
   #join: Exchange | undefined
+  #introduced: Promise<unknown> | undefined
 
   constructor(options: object) {
     super(options)
@@ -70,6 +79,7 @@ class Connection extends PlainConnection {
   override async send(exchange: Exchange): Promise<unknown> {
     if (exchange.request.apiName === 'JoinGroup') this.#join = exchange
     try {
+      if (exchange.request.apiName === 'Produce') await this.#introduce()
       // A join may take longer than other requests, and so may those that wait behind it.
       return await super.send(this.#join ? { ...exchange, requestTimeout: this.#join.requestTimeout } : exchange)
     } catch (error) {
@@ -77,6 +87,15 @@ class Connection extends PlainConnection {
     } finally {
       if (this.#join === exchange) this.#join = undefined
     }
+  }
+
+  /** moldau recognises plain kafkajs by its versions, and may store a write of it that it refuses. This producer repeats
+   *  every refused write, so it shows a version that kafkajs does not use. */
+  #introduce(): Promise<unknown> {
+    this.#introduced ??= this.authenticate()
+      .then(() => super.send(apiVersionsAt(1)))
+      .catch(ignore)
+    return this.#introduced
   }
 
   #fail(error: Failure): never {

@@ -49,6 +49,11 @@ export class Positions {
       const committed = partitions.filter(each => Number(each.offset) >= 0)
       const areTheFirst = committed.length > 0 && committed.every(each => each.partition < committed.length)
       this.#original.set(topic, areTheFirst ? committed.length : partitions.length)
+      if (areTheFirst && committed.length < partitions.length) {
+        const { groupId } = this.member
+        const message = `The partitions from ${committed.length} on have no commit, and count as added: they are read from their beginning`
+        this.#logger.warn(message, { groupId, topic })
+      }
     }
   }
 

@@ -9,7 +9,7 @@ import { MAIN, through, withErrors } from '../cluster/connections.ts'
 import { compressing, isOwnCodec } from '../codecs.ts'
 import { errorOf, type Failure, type Identity, type ProduceResponse } from '../internals.ts'
 import { ignore, isRetriable, type Patience, pause, pauseMsAfter, Shared, whileSilent } from '../waiting.ts'
-import { aloneKindOf, type Batch, type Part, PartitionQueue } from './partition-queue.ts'
+import { aloneKindOf, type Batch, bytesOf, type Part, PartitionQueue } from './partition-queue.ts'
 
 /** Where an idempotent producer gets its id. */
 export interface Identities {
@@ -26,6 +26,7 @@ export interface Surroundings {
   readonly logger: Logger
 }
 
+const REQUEST_BYTES = 1024 * 1024
 const FORGOTTEN = ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']
 const STORED: number[] = [ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER]
 
@@ -67,7 +68,7 @@ export class Delivery {
       }
       const requestOf = ({ queue, topic, kind, stamp }: Batch): string =>
         `${queue.leader ?? `no ${topic}`} ${kind} ${stamp?.identity.getProducerId()}`
-      for (const together of groupBy(batches, requestOf).values()) void this.#deliver(together)
+      for (const together of [...groupBy(batches, requestOf).values()].flatMap(inRequests)) void this.#deliver(together)
     }
   }
 
@@ -179,6 +180,24 @@ export class Delivery {
     this.#with.logger.error(`Failed to send messages: ${error.message}`, { topic, partition })
     for (const part of parts) part.reject(error)
   }
+}
+
+/** Several sends together could exceed what a broker takes in one request. */
+function inRequests(batches: Batch[]): Batch[][] {
+  const { send } = batches[0]!.parts[0]!
+  if (batches.every(batch => batch.parts.every(each => each.send === send))) return [batches]
+  const requests: Batch[][] = []
+  let leftBytes = 0
+  for (const batch of batches) {
+    const bytes = batch.parts.reduce((sum, each) => sum + bytesOf(each.messages), 0)
+    if (bytes > leftBytes) {
+      requests.push([])
+      leftBytes = REQUEST_BYTES
+    }
+    requests.at(-1)!.push(batch)
+    leftBytes -= bytes
+  }
+  return requests
 }
 
 const contentOf = ({ topic, partition, stamp, parts }: Batch) => ({

@@ -127,11 +127,15 @@ export class PartitionQueue implements Place {
 
 export const aloneKindOf = (batch: Batch): string => `only ${batch.parts[0]!.send.id}`
 
-/** An estimate. kafkajs gets the greatest timestamp of a batch wrong if only some records have one, so those share none. */
+/** kafkajs gets the greatest timestamp of a batch wrong if only some records have one, so those share none. */
 function sharedBytesOf(messages: Message[]): number {
+  return messages.some(each => each.timestamp != null) ? Number.POSITIVE_INFINITY : bytesOf(messages)
+}
+
+/** An estimate. */
+export function bytesOf(messages: Message[]): number {
   let bytes = 0
-  for (const { key, value, headers, timestamp } of messages) {
-    if (timestamp != null) return Number.POSITIVE_INFINITY
+  for (const { key, value, headers } of messages) {
     bytes += RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
     if (headers) for (const each of Object.entries(headers).flat(2)) bytes += each?.length ?? 0
   }

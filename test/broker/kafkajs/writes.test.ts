@@ -1,5 +1,7 @@
 // What kafkajs sends is stored whole, once and in order when a leader or a coordinator moves.
+
 import { test } from 'tap'
+import { Kafka } from '../../../clients/kafkajs/index.ts'
 import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
 import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -57,6 +59,15 @@ test('writes at a former leader', async t => {
     const forwarding = await brokers.open(1)
     await forwarding.send(forwardFor, 0, { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' })
     t.strictSame(await write(forwarding, 'refused', 'c'), NOT_LEADER)
+  })
+
+  await t.test('the producer of moldau/kafkajs is one of the other clients', async t => {
+    const config = { clientId: 'mended', brokers: cluster.bootstrap.split(','), logLevel: 0, connectionTimeout: 10_000 }
+    const producer = new Kafka(config).producer()
+    t.teardown(() => producer.disconnect())
+    await producer.connect()
+    await producer.send({ topic: 'refused', messages: [{ value: 'a' }] })
+    t.ok(brokers.accepted(2).some(each => each.clientId === 'mended' && !each.mayBeKafkajs))
   })
 
   await t.test('requests in flight keep their order while the leader goes and returns', async t => {

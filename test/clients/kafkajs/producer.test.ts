@@ -203,3 +203,17 @@ test('a connection that breaks during the login is tried again, and a wrong pass
   await t.resolves(stage.producer())
   await t.rejects(withPassword('c').producer(), plain.KafkaJSSASLAuthenticationError)
 })
+
+test('large sends at once do not share a request that the broker would refuse', async t => {
+  const limited = await startBroker({ settings: { 'socket.request.max.bytes': 2_000_000 }, topics: ['large:4'] })
+  const producer = new mended.Kafka({ brokers: [limited.bootstrap], logLevel: 0, connectionTimeout: 10_000 }).producer({
+    retry
+  })
+  t.teardown(() => producer.disconnect().then(() => limited.stop()))
+  await producer.connect()
+  const send = (partition: number) =>
+    producer.send({ topic: 'large', messages: [{ partition, value: Buffer.alloc(800_000) }] })
+  await send(0)
+  await Promise.all([0, 1, 2, 3].map(send))
+  t.equal((await limited.records('large')).length, 5)
+})
