@@ -97,6 +97,8 @@ export class Kafkajs {
     const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs: this.#stopBeganMs }
     this.departure = new Departure({ ...parts, repeats: this.repeats, clients, refuseConnections })
     await this.departure.run()
+    // Beside other programs, producers have not paused, and their last requests are still to be answered.
+    if (this.#others.allKnowKafkajs) this.close()
   }
 
   close(): void {

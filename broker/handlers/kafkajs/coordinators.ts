@@ -31,11 +31,13 @@ function noteMember(client: Client, member: { groupId: string; memberId: string 
 /** Each fetcher of a consumer may join by itself. Handled at the same time, these requests would keep replacing each
  *  other until the consumer has no retries left. Apache Kafka handles the requests of a connection in turn. */
 const onJoinGroup = workaround(ROUTES.joinGroup.api, (request, { client, handle }) =>
-  client.inTurn(() => askCoordinator(client, ROUTES.joinGroup, request, handle))
+  client.inTurn(request.memberId, () => askCoordinator(client, ROUTES.joinGroup, request, handle))
 )
 
 const onSyncGroup = workaround(ROUTES.syncGroup.api, async (request, { client, handle }) => {
-  const response = await client.inTurn(() => askCoordinator(client, ROUTES.syncGroup, request, handle))
+  const response = await client.inTurn(request.memberId, () =>
+    askCoordinator(client, ROUTES.syncGroup, request, handle)
+  )
   noteMember(client, request, response.errorCode)
   return response
 })

@@ -4,9 +4,9 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { BATCH_HEADER_BYTES, producerId } from '../../../protocol/records/batch.ts'
-import type { ResponseDraft } from '../../../protocol/schema.ts'
-import { NEVER } from '../../kafkajs/clients/client.ts'
+import { BATCH_HEADER_BYTES, codecNumber, producerId } from '../../../protocol/records/batch.ts'
+import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import { type Client, NEVER } from '../../kafkajs/clients/client.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { completeFetch, completeListOffsets } from '../../kafkajs/forwarding/reads.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
@@ -23,15 +23,25 @@ const WITHOUT_SESSION = -1
 
 const onProduce = workaround(produce, (request, { client, services: { kafkajs }, handle }) => {
   if (client.isForwarded) return handle(request)
-  client.wroteMs = client.connection.receivedMs
-  client.isTransactional = request.transactionalId !== null
-  client.awaitsResponses = request.acks !== 0
-  const records = request.topicData[0]?.partitionData[0]?.records
-  if (records && records.length >= BATCH_HEADER_BYTES) client.producerId = producerId(records, 0)
+  noteProducer(client, request)
   if (kafkajs.departure) return kafkajs.departure.produce(client, request, handle)
   if (kafkajs.stopping.isEmpty) return handle(request)
   return andThen(handle(request), response => kafkajs.stopping.released().then(() => response))
 })
+
+function noteProducer(client: Client, { transactionalId, acks, topicData }: RequestOf<typeof produce>): void {
+  client.wroteMs = client.connection.receivedMs
+  client.isTransactional = transactionalId !== null
+  client.awaitsResponses = acks !== 0
+  const records = topicData[0]?.partitionData[0]?.records
+  if (!records || records.length < BATCH_HEADER_BYTES) return
+  client.producerId = producerId(records, 0)
+  if (codecNumber(records, 0) === 0) return
+  const bytes = topicData
+    .flatMap(each => each.partitionData)
+    .reduce((sum, each) => sum + (each.records?.length ?? 0), 0)
+  client.compressedBytes = Math.max(client.compressedBytes, bytes)
+}
 
 const onFetch = workaround(fetch, (request, { client, context, services: { kafkajs }, handle }) => {
   const isOfConsumer = request.replicaId === CONSUMER && request.sessionEpoch === WITHOUT_SESSION

@@ -37,6 +37,8 @@ export class Client {
   isCoordinatedHere = false
   producerId = NO_PRODUCER_ID
   isTransactional = false
+  /** The size of the producer's largest compressed request; 0 if it does not compress. */
+  compressedBytes = 0
   /** False for a producer with acks=0, which nothing can make pause or refresh. */
   awaitsResponses = true
   /** Monotonic times of the latest use as a producer, for Fetch, and as a member. */
@@ -52,7 +54,7 @@ export class Client {
   readonly #links = new Map<BrokerId, PeerLink>()
   #toSelf: Client | null = null
   #requestCount = 0
-  #lastInTurn: Promise<unknown> = Promise.resolve()
+  #lastInTurn: { readonly memberId: string; readonly result: Promise<unknown> } | null = null
   #isClosed = false
 
   constructor(connection: Connection, broker: Surroundings) {
@@ -117,10 +119,11 @@ export class Client {
     return toldMs
   }
 
-  /** Begins `work` when that of the earlier calls has ended. */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#lastInTurn.then(work, work)
-    this.#lastInTurn = result
+  /** Begins `work` when the call before it has ended, if that was for the same member. */
+  inTurn<T>(memberId: string, work: () => Promise<T>): Promise<T> {
+    const last = this.#lastInTurn
+    const result = last?.memberId === memberId ? last.result.then(work, work) : work()
+    this.#lastInTurn = { memberId, result }
     return result
   }
 

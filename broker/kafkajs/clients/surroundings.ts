@@ -5,6 +5,7 @@ import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { hasMark, KNOWS_KAFKAJS } from '../../../replication/metadata/programs.ts'
 import type { BrokerConfig } from '../../config/config.ts'
+import type { Controller } from '../../controller/controller.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Network } from '../../net/network.ts'
 import type { RequestContext } from '../../net/request-context.ts'
@@ -30,6 +31,7 @@ export interface Surroundings {
   readonly metadata: MetadataCache
   readonly authorizer: Authorizer
   readonly quotas: Quotas
+  readonly controller: Controller
   readonly groups: GroupCoordinator
   /** Calls this broker's handler of an API. */
   handle(api: Api, request: RequestOf<Api>, context: RequestContext): Answer<Api>

@@ -8,7 +8,7 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import { pause } from '../../runtime/waiting.ts'
 import { type Client, NEVER } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
-import { type Answer, type Handle, RETRY_MS, type Surroundings } from '../clients/surroundings.ts'
+import { type Answer, type Handle, knowsKafkajs, RETRY_MS, type Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
 import { failure, refuseLastWrite } from './last-write.ts'
 import { mayHaveProxy } from './proxies.ts'
@@ -41,8 +41,11 @@ const FETCHER_SILENT_MS = 1000
 const REACTION_MS = 150
 /** kafkajs repeats a request after 240 to 360 ms. */
 const BACKOFF_MS = 450
-/** How long the next request of a producer behind a proxy is waited for. */
-const BEHIND_PROXY_MS = 1500
+/** How long the next request of a producer is waited for, if it has to refresh. */
+const NEXT_REQUEST_MS = 2000
+const PRODUCER_SILENT_MS = 30_000
+/** A slow rate of gzip, in its output. */
+const COMPRESSED_BYTES_PER_MS = 1000
 const HOLD_MS = 600
 const HOLDS_MAX = 3
 const CLOSE_MS = 750
@@ -69,7 +72,7 @@ export class Departure {
   #refreshingUntilMs = NEVER
   #holdsResponses = false
   #isPortClosed = false
-  /** True if no other broker stays, or when the departure is complete. Nothing is waited for then. */
+  /** True if too few nodes stay to serve the clients, or when the departure is complete. Nothing is waited for then. */
   #isOver = false
 
   constructor(parts: DepartureParts) {
@@ -78,14 +81,14 @@ export class Departure {
   }
 
   async run(): Promise<void> {
-    const { others, clients, writes, beganMs, broker } = this.#parts
+    const { clients, writes, beganMs, broker } = this.#parts
     for (const { connection } of clients()) broker.quotas.mutes.end(connection)
     await this.#notify()
     void this.#keepNotifying()
     const consumersGone = this.#sendConsumersOn()
     // Producers may need several seconds, so they cannot wait for the slowest member.
     await Promise.race([consumersGone, this.#until(() => false, beganMs + PRODUCERS_FROM_MS - this.#nowMs())])
-    if (!this.#isOver && others.allKnowKafkajs && clients().some(isProducer)) await this.#sendProducersOn()
+    if (!this.#isOver && clients().some(isProducer)) await this.#sendProducersOn()
     await consumersGone
     await this.#until(() => writes.clients.length === 0, CLOSE_MS)
     this.#isOver = true
@@ -136,11 +139,8 @@ export class Departure {
   }
 
   async #sendProducersOn(): Promise<void> {
-    const isThrottled = (each: Client) => each.throttledUntilMs > this.#nowMs()
-    await this.#until(() => !this.#parts.clients().some(isThrottled), this.#leftMs() - 2 * HOLD_MS)
-    const isActive = (each: Client) => each.awaitsResponses && this.#nowMs() - each.wroteMs < BEHIND_PROXY_MS
-    const proxied = this.#parts.clients().filter(each => isActive(each) && !each.isTransactional && isProxied(each))
-    if (proxied.length > 0) await this.#makeRefresh(proxied, BEHIND_PROXY_MS)
+    await this.#refreshWherePauseFails()
+    if (!this.#parts.others.allKnowKafkajs) return
     await this.#pauseProducers()
     // A send that began before its producer saw the end may connect again for further parts. So the port closes later.
     const reconnectMs = await this.#endProducers()
@@ -150,6 +150,26 @@ export class Departure {
     await this.#endProducers()
     if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
     await this.#storeLastWrites()
+  }
+
+  /** The end of a quiet connection is not safe behind a proxy, or while a part of a send is throttled or being compressed.
+   *  Other programs hold back no responses, and cannot recognise the repeat of an idempotent batch. */
+  async #refreshWherePauseFails(): Promise<void> {
+    const { clients, others } = this.#parts
+    const spareMs = () => this.#leftMs() - 2 * HOLD_MS
+    await this.#until(() => clients().every(each => each.throttledUntilMs <= this.#nowMs()), spareMs())
+    const { allKnowKafkajs } = others
+    const active = clients().filter(each => each.awaitsResponses && this.#nowMs() - each.wroteMs < PRODUCER_SILENT_MS)
+    const unsafe = active.filter(each =>
+      allKnowKafkajs
+        ? !each.isTransactional && (each.compressedBytes > 0 || isProxied(each))
+        : each.producerId === NO_PRODUCER_ID
+    )
+    if (unsafe.length > 0) await this.#makeRefresh(unsafe, Math.min(NEXT_REQUEST_MS, spareMs()))
+    const isCompressing = ({ compressedBytes, wroteMs }: Client) =>
+      compressedBytes > 0 &&
+      this.#nowMs() < Math.max(wroteMs, this.#refreshingUntilMs) + compressedBytes / COMPRESSED_BYTES_PER_MS
+    await this.#until(() => !active.some(isCompressing), spareMs())
   }
 
   /** Ends while the other brokers hold back their responses. */
@@ -204,7 +224,9 @@ export class Departure {
 
   async #makeRefresh(busy: readonly Client[], waitMs: number): Promise<void> {
     // A send that still waits for another broker when it is repeated would go there twice.
-    await this.#until(() => false, REACTION_MS)
+    // The sends of an idempotent producer have queued up while the responses were held back.
+    const hasQueue = busy.some(each => each.producerId !== NO_PRODUCER_ID) && this.#leftMs() > 3 * HOLD_MS
+    await this.#until(() => false, hasQueue ? HOLD_MS : REACTION_MS)
     for (const each of busy) if (!this.#refused.has(identityOf(each))) this.#toRefuse.add(each)
     await this.#until(() => this.#toRefuse.size === 0, waitMs)
     this.#toRefuse.clear()
@@ -256,6 +278,7 @@ export class Departure {
   async #notify(): Promise<void> {
     const { broker, others } = this.#parts
     const sentMs = this.#nowMs()
+    const asked = others.live
     const responses = await others.ask(stopNotice, {
       brokerId: broker.nodeId,
       holdsResponses: this.#holdsResponses,
@@ -263,7 +286,11 @@ export class Departure {
     })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.
     const isSlow = this.#nowMs() - sentMs > NOTICE_MS
-    if (others.allKnowKafkajs && responses.every(each => each?.isStopping ?? !isSlow)) this.#isOver = true
+    const staying = asked.filter((id, at) => !knowsKafkajs(broker, id) || !(responses[at]?.isStopping ?? !isSlow))
+    const { voters } = broker.controller.metadataLog
+    const gone = voters.filter(id => broker.metadata.image.brokers.has(id) && !staying.includes(id))
+    const losesQuorum = gone.length > 1 && 2 * gone.length >= voters.length
+    if (staying.length === 0 || losesQuorum) this.#isOver = true
   }
 
   async #keepNotifying(): Promise<void> {

@@ -12,6 +12,8 @@ export interface ResolvedSend {
   readonly number: number
   readonly values: readonly string[]
   readonly isIdempotent: boolean
+  /** True if its producer begins sends without awaiting earlier ones. */
+  readonly neverWaits?: boolean
   /** Where the brokers said that its batches begin. */
   readonly batches: readonly { readonly partition: string; readonly offset: Offset }[]
 }
@@ -89,10 +91,12 @@ export class ApplicationHistory {
   checkSends(logs: Logs): void {
     const copies = new Map<string, number>()
     for (const log of logs.values()) for (const value of log.values()) copies.set(value, (copies.get(value) ?? 0) + 1)
-    for (const { values, isIdempotent, batches, after } of this.#sends) {
+    for (const { values, isIdempotent, neverWaits, batches, after } of this.#sends) {
+      // A stop refuses one request of such a producer, and kafkajs may then repeat other parts of that send too.
+      const mostCopies = neverWaits && !this.#isMended && values.length > 1 ? 2 : 1
       for (const value of this.isLossless ? values : []) {
         const count = copies.get(value) ?? 0
-        const isRight = isIdempotent ? count === 1 : count > 0
+        const isRight = count > 0 && (!isIdempotent || count <= mostCopies)
         demand(isRight, 'send-whole', () => `${value} was confirmed after ${after}, and is stored ${count} times`)
       }
       // After an error kafkajs uses a sequence again for other records, and gets the offset of the first ones.

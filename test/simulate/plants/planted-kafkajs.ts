@@ -57,7 +57,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: the start of a partition without a commit is forgotten',
     expected: ['nothing-skipped'],
-    changes: one(GROUPS, 'this.#store(groupId, starts)', 'void 0')
+    changes: one(GROUPS, 'this.#owner.live().get(groupId)?.members.size', 'false')
   }
 ]
 

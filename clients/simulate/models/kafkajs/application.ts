@@ -165,7 +165,8 @@ export class Application {
     const batches = told
       .filter(Boolean)
       .map(each => ({ partition: `${each.topicName}-${each.partition}`, offset: Number(each.baseOffset) }))
-    history.resolved({ service, number, values, isIdempotent, batches })
+    const neverWaits = SERVICES.some(each => each.name === service && each.neverWaits)
+    history.resolved({ service, number, values, isIdempotent, neverWaits, batches })
     return true
   }
 
