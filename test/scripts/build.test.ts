@@ -19,6 +19,7 @@ function clone(t: Test): string {
       'word.ts': "export const word = 'one'\n",
       'library.ts': 'export const loadLibrary = () => null\n',
       'moldau.cts': "void import('./cli.ts')\n",
+      kafkajs: { 'index.ts': 'export {}\n' },
       launch: { 'in-process': { 'decoding-worker.ts': 'export {}\n' } },
       console: {
         'console-worker.ts': 'export {}\n',
