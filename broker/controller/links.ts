@@ -7,7 +7,7 @@ import { mayHaveOlderNodes } from '../../replication/controller/features.ts'
 import { machineCount } from '../../replication/controller/placement.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { Network } from '../net/network.ts'
+import type { Address, Network } from '../net/network.ts'
 import { PeerLink, probe } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { interBrokerAddress } from './broker-sessions.ts'
@@ -70,6 +70,14 @@ export function internalReplicationFactor(controller: Controller, config: Broker
   return Math.min(config.get('offsets.topic.replication.factor'), machines)
 }
 
+/** The address of a broker's inter-broker listener in the current metadata. */
+export function addressOfBroker(
+  brokerId: BrokerId,
+  { metadata, config }: { readonly metadata: MetadataCache; readonly config: BrokerConfig }
+): Address | null {
+  return interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener)
+}
+
 /** Creates a link to the inter-broker listener of another broker. Each new connection uses the address that the
  *  metadata contains at that time. */
 export function linkTo(
@@ -83,8 +91,7 @@ export function linkTo(
     network,
     clock,
     clientId: `broker-${config.nodeId}-${purpose}-${brokerId}`,
-    address: () =>
-      interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener),
+    address: () => addressOfBroker(brokerId, o),
     timeoutMs,
     mayBeOlder: () => mayHaveOlderNodes(metadata.image)
   })

@@ -8,7 +8,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
-import { interBrokerAddress } from '../../controller/broker-sessions.ts'
+import { addressOfBroker } from '../../controller/links.ts'
 import type { Connection } from '../../net/connection.ts'
 import { PeerLink } from '../../net/peers.ts'
 import type { RequestContext } from '../../net/request-context.ts'
@@ -147,13 +147,12 @@ export class Client {
   #linkTo(brokerId: BrokerId): PeerLink {
     const open = this.#links.get(brokerId)
     if (open) return open
-    const { network, clock, metadata, config } = this.broker
+    const { network, clock } = this.broker
     const link = new PeerLink({
       network,
       clock,
       clientId: this.clientId,
-      address: () =>
-        interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener),
+      address: () => addressOfBroker(brokerId, this.broker),
       timeoutMs: () => RESPONSE_MS,
       // A link must not connect again by itself, because the new connection would have this broker's rights.
       onDown: () => this.closeLink(brokerId)

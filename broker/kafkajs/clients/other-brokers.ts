@@ -2,7 +2,7 @@
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { interBrokerAddress } from '../../controller/broker-sessions.ts'
+import { addressOfBroker } from '../../controller/links.ts'
 import { PeerLink } from '../../net/peers.ts'
 import { knowsKafkajs, type Surroundings } from './surroundings.ts'
 
@@ -40,15 +40,14 @@ export class OtherBrokers {
 
   async #askOne<A extends Api>(brokerId: BrokerId, api: A, request: RequestDraft<A>): Promise<ResponseOf<A> | null> {
     if (this.#isClosed || !knowsKafkajs(this.#broker, brokerId)) return null
-    const { network, clock, metadata, config, nodeId } = this.#broker
+    const { network, clock, nodeId } = this.#broker
     const link =
       this.#links.get(brokerId) ??
       new PeerLink({
         network,
         clock,
         clientId: `broker-${nodeId}-kafkajs-${brokerId}`,
-        address: () =>
-          interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener),
+        address: () => addressOfBroker(brokerId, this.#broker),
         timeoutMs: () => RESPONSE_MS
       })
     this.#links.set(brokerId, link)
