@@ -11,6 +11,7 @@ import { ForwardedWrites } from './forwarding/writes.ts'
 import { StartOffsets } from './start-offsets.ts'
 import { Departure } from './stop/departure.ts'
 import { Repeats } from './stop/repeats.ts'
+import { StaleProducers } from './stop/stale-producers.ts'
 import { StoppingBrokers } from './stop/stopping-brokers.ts'
 
 /** No send of kafkajs waits longer for one of its brokers, by default. */
@@ -23,6 +24,7 @@ export class Kafkajs {
   readonly repeats: Repeats
   readonly startOffsets: StartOffsets
   readonly stopping: StoppingBrokers
+  readonly staleProducers: StaleProducers
   /** Set once this broker sends its clients away. */
   departure: Departure | null = null
   readonly #broker: Surroundings
@@ -37,6 +39,7 @@ export class Kafkajs {
     this.#others = new OtherBrokers(broker)
     this.repeats = new Repeats(broker.clock)
     this.stopping = new StoppingBrokers(broker.clock)
+    this.staleProducers = new StaleProducers(broker, this.#others)
     this.startOffsets = new StartOffsets(broker, this.#others)
     if (this.#isEnabled) reportGrownTopics(broker)
     broker.metadata.onChange((image, delta) => {

@@ -7,6 +7,9 @@ const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as c
 /** Partitions for which a producer writes to a broker that forwards them. */
 const FORMER_LEADERS = array({ topic: text, partition: i32, brokerId: i32 })
 
+/** A plain producer has no producer id, so all that share a client id count as one. */
+const PRODUCERS = array({ clientId: text, producerId: i64 })
+
 /** The first request of a connection. All later ones are those of this client, and are not forwarded again. */
 export const forwardFor = api({
   ...OWN,
@@ -21,7 +24,13 @@ export const stopNotice = api({
   ...OWN,
   key: 10_001,
   name: 'StopNotice',
-  request: { brokerId: i32, holdsResponses: bool, isPortClosed: bool },
+  request: {
+    brokerId: i32,
+    holdsResponses: bool,
+    isPortClosed: bool,
+    staleProducers: PRODUCERS, // They would notice the stop only in the middle of a send.
+    throttledProducers: PRODUCERS // They may still hold back a part of a send.
+  },
   response: { isStopping: bool }
 })
 
@@ -41,7 +50,7 @@ export const expectRepeats = api({
   name: 'ExpectRepeats',
   request: {
     producerId: i64,
-    batches: array({ topic: text, digest: text, baseOffset: i64 }),
+    batches: array({ topic: text, partition: i32, digest: text, baseOffset: i64 }),
     formerLeaders: FORMER_LEADERS
   },
   response: {}

@@ -24,6 +24,7 @@ const ANSWERS = new Map([
   }),
   entry(messages.stopNotice, (request, { kafkajs }) => {
     kafkajs.stopping.noticed(request)
+    kafkajs.staleProducers.noticed(request)
     return { isStopping: kafkajs.isStopping }
   }),
   entry(messages.findProducer, (request, { kafkajs }) => kafkajs.findProducer(request)),

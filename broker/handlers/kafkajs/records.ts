@@ -9,6 +9,7 @@ import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Client, NEVER } from '../../kafkajs/clients/client.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { completeFetch, completeListOffsets } from '../../kafkajs/forwarding/reads.ts'
+import { retriableRefusal } from '../../kafkajs/stop/last-write.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import { andThen } from '../../runtime/later.ts'
@@ -25,13 +26,19 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   if (client.isForwarded) return handle(request)
   noteProducer(client, request)
   if (kafkajs.departure) return kafkajs.departure.produce(client, request, handle)
+  if (!kafkajs.isStopping && kafkajs.staleProducers.mustRepeat(client)) {
+    return kafkajs.stopping.released().then(() => {
+      kafkajs.staleProducers.refreshes(client)
+      return retriableRefusal(request)
+    })
+  }
   if (kafkajs.stopping.isEmpty) return handle(request)
   return andThen(handle(request), response => kafkajs.stopping.released().then(() => response))
 })
 
 function noteProducer(client: Client, { transactionalId, acks, topicData }: RequestOf<typeof produce>): void {
   client.wroteMs = client.connection.receivedMs
-  client.isTransactional = transactionalId !== null
+  client.transactionalId = transactionalId
   client.awaitsResponses = acks !== 0
   const records = topicData[0]?.partitionData[0]?.records
   if (!records || records.length < BATCH_HEADER_BYTES) return
@@ -67,10 +74,18 @@ const onListOffsets = workaround(listOffsets, async (request, { client, services
 })
 
 const onMetadata = workaround(metadata, (request, call) => {
-  const { stopping, departure, repeats } = call.services.kafkajs
+  const { stopping, departure, repeats, staleProducers } = call.services.kafkajs
+  if (staleProducers.mustFail(call.client)) return andThen(call.handle(request), withFailedTopics)
+  staleProducers.refreshes(call.client)
   if (stopping.isEmpty && repeats.isEmpty && departure === null) return call.handle(request)
   return andThen(call.handle(request), response => withStoppingBrokers(withFormerLeaders(response, call), call))
 })
+
+/** kafkajs does not retry this error, so the sends that wait for the metadata reject. */
+function withFailedTopics(response: ResponseDraft<typeof metadata>): ResponseDraft<typeof metadata> {
+  const topics = response.topics?.map(each => ({ ...each, errorCode: ErrorCode.BROKER_NOT_AVAILABLE, partitions: [] }))
+  return { ...response, topics: topics ?? [] }
+}
 
 function withFormerLeaders(
   response: ResponseDraft<typeof metadata>,
@@ -86,12 +101,14 @@ function withFormerLeaders(
 }
 
 /** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a
- *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. */
+ *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. Nor
+ *  must a transactional producer: it asks any listed broker for its coordinator, and waits longer after each refused
+ *  connection. Its parts wait while it refreshes (`Departure.mustRefresh`), unless they are being compressed. */
 function withStoppingBrokers(
   response: ResponseDraft<typeof metadata>,
   { client, context, services }: Call<typeof metadata>
 ): ResponseDraft<typeof metadata> {
-  if (client.wroteMs === NEVER || (response.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE) return response
+  if (client.wroteMs === NEVER || (client.transactionalId !== null && client.compressedBytes === 0)) return response
   const { stopping, departure } = services.kafkajs
   const { brokers = [] } = response
   const missing = [...stopping.ids, ...(departure ? [services.nodeId] : [])]

@@ -151,11 +151,11 @@ class Pending implements Releasable {
     this.services = services
   }
 
-  /** A request that only waits for followers needs its batches no more, because they read them from the log. */
+  /** A request that only waits for followers needs its batches no more, because they read them from the log. Those of
+   *  kafkajs stay: the leader may move before the followers have them, and they are then forwarded. */
   release(): boolean {
-    if (this.#unappended?.size || !this.#acks.every(each => each.isSynced)) return false
+    if (this.#kept?.size || this.#unappended?.size || !this.#acks.every(each => each.isSynced)) return false
     for (const { partitionData } of this.request.topicData) for (const each of partitionData) each.records = null
-    this.#kept = null
     return true
   }
 

@@ -21,6 +21,8 @@ const RESPONSE_MS = 7000
 const TOLD_THROTTLE_MS = 500
 /** Well below the 30 s after which kafkajs gives up a request. */
 const UNREAD_MS_MAX = 15_000
+/** A slow rate of gzip, in its output. */
+const COMPRESSED_BYTES_PER_MS = 1000
 
 export interface KafkajsContext extends RequestContext {
   /** Set if kafkajs has sent the request. */
@@ -30,13 +32,15 @@ export interface KafkajsContext extends RequestContext {
 export class Client {
   readonly connection: Connection
   readonly broker: Surroundings
+  /** The monotonic time of the first request. */
+  readonly sinceMs: number
   /** Set once the connection has served a member of a group. */
   groupId: string | null = null
   memberId = ''
   /** Whether the member takes this broker for its coordinator. */
   isCoordinatedHere = false
   producerId = NO_PRODUCER_ID
-  isTransactional = false
+  transactionalId: string | null = null
   /** The size of the producer's largest compressed request; 0 if it does not compress. */
   compressedBytes = 0
   /** False for a producer with acks=0, which nothing can make pause or refresh. */
@@ -60,6 +64,7 @@ export class Client {
   constructor(connection: Connection, broker: Surroundings) {
     this.connection = connection
     this.broker = broker
+    this.sinceMs = broker.clock.monotonicMs()
   }
 
   /** True if another broker sends the requests for its client. */
@@ -69,6 +74,11 @@ export class Client {
 
   get clientId(): string {
     return this.connection.clientId ?? ''
+  }
+
+  /** How long the producer may take to compress a request. */
+  get compressionMs(): number {
+    return this.compressedBytes / COMPRESSED_BYTES_PER_MS
   }
 
   /** Apache Kafka and older releases would apply this broker's ACLs instead of the client's. */

@@ -11,7 +11,7 @@ import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { type Answer, type Handle, knowsKafkajs, RETRY_MS, type Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
 import { failure, refuseLastWrite } from './last-write.ts'
-import { mayHaveProxy } from './proxies.ts'
+import { isProxied } from './proxies.ts'
 import { type Repeats, SentContents } from './repeats.ts'
 
 export interface DepartureParts {
@@ -44,8 +44,8 @@ const BACKOFF_MS = 450
 /** How long the next request of a producer is waited for, if it has to refresh. */
 const NEXT_REQUEST_MS = 2000
 const PRODUCER_SILENT_MS = 30_000
-/** A slow rate of gzip, in its output. */
-const COMPRESSED_BYTES_PER_MS = 1000
+/** The parts of a send look for the coordinator within this time of each other. */
+const SAME_SEND_MS = 120
 const HOLD_MS = 600
 const HOLDS_MAX = 3
 const CLOSE_MS = 750
@@ -64,12 +64,19 @@ export class Departure {
   /** Connections, and the ids of idempotent producers. A second error could take back sequence numbers that the
    *  producer has used at the new leader since the first. */
   readonly #refused = new Set<Client | number>()
-  readonly #transactionalIds = new Set<string>()
+  /** When each transactional producer first looked for its coordinator. */
+  readonly #lookedMs = new Map<string, number>()
+  /** Named in the notices; stale-producers.ts says what the other brokers do with them. */
+  readonly #stale = new Set<Client>()
+  #throttled: readonly Client[] = []
+  /** The first write of each producer in the current hold. */
+  readonly #firstHeldMs = new Map<Client, number>()
   readonly #contents = new SentContents()
   #lastWriteCount = 0
   #untilMs: number
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
   #refreshingUntilMs = NEVER
+  #refusesQueuing = false
   #holdsResponses = false
   #isPortClosed = false
   /** True if too few nodes stay to serve the clients, or when the departure is complete. Nothing is waited for then. */
@@ -82,36 +89,47 @@ export class Departure {
 
   async run(): Promise<void> {
     const { clients, writes, beganMs, broker } = this.#parts
-    for (const { connection } of clients()) broker.quotas.mutes.end(connection)
+    for (const each of clients()) {
+      broker.quotas.mutes.end(each.connection)
+      if (isProducer(each)) keepHalfOpen(each)
+    }
     await this.#notify()
     void this.#keepNotifying()
     const consumersGone = this.#sendConsumersOn()
     // Producers may need several seconds, so they cannot wait for the slowest member.
     await Promise.race([consumersGone, this.#until(() => false, beganMs + PRODUCERS_FROM_MS - this.#nowMs())])
-    if (!this.#isOver && clients().some(isProducer)) await this.#sendProducersOn()
+    const hasProducers = () => clients().some(isProducer) || this.#isRefreshing()
+    if (!hasProducers()) await consumersGone
+    if (!this.#isOver && hasProducers()) await this.#sendProducersOn()
     await consumersGone
     await this.#until(() => writes.clients.length === 0, CLOSE_MS)
     this.#isOver = true
     if (!this.#isPortClosed) await this.#notify()
   }
 
-  /** True the first time that a transactional producer looks for its coordinator. It then has to refresh. */
+  /** True the first time that a transactional producer looks for its coordinator. It then has to refresh, and leaves this
+   *  broker. Each part of a send looks by itself, and all have to wait, so that none is cut off by that. */
   mustRefresh(transactionalId: string): boolean {
-    if (this.#transactionalIds.has(transactionalId)) return false
-    this.#transactionalIds.add(transactionalId)
-    this.#refreshingUntilMs = this.#nowMs() + BACKOFF_MS
-    return !this.#isPortClosed
+    const firstMs = this.#lookedMs.get(transactionalId) ?? this.#nowMs()
+    this.#lookedMs.set(transactionalId, firstMs)
+    if (this.#isPortClosed || this.#nowMs() - firstMs > SAME_SEND_MS) return false
+    this.#refreshingUntilMs = this.#nowMs() + BACKOFF_MS + REACTION_MS
+    return true
   }
 
   produce(client: Client, request: RequestOf<typeof produce>, handle: Handle<typeof produce>): Answer<typeof produce> {
-    // kafkajs may connect again with the same object, and would take the end of this connection for that of the next.
-    client.connection.staysHalfOpen = true
+    keepHalfOpen(client)
     if (request.acks === 0) return handle(request)
+    if (!this.#firstHeldMs.has(client)) this.#firstHeldMs.set(client, client.wroteMs)
     const isAnswered = !this.#ended.has(client)
     if (this.#toFail.has(client) && isAnswered) return failure(request)
     const { producerId } = client
     if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#contents.note(producerId, request)
-    if (!this.#toRefuse.delete(client) && isAnswered) return handle(request)
+    // The other brokers refuse their parts of such a send, so that kafkajs repeats all of it.
+    const isRepeated = this.#isPortClosed && (this.#stale.has(client) || isProxied(client))
+    const isLate = this.#refusesQueuing && queuesAndIsStale(client) && !this.#refused.has(producerId)
+    if (!this.#toRefuse.delete(client) && isAnswered && !isRepeated && !isLate) return handle(request)
+    if (this.#isPortClosed && !isAnswered && producerId !== NO_PRODUCER_ID) this.#stale.add(client)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
     const sendsEqualBatches = this.#contents.mayRepeat(producerId)
@@ -139,37 +157,55 @@ export class Departure {
   }
 
   async #sendProducersOn(): Promise<void> {
-    await this.#refreshWherePauseFails()
-    if (!this.#parts.others.allKnowKafkajs) return
+    const { clients, others } = this.#parts
+    await this.#until(() => !clients().some(each => this.#isThrottled(each)), this.#leftMs() - 2 * HOLD_MS)
+    if (!others.allKnowKafkajs) {
+      // Other programs hold back no responses, and cannot recognise the repeat of an idempotent batch.
+      return await this.#refreshActive(each => each.producerId === NO_PRODUCER_ID)
+    }
+    await this.#refreshActive(queuesAndIsStale)
+    await this.#awaitLooks()
+    this.#refusesQueuing = true
     await this.#pauseProducers()
     // A send that began before its producer saw the end may connect again for further parts. So the port closes later.
-    const reconnectMs = await this.#endProducers()
+    // A part that is throttled or being compressed would fail instead.
+    const prompt = this.#openProducers().filter(each => each.compressedBytes === 0 && !this.#isThrottled(each))
+    const reconnectMs = await this.#end(prompt)
     if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
-    this.#parts.refuseConnections()
-    this.#isPortClosed = true
-    await this.#endProducers()
+    await this.#closePort()
+    await this.#end(this.#openProducers())
     if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
     await this.#storeLastWrites()
   }
 
-  /** The end of a quiet connection is not safe behind a proxy, or while a part of a send is throttled or being compressed.
-   *  Other programs hold back no responses, and cannot recognise the repeat of an idempotent batch. */
-  async #refreshWherePauseFails(): Promise<void> {
-    const { clients, others } = this.#parts
+  async #refreshActive(isChosen: (producer: Client) => boolean): Promise<void> {
     const spareMs = () => this.#leftMs() - 2 * HOLD_MS
-    await this.#until(() => clients().every(each => each.throttledUntilMs <= this.#nowMs()), spareMs())
-    const { allKnowKafkajs } = others
-    const active = clients().filter(each => each.awaitsResponses && this.#nowMs() - each.wroteMs < PRODUCER_SILENT_MS)
-    const unsafe = active.filter(each =>
-      allKnowKafkajs
-        ? !each.isTransactional && (each.compressedBytes > 0 || isProxied(each))
-        : each.producerId === NO_PRODUCER_ID
-    )
-    if (unsafe.length > 0) await this.#makeRefresh(unsafe, Math.min(NEXT_REQUEST_MS, spareMs()))
-    const isCompressing = ({ compressedBytes, wroteMs }: Client) =>
-      compressedBytes > 0 &&
-      this.#nowMs() < Math.max(wroteMs, this.#refreshingUntilMs) + compressedBytes / COMPRESSED_BYTES_PER_MS
+    const isActive = (each: Client) => each.awaitsResponses && this.#nowMs() - each.wroteMs < PRODUCER_SILENT_MS
+    const active = this.#parts.clients().filter(isActive).filter(isChosen)
+    if (active.length > 0) await this.#makeRefresh(active, Math.min(NEXT_REQUEST_MS, spareMs()))
+    const isCompressing = ({ compressionMs, wroteMs }: Client) =>
+      compressionMs > 0 && this.#nowMs() < Math.max(wroteMs, this.#refreshingUntilMs) + compressionMs
     await this.#until(() => !active.some(isCompressing), spareMs())
+    await this.#until(() => !this.#isRefreshing(), this.#leftMs())
+  }
+
+  /** A transaction whose send is held back would look for its coordinator only when this broker is gone. */
+  async #awaitLooks(): Promise<void> {
+    const isInTransaction = ({ transactionalId, wroteMs }: Client) =>
+      transactionalId !== null && !this.#lookedMs.has(transactionalId) && this.#nowMs() - wroteMs < REACTION_MS
+    await this.#until(() => !this.#parts.clients().some(isInTransaction), 2 * REACTION_MS)
+  }
+
+  /** Returns when each send that the other brokers have accepted has reached this one. */
+  async #closePort(): Promise<void> {
+    const producers = this.#openProducers()
+    const compressing = producers.filter(each => each.compressedBytes > 0)
+    for (const each of compressing) this.#stale.add(each)
+    this.#throttled = producers.filter(each => this.#isThrottled(each))
+    this.#isPortClosed = true
+    this.#parts.refuseConnections()
+    await this.#notify()
+    await this.#until(() => false, Math.min(CLOSE_MS, longestCompressionMs(compressing)))
   }
 
   /** Ends while the other brokers hold back their responses. */
@@ -184,9 +220,8 @@ export class Departure {
   }
 
   /** Closes this side of the producers' connections. Returns the time in which one would connect and write again. */
-  async #endProducers(): Promise<number> {
+  async #end(producers: readonly Client[]): Promise<number> {
     const sinceMs = this.#nowMs()
-    const producers = this.#openProducers()
     for (const each of producers) {
       this.#ended.add(each)
       each.connection.endAfterResponses()
@@ -196,7 +231,9 @@ export class Departure {
   }
 
   async #haveReturned(withinMs: number): Promise<boolean> {
-    const haveReturned = () => this.#isRefreshing() || this.#openProducers().some(each => each.awaitsResponses)
+    const sinceMs = this.#nowMs() - REACTION_MS
+    const hasReturned = (each: Client) => each.awaitsResponses && (each.compressedBytes === 0 || each.wroteMs > sinceMs)
+    const haveReturned = () => this.#isRefreshing() || this.#openProducers().some(hasReturned)
     await this.#until(haveReturned, withinMs)
     return haveReturned()
   }
@@ -206,16 +243,23 @@ export class Departure {
     const { writes, beganMs } = this.#parts
     this.#untilMs = beganMs + LAST_WRITES_UNTIL_MS
     const isStored = () => this.#lastWriteCount === 0 && writes.clients.length === 0
-    await this.#endProducers()
+    await this.#end(this.#openProducers())
     await this.#until(isStored, this.#leftMs())
     await this.#hold(false)
     // A program whose event loop is blocked makes its next send before it sees the end of the connection.
     await this.#until(() => [...this.#ended].every(hasClosed), beganMs + PRODUCERS_UNTIL_MS - this.#nowMs())
+    const blocked = [...this.#ended].filter(each => !hasClosed(each))
+    for (const each of blocked) this.#stale.add(each)
+    if (blocked.length > 0) await this.#notify()
     await this.#until(isStored, this.#leftMs())
   }
 
   #openProducers(): Client[] {
     return this.#parts.clients().filter(each => isProducer(each) && !this.#ended.has(each))
+  }
+
+  #isThrottled(client: Client): boolean {
+    return client.throttledUntilMs > this.#nowMs()
   }
 
   #isRefreshing(): boolean {
@@ -248,7 +292,7 @@ export class Departure {
 
   #busyAmong(producers: readonly Client[], withinMs: number): Client[] {
     const writing = new Set(this.#parts.writes.clients)
-    return producers.filter(each => writing.has(each) || this.#nowMs() - each.wroteMs < withinMs)
+    return producers.filter(each => writing.has(each) || this.#nowMs() - each.wroteMs < withinMs + each.compressionMs)
   }
 
   /** While the other brokers hold back their responses, a producer that awaits its sends begins no new one. Returns
@@ -261,17 +305,26 @@ export class Departure {
     await this.#hold(true)
     const heldMs = this.#nowMs()
     const producers = () => clients().filter(each => each.awaitsResponses)
-    const isQuiet = () =>
-      this.#nowMs() - heldMs >= REACTION_MS && this.#lastWriteCount === 0 && this.#areQuiet(producers())
+    const leastMs = Math.min(HOLD_MS, REACTION_MS + longestCompressionMs(producers()))
+    const isQuiet = () => this.#nowMs() - heldMs >= leastMs && this.#lastWriteCount === 0 && this.#areQuiet(producers())
     // A refresh may be waiting behind a response that is held back.
     const hasRefresh = (): boolean => this.#refreshingUntilMs > heldMs
     await this.#until(() => hasRefresh() || isQuiet(), HOLD_MS)
     if (hasRefresh()) return []
-    return isQuiet() ? null : this.#busyAmong(producers(), 2 * REACTION_MS)
+    if (isQuiet()) return null
+    // A producer that awaits its sends may have begun one late in the hold.
+    const writing = new Set(this.#parts.writes.clients)
+    const goesOn = (each: Client) =>
+      writing.has(each) || each.wroteMs - (this.#firstHeldMs.get(each) ?? each.wroteMs) > REACTION_MS
+    const busy = this.#busyAmong(producers(), 2 * REACTION_MS).filter(goesOn)
+    if (busy.length > 0) return busy
+    await this.#until(isQuiet, 2 * REACTION_MS)
+    return isQuiet() ? null : this.#busyAmong(producers(), REACTION_MS)
   }
 
   #hold(holdsResponses: boolean): Promise<void> {
     this.#holdsResponses = holdsResponses
+    this.#firstHeldMs.clear()
     return this.#notify()
   }
 
@@ -282,7 +335,9 @@ export class Departure {
     const responses = await others.ask(stopNotice, {
       brokerId: broker.nodeId,
       holdsResponses: this.#holdsResponses,
-      isPortClosed: this.#isPortClosed || this.#isOver
+      isPortClosed: this.#isPortClosed || this.#isOver,
+      staleProducers: [...this.#stale],
+      throttledProducers: this.#throttled
     })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.
     const isSlow = this.#nowMs() - sentMs > NOTICE_MS
@@ -320,13 +375,20 @@ export class Departure {
   }
 }
 
-function isProxied({ connection, broker: { config, metadata, nodeId, hostGateway } }: Client): boolean {
-  const { listenerName, remoteAddress, localAddress, localPort } = connection
-  const protocol = config.listeners.find(each => each.name === listenerName)?.protocol
-  const advertised = metadata.image.brokers.get(nodeId)?.endPoints.find(each => each.name === listenerName)
-  return mayHaveProxy({ protocol, advertised, hostGateway, remoteAddress, localAddress, localPort })
+/** The other brokers will refuse the next send of such a producer (stale-producers.ts). If it is idempotent, its parts
+ *  wait in a queue for each broker, and this one may have answered its part by then. So it has to refresh before. */
+function queuesAndIsStale(client: Client): boolean {
+  const isQueuing = client.producerId !== NO_PRODUCER_ID && client.transactionalId === null
+  return isQueuing && (client.compressedBytes > 0 || isProxied(client))
 }
 
+/** kafkajs may connect again with the same object, and would take the end of this connection for that of the next. */
+function keepHalfOpen({ connection }: Client): void {
+  connection.staysHalfOpen = true
+}
+
+const longestCompressionMs = (producers: readonly Client[]): number =>
+  producers.reduce((longest, each) => Math.max(longest, each.compressionMs), 0)
 const hasClosed = (client: Client): boolean => client.connection.signal.aborted
 const isProducer = (client: Client): boolean => client.wroteMs !== NEVER
 const identityOf = (client: Client): Client | number =>

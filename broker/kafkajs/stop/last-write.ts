@@ -42,7 +42,7 @@ export async function refuseLastWrite(received: Request, write: LastWrite): Prom
     if (client.producerId === NO_PRODUCER_ID) await handle(request)
     else await storeWithoutProducer(request, write)
   }
-  return refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  return retriableRefusal(request)
 }
 
 /** kafkajs repeats the whole request if no other broker has got a part of the same send. */
@@ -67,7 +67,7 @@ async function storeWithoutProducer(request: Request, write: LastWrite): Promise
   const batches = responses.flatMap(({ name: topic, partitionResponses = [] }) =>
     partitionResponses.flatMap(({ index, errorCode, baseOffset }) => {
       const digest = digests.get(`${index} ${topic}`)
-      return digest && errorCode === ErrorCode.NONE ? { topic, digest, baseOffset } : []
+      return digest && errorCode === ErrorCode.NONE ? { topic, partition: index, digest, baseOffset } : []
     })
   )
   const { clientId, producerId } = write.client
@@ -87,6 +87,11 @@ async function failTransaction(request: Request, { client, isAnswered }: LastWri
     await client.ask(coordinator, initProducerId, { transactionalId, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS })
   }
   return failure(request)
+}
+
+/** kafkajs refreshes its metadata after this error. */
+export function retriableRefusal(request: Request): Response {
+  return refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 
 /** kafkajs does not retry this error, so `send` rejects. */

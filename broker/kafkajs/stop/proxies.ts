@@ -1,10 +1,14 @@
 // Guesses whether a client reaches this broker through a proxy, such as Docker's for a published port. A proxy still
 // accepts connections when the broker's port is closed, so kafkajs would notice the stop only in the middle of a send.
 // With TLS or a login, the connection fails in time.
+import { isLoopback } from '../../net/network.ts'
+import type { Client } from '../clients/client.ts'
 
 export interface Route {
   readonly protocol: string | undefined
   readonly advertised: { readonly host: string; readonly port: number } | undefined
+  /** The host name under which the other brokers reach this one. */
+  readonly hostForBrokers: string | undefined
   /** If this broker runs in a container: the address from which connections from the host machine arrive. */
   readonly hostGateway: string | null
   readonly remoteAddress: string
@@ -12,19 +16,24 @@ export interface Route {
   readonly localPort: number
 }
 
-const LOOPBACK = /^(localhost|127\.[\d.]+|::1)$/
 const IPV4 = /^[\d.]+$/
 
-export function mayHaveProxy({
-  protocol,
-  advertised,
-  hostGateway,
-  remoteAddress,
-  localAddress,
-  localPort
-}: Route): boolean {
+export function mayHaveProxy(route: Route): boolean {
+  const { protocol, advertised, remoteAddress, localAddress } = route
   if (protocol !== 'PLAINTEXT' || advertised === undefined) return false
-  const { host } = advertised
-  if (remoteAddress === hostGateway || advertised.port !== localPort) return true
-  return LOOPBACK.test(host) ? !LOOPBACK.test(localAddress) : IPV4.test(host) && host !== localAddress
+  const { host, port } = advertised
+  if (remoteAddress === route.hostGateway || port !== route.localPort) return true
+  // The sidecar of a service mesh connects from a loopback address to the address of the pod.
+  if (isLoopback(remoteAddress) && !isLoopback(localAddress)) return true
+  if (isLoopback(host)) return !isLoopback(localAddress)
+  return host !== (IPV4.test(host) ? localAddress : route.hostForBrokers)
+}
+
+export function isProxied({ connection, broker: { config, metadata, nodeId, hostGateway } }: Client): boolean {
+  const { listenerName, remoteAddress, localAddress, localPort } = connection
+  const protocol = config.listeners.find(each => each.name === listenerName)?.protocol
+  const endPoints = metadata.image.brokers.get(nodeId)?.endPoints ?? []
+  const advertised = endPoints.find(each => each.name === listenerName)
+  const hostForBrokers = endPoints.find(each => each.name === config.interBrokerListener)?.host
+  return mayHaveProxy({ protocol, advertised, hostForBrokers, hostGateway, remoteAddress, localAddress, localPort })
 }

@@ -17,6 +17,7 @@ type Expected = RequestOf<typeof expectRepeats>
 /** kafkajs repeats a send after 0.3 s. */
 const EXPECTED_MS = 3000
 const DIGESTS_MAX = 10_000
+const UNKNOWN_OFFSET = -1
 
 export class Repeats {
   readonly #clock: Clock
@@ -49,7 +50,7 @@ export class Repeats {
     const expected = this.#byProducer.get(batches.producerId(batch, 0))
     if (!expected?.batches.length) return appendNow(partition, batch)
     const digest = digestOf(batch)
-    // A record without a key gets another partition when it is repeated.
+    // A repeated record gets another partition if it has no key, or if the topic has grown.
     const stored = expected.batches.find(
       each => each.digest === digest && each.topic === partition.topicPartition.topic
     )
@@ -60,7 +61,8 @@ export class Repeats {
     const result = appendNow(partition, empty)
     if (result.kind === 'refused') return result
     expected.batches = expected.batches.filter(each => each !== stored)
-    return { ...result, kind: 'duplicate', baseOffset: stored.baseOffset }
+    const baseOffset = stored.partition === partition.topicPartition.partition ? stored.baseOffset : UNKNOWN_OFFSET
+    return { ...result, kind: 'duplicate', baseOffset }
   }
 }
 

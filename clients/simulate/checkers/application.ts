@@ -101,6 +101,8 @@ export class ApplicationHistory {
       }
       // After an error kafkajs uses a sequence again for other records, and gets the offset of the first ones.
       for (const { partition, offset } of isIdempotent && !this.isLossless ? [] : batches) {
+        // A recognised repeat for another partition than the first time has no offset.
+        if (offset === -1 && isIdempotent && !this.#isMended) continue
         const found = logs.get(partition)?.get(offset) ?? 'nothing'
         const text = () => `${partition}: the send of ${values[0]} got offset ${offset}, where the log has ${found}`
         demand(values.includes(found), 'acked-is-committed', text)

@@ -7,6 +7,7 @@ import type { Connection as Accepted } from '../../../broker/net/connection.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { type RunningCluster, startCluster } from '../../../clients/index.ts'
 import { until } from '../../../clients/launch/processes/cluster.ts'
+import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
@@ -89,6 +90,13 @@ export class Brokers {
     const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments }]
     await (await this.open(this.controller)).send(createTopics, 7, { topics })
     await this.#everywhere(nodeId => this.state(name, 0, nodeId))
+  }
+
+  async limit(clientId: string, bytesPerSecond: number): Promise<void> {
+    const entity = [{ entityType: 'client-id', entityName: clientId }]
+    const entries = [{ entity, ops: [{ key: 'producer_byte_rate', value: bytesPerSecond }] }]
+    await (await this.open(this.controller)).send(alterClientQuotas, 1, { entries })
+    await this.#everywhere(nodeId => this.services(nodeId).quotas.hasClientQuotas)
   }
 
   /** Makes the first replica the leader. Other nodes than the controller may not know it yet. */

@@ -1,5 +1,7 @@
 // A broker stops while kafkajs produces and consumes.
 
+import net from 'node:net'
+import type { ISocketFactory } from 'kafkajs'
 import { test } from 'tap'
 import { OtherBrokers } from '../../../broker/kafkajs/clients/other-brokers.ts'
 import { refuseLastWrite } from '../../../broker/kafkajs/stop/last-write.ts'
@@ -8,7 +10,7 @@ import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
-import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
+import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -49,13 +51,49 @@ test('producers lose nothing, and a group moves to its new coordinator without a
   t.strictSame([member.joins, member.crashes, groups.historyOf('orders')], [2, 0, []])
 })
 
+test('a transactional producer does not ask a stopped broker for its coordinator', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('orders', SPREAD)
+  const stopped = brokers.cluster.node(1)
+  let lateConnections = 0
+  const socketFactory: ISocketFactory = ({ host, port, onConnect }) => {
+    if (port === stopped.port && stopped.state === 'down') lateConnections++
+    return net.connect(port, host, onConnect)
+  }
+  const producer = brokers.cluster.kafka({ socketFactory }).producer({ idempotent: true, transactionalId: 'shop' })
+  await producer.connect()
+  const names: string[] = []
+  const transact = async () => {
+    const name = `t${names.length}`
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: 'orders', messages: toEach(name) })
+    await transaction.commit()
+    names.push(name)
+  }
+  await transact()
+  const stop = stopped.stop()
+  while (stopped.state !== 'down') await transact()
+  await stop
+  for (let count = 0; count < 10; count++) await transact()
+  t.equal(lateConnections, 0)
+  await becomes('the markers', async () => (await brokers.values('orders')).length >= 3 * names.length)
+  t.strictSame((await brokers.values('orders')).sort(), valuesOf(...names).sort())
+})
+
+test('a transactional producer that was silent during a stop is made to refresh, once', async t => {
+  const brokers = await Brokers.start(t)
+  const connection = await brokers.open(2)
+  const find = async () => (await connection.send(findCoordinator, 2, { key: 'shop', keyType: 1 })).nodeId
+  await becomes('a coordinator', async () => (await find()) > 0)
+  await brokers.cluster.node(1).stop()
+  await becomes('an unknown coordinator', async () => (await find()) === -1)
+  t.ok([2, 3].includes(await find()))
+})
+
 test('the part of a send that a quota holds back is stored', async t => {
   const brokers = await Brokers.start(t)
   await brokers.create('orders', SPREAD)
-  const entity = [{ entityType: 'client-id', entityName: 'limited' }]
-  const entries = [{ entity, ops: [{ key: 'producer_byte_rate', value: 1000 }] }]
-  await (await brokers.open(1)).send(alterClientQuotas, 1, { entries })
-  await becomes('the quota', () => brokers.services(1).quotas.hasClientQuotas)
+  await brokers.limit('limited', 1000)
   const producer = brokers.cluster.kafka({ clientId: 'limited' }).producer()
   await producer.connect()
   await producer.send({ topic: 'orders', messages: [{ partition: 0, key: Buffer.alloc(24_000), value: 'large' }] })
@@ -130,14 +168,22 @@ test('equal content counts as a repetition only if the producer has shown distin
 })
 
 test('a proxy is suspected where the client has not connected to the advertised address', async t => {
-  const direct = { protocol: 'PLAINTEXT', hostGateway: null, remoteAddress: '192.0.2.1', localAddress: '192.0.2.7' }
+  const direct = {
+    protocol: 'PLAINTEXT',
+    hostGateway: null,
+    remoteAddress: '192.0.2.1',
+    localAddress: '192.0.2.7',
+    hostForBrokers: 'kafka-1'
+  }
   const at = (host: string, port: number, more: Partial<Route> = {}) =>
     mayHaveProxy({ ...direct, localPort: 9092, advertised: { host, port }, ...more })
   t.strictSame(
-    [at('kafka-1', 9092), at('192.0.2.7', 9092), at('localhost', 9092, { localAddress: '::1' })],
+    [at('kafka-1', 9092), at('192.0.2.7', 9092), at('localhost', 9092, { localAddress: '::1', remoteAddress: '::1' })],
     [false, false, false]
   )
   t.strictSame([at('kafka-1', 19092), at('192.0.2.9', 9092), at('localhost', 9092)], [true, true, true])
   t.equal(at('kafka-1', 9092, { hostGateway: '192.0.2.1' }), true)
+  t.equal(at('balancer', 9092), true, 'a name that the other brokers do not use')
+  t.equal(at('kafka-1', 9092, { remoteAddress: '127.0.0.6' }), true, 'a sidecar')
   t.equal(at('kafka-1', 19092, { protocol: 'SSL' }), false)
 })

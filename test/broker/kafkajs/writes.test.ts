@@ -1,14 +1,19 @@
 // What kafkajs sends is stored whole, once and in order when a leader or a coordinator moves.
 
 import { test } from 'tap'
+import type { KafkajsContext } from '../../../broker/kafkajs/clients/client.ts'
+import type { Later } from '../../../broker/runtime/later.ts'
 import { Kafka } from '../../../clients/kafkajs/index.ts'
 import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
 import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { completed } from '../../../protocol/frame.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
 import { aclOf, oneRecordTo, SECURED, setAcls } from '../rights/users.ts'
 import { Brokers, becomes, SPREAD, toEach, valuesOf, write } from './fixture.ts'
 
@@ -129,6 +134,26 @@ test('writes at a former leader', async t => {
       t.strictSame(await write(await brokers.open(next), topic, 'b'), [0, 1])
     })
   }
+
+  await t.test('a batch that waits for the followers is passed on also while memory is short', async t => {
+    const [next, old] = SPREAD[brokers.controller - 1] as [number, number]
+    await brokers.create('large', [[old, next]])
+    cluster.cut(old, next)
+    const connection = await brokers.open(old)
+    await connection.send(metadata, 6, { topics: [] })
+    const client = brokers.services(old).kafkajs.clientOf(brokers.accepted(old).findLast(each => each.mayBeKafkajs)!)
+    const { requester, signal } = client.connection
+    const context = { ...requester, signal, kafkajs: client, apiVersion: 7 } as KafkajsContext
+    const request = completed(produce.request, 7, { ...oneRecordTo('large'), acks: -1, timeoutMs: 30_000 })
+    const answer = client.broker.handle(produce, request, context) as unknown as Later<ResponseOf<typeof produce>>
+    const partition = [...brokers.services(old).partitions.all()].find(each => each.topicPartition.topic === 'large')
+    await becomes('the sync', () => partition?.log.syncedEndOffset === 1)
+    answer.releasable?.release()
+    await brokers.beginMove('large', [next, old])
+    await brokers.services(next).partitions.settled()
+    cluster.heal()
+    t.equal((await answer).responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)
+  })
 })
 
 test('a forwarded write has the rights and the quota of its client', async t => {

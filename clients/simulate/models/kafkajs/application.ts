@@ -54,6 +54,9 @@ export class Application {
   readonly #o: ApplicationOptions
   readonly #library: typeof KafkaJs
   readonly #fetching = new Set<string>()
+  /** When each service last used a connection that kafkajs itself had ended. That happens if a port opens between two
+   *  attempts to connect, and no broker can save the sends that meet it. */
+  readonly #brokenMs = new Map<string, number>()
   #sends = 0
   #hurry = { untilMs: 0, speed: 1 }
   #isStopping = false
@@ -101,13 +104,25 @@ export class Application {
   }
 
   #client(clientId: string): KafkaJs.Kafka {
-    const { bootstrap, network } = this.#o.room
+    const { bootstrap, network, clock } = this.#o.room
     const socketFactory: KafkaJs.ISocketFactory = ({ host, port, onConnect }) => {
       const stream = network.connect(host, port)
-      stream.once('connect', onConnect)
       const write = stream.write.bind(stream)
-      // kafkajs passes an encoding where a simulated stream takes a callback.
-      return Object.assign(stream, { write: (bytes: Buffer) => write(bytes), unref() {} }) as unknown as Socket
+      const end = stream.end.bind(stream)
+      let hasEnded = false
+      stream.once('connect', () => {
+        if (hasEnded && this.#o.library === 'kafkajs') this.#brokenMs.set(clientId, clock.monotonicMs())
+        onConnect()
+      })
+      return Object.assign(stream, {
+        // kafkajs passes an encoding where a simulated stream takes a callback.
+        write: (bytes: Buffer) => write(bytes),
+        end() {
+          hasEnded = true
+          end()
+        },
+        unref() {}
+      }) as unknown as Socket
     }
     const brokers = [...bootstrap.values()].map(({ host, port }) => `${host}:${port}`)
     return new this.#library.Kafka({ clientId, brokers, socketFactory, logLevel: this.#library.logLevel.NOTHING })
@@ -158,9 +173,10 @@ export class Application {
     const { room, history } = this.#o
     const number = this.#sends++
     const values = Array.from({ length: count }, (_, index) => `${service}:${number}:${index}`)
+    const beganMs = room.clock.monotonicMs()
     const told = await write(values.map(value => ({ key: String(room.random.below(1000)), value }))).catch(() => null)
     this.counts[told === null ? 'kafkajsFailedSends' : 'kafkajsSends']++
-    if (told === null) return false
+    if (told === null || (this.#brokenMs.get(service) ?? -1) >= beganMs) return false
     // A broker that has not answered yet leaves a null in the result.
     const batches = told
       .filter(Boolean)

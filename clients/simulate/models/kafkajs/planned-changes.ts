@@ -29,8 +29,8 @@ export interface PlannedChangesOptions {
 
 const MOST_PARTITIONS = 20
 const POLL_MS = 100
-/** The longest is more than kafkajs's retries last. */
-const DOWN_MS = [0, 1000, 4000, 20_000]
+/** The shortest is about the start of a process, and the longest is more than kafkajs's retries last. */
+const DOWN_MS = [300, 1000, 4000, 20_000]
 /** The services send more often around a change, so that requests are in flight at its decisive moments. */
 const AT_A_CHANGE = [0, 50, 50, 300].map(ms => ({ ms, speed: 80 }))
 const THROUGH_A_STOP = { ms: 4500, speed: 10 }
