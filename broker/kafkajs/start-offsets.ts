@@ -13,7 +13,7 @@ import { grouped } from '../../replication/controller/decision.ts'
 import type { StoredStart } from '../groups/start-offsets.ts'
 import type { Client } from './clients/client.ts'
 import type { OtherBrokers } from './clients/other-brokers.ts'
-import { leaderOf, type Surroundings } from './clients/surroundings.ts'
+import { keyOf, leaderOf, type Surroundings } from './clients/surroundings.ts'
 import { offsetAtLeader } from './forwarding/reads.ts'
 
 type Listed = ResponseOf<typeof findListedOffsets>['offsets'][number]
@@ -36,8 +36,6 @@ const TRAVEL_MS = 750
 /** A group without any commit that has left a record uncommitted for this long is taken to commit nothing. Going back to
  *  its start would repeat all that it has read. This is the default rebalance timeout of kafkajs. */
 const UNCOMMITTED_MS = 60_000
-
-const keyOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
 
 export class StartOffsets {
   readonly #broker: Surroundings

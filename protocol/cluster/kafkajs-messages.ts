@@ -28,7 +28,8 @@ export const stopNotice = api({
     brokerId: i32,
     holdsResponses: bool,
     isPortClosed: bool,
-    staleProducers: PRODUCERS, // They would notice the stop only in the middle of a send.
+    staleProducers: PRODUCERS, // They may be in the middle of a send.
+    blockedProducers: PRODUCERS, // They have not noticed the end of their connection.
     throttledProducers: PRODUCERS // They may still hold back a part of a send.
   },
   response: { isStopping: bool }

@@ -95,7 +95,9 @@ const onFindCoordinator = workaround(findCoordinator, async (request, { client, 
   const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
   const asked = stopping.map(id => client.ask(id, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS }))
   const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)
-  return kafkajs.departure?.mustRefresh(request.key) || isAskedFor ? { ...response, nodeId: UNKNOWN_NODE } : response
+  return kafkajs.departure?.producers.mustRefresh(request.key) || isAskedFor
+    ? { ...response, nodeId: UNKNOWN_NODE }
+    : response
 })
 
 export const FOR_COORDINATORS = [

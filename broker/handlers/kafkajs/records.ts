@@ -25,7 +25,7 @@ const WITHOUT_SESSION = -1
 const onProduce = workaround(produce, (request, { client, services: { kafkajs }, handle }) => {
   if (client.isForwarded) return handle(request)
   noteProducer(client, request)
-  if (kafkajs.departure) return kafkajs.departure.produce(client, request, handle)
+  if (kafkajs.departure) return kafkajs.departure.producers.produce(client, request, handle)
   if (!kafkajs.isStopping && kafkajs.staleProducers.mustRepeat(client)) {
     return kafkajs.stopping.released().then(() => {
       kafkajs.staleProducers.refreshes(client)
@@ -103,7 +103,7 @@ function withFormerLeaders(
 /** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a
  *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. Nor
  *  must a transactional producer: it asks any listed broker for its coordinator, and waits longer after each refused
- *  connection. Its parts wait while it refreshes (`Departure.mustRefresh`), unless they are being compressed. */
+ *  connection. Its parts wait while it refreshes (`DepartingProducers.mustRefresh`), unless they are being compressed. */
 function withStoppingBrokers(
   response: ResponseDraft<typeof metadata>,
   { client, context, services }: Call<typeof metadata>

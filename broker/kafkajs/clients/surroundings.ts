@@ -1,7 +1,7 @@
 // What the workarounds for kafkajs need from the broker.
 
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
-import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch, TopicPartition } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { hasMark, KNOWS_KAFKAJS } from '../../../replication/metadata/programs.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -47,6 +47,8 @@ export interface Leader {
 export function leaderOf({ metadata }: Surroundings, topic: string, partition: number): Leader | undefined {
   return metadata.image.topicsByName.get(topic)?.partitions[partition]
 }
+
+export const keyOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
 
 export function isInCluster({ metadata }: Surroundings): boolean {
   return metadata.image.brokers.size > 1

@@ -13,7 +13,7 @@ import { CONSUMER } from '../../partitions/local-replica.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import { pause } from '../../runtime/waiting.ts'
 import type { Client } from '../clients/client.ts'
-import { type Leader, leaderOf, RETRY_MS } from '../clients/surroundings.ts'
+import { keyOf, type Leader, leaderOf, RETRY_MS } from '../clients/surroundings.ts'
 import { retryLimitMs } from './write-rules.ts'
 
 type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
@@ -51,8 +51,6 @@ const TRAVEL_MS = 2000
 /** The limit on copies of batches whose requests are answered. Each also has about 1 KiB of objects. */
 const WATCHED_BYTES_MAX = 16 * 1024 * 1024
 const WATCH_BYTES = 1024
-
-const keyOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
 
 export class ForwardedWrites {
   readonly #queues = new Map<Client, Map<string, Set<Queued>>>()

@@ -85,6 +85,10 @@ export class SentContents {
     }
   }
 
+  hasOnlyOneRequest(producerId: number): boolean {
+    return this.#byProducer.get(producerId) === 'one request'
+  }
+
   /** Whether two sends of the producer may have the same content. */
   mayRepeat(producerId: number): boolean {
     return this.#byProducer.get(producerId) !== 'distinct'

@@ -10,6 +10,7 @@ import type { Surroundings } from '../clients/surroundings.ts'
 import { isProxied } from './proxies.ts'
 
 type Notice = RequestOf<typeof stopNotice>
+type Producers = Notice['staleProducers']
 
 /** kafkajs refreshes older metadata before a send, by default. */
 const METADATA_MAX_AGE_MS = 300_000
@@ -19,8 +20,8 @@ const BLOCKED_MS = 60_000
 const EARLIER_SENDS_MS = 200
 /** A broker that sends no notice for this long has ended. One without kafkajs clients sends none. */
 const UNNOTICED_MS = 1500
-/** A throttled producer notices the end of its connection within this time after the port has closed. */
-const THROTTLED_MS = 3000
+/** A producer that is not blocked notices the end of its connection within this time after the port has closed. */
+const NOTICING_MS = 3000
 
 /** A broker that has lost its leaderships by leaving. */
 class Absence {
@@ -37,6 +38,12 @@ class Absence {
   constructor(nowMs: number) {
     this.sinceMs = nowMs
     this.closedMs = nowMs + UNNOTICED_MS
+  }
+
+  /** The producers that the broker has named, and whose next send is refused. */
+  named(nowMs: number): Producers {
+    const { staleProducers = [], blockedProducers = [] } = this.notice ?? {}
+    return nowMs - this.closedMs < NOTICING_MS ? [...staleProducers, ...blockedProducers] : blockedProducers
   }
 }
 
@@ -72,9 +79,9 @@ export class StaleProducers {
     const isStarting = !this.#unfenced.has(this.#broker.nodeId)
     if (!client.awaitsResponses || (this.#absences.size === 0 && !isStarting)) return false
     const nowMs = this.#nowMs()
-    const isStale = ({ notice, refreshedMs, hasReturned }: Absence): boolean =>
-      nowMs - (refreshedMs.get(client) ?? nowMs) < EARLIER_SENDS_MS &&
-      (isAmong(notice?.staleProducers, client) || (!hasReturned && isProxied(client)))
+    const isStale = (absence: Absence): boolean =>
+      nowMs - (absence.refreshedMs.get(client) ?? nowMs) < EARLIER_SENDS_MS &&
+      (isAmong(absence.named(nowMs), client) || (!absence.hasReturned && isProxied(client)))
     return (isStarting ? isProxied(client) : this.#closed().some(isStale)) && this.#others.allKnowKafkajs
   }
 
@@ -84,7 +91,8 @@ export class StaleProducers {
   mustRefresh(client: Client): boolean {
     const listsIt = ({ closedMs, refreshedMs, hasReturned }: Absence): boolean =>
       !hasReturned && client.sinceMs < closedMs && !refreshedMs.has(client)
-    const mayBeRefused = ({ notice }: Absence) => notice?.staleProducers.some(each => each.clientId === client.clientId)
+    const mayBeRefused = (absence: Absence) =>
+      absence.named(this.#nowMs()).some(each => each.clientId === client.clientId)
     const closed = this.#closed()
     return closed.some(listsIt) && !closed.some(mayBeRefused) && !isProxied(client)
   }
@@ -102,7 +110,7 @@ export class StaleProducers {
     if (client.wroteMs === NEVER) return false
     const absence = this.#closed().find(
       ({ notice, closedMs, failed }) =>
-        this.#nowMs() - closedMs < THROTTLED_MS && isAmong(notice?.throttledProducers, client) && !failed.has(client)
+        this.#nowMs() - closedMs < NOTICING_MS && isAmong(notice?.throttledProducers, client) && !failed.has(client)
     )
     absence?.failed.add(client)
     return absence !== undefined
@@ -122,9 +130,11 @@ export class StaleProducers {
 
   #returned(brokerId: BrokerId): void {
     const absence = this.#absences.get(brokerId)
-    if (absence?.notice?.staleProducers.length && this.#nowMs() - absence.sinceMs < BLOCKED_MS) {
+    const blockedProducers = absence?.notice?.blockedProducers ?? []
+    if (absence?.notice && blockedProducers.length > 0 && this.#nowMs() - absence.sinceMs < BLOCKED_MS) {
       absence.hasReturned = true
-      void this.#others.askOne(brokerId, stopNotice, { ...absence.notice, holdsResponses: false, isPortClosed: true })
+      absence.notice = { ...absence.notice, staleProducers: [], throttledProducers: [] }
+      void this.#others.askOne(brokerId, stopNotice, { brokerId, isPortClosed: true, blockedProducers })
     } else this.#absences.delete(brokerId)
   }
 
@@ -145,6 +155,6 @@ export class StaleProducers {
   }
 }
 
-function isAmong(producers: Notice['staleProducers'] | undefined, { clientId, producerId }: Client): boolean {
+function isAmong(producers: Producers | undefined, { clientId, producerId }: Client): boolean {
   return producers?.some(each => each.clientId === clientId && each.producerId === producerId) ?? false
 }

@@ -1,4 +1,4 @@
-// The other brokers that are sending their clients away (departure.ts). A notice is valid for a short time, so a broker
+// The other brokers that are sending their clients away (notices.ts). A notice is valid for a short time, so a broker
 // that dies during its stop holds nobody up.
 import type { stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'

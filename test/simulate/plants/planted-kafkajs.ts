@@ -27,7 +27,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping broker closes the connections of producers at once',
     expected: ['send-whole'],
-    changes: one(DEPARTURE, 'await this.#sendProducersOn()', 'void 0')
+    changes: one(DEPARTURE, 'await this.producers.sendOn()', 'void 0')
   },
   {
     name: 'kafkajs: a stopping broker does not store the write that it refuses',

@@ -1,0 +1,312 @@
+// Sends the kafkajs producers of a stopping broker to the others. One that awaits its sends is made to pause, and its
+// connection closes then. One that goes on gets an error for one request (last-write.ts), and refreshes its metadata.
+
+import type { produce } from '../../../protocol/messages/produce.ts'
+import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { type Client, NEVER } from '../clients/client.ts'
+import type { OtherBrokers } from '../clients/other-brokers.ts'
+import type { Answer, Handle, Surroundings } from '../clients/surroundings.ts'
+import type { ForwardedWrites } from '../forwarding/writes.ts'
+import { failure, refuseLastWrite } from './last-write.ts'
+import type { Notices } from './notices.ts'
+import { isProxied } from './proxies.ts'
+import { type Repeats, SentContents } from './repeats.ts'
+import { CLOSE_MS, LAST_WRITES_UNTIL_MS, PRODUCERS_UNTIL_MS, REACTION_MS, type Waits } from './waits.ts'
+
+export interface DepartureParts {
+  readonly broker: Surroundings
+  readonly others: OtherBrokers
+  readonly repeats: Repeats
+  readonly writes: ForwardedWrites
+  /** The open connections that come from kafkajs itself. */
+  readonly clients: () => Client[]
+  /** Closes the ports for clients. */
+  readonly refuseConnections: () => void
+  /** When the stop began, on the monotonic clock. */
+  readonly beganMs: number
+}
+
+/** kafkajs repeats a request after 240 to 360 ms. */
+const BACKOFF_MS = 450
+/** How long the next request of a producer is waited for, if it has to refresh. */
+const NEXT_REQUEST_MS = 2000
+const PRODUCER_SILENT_MS = 30_000
+/** The parts of a send look for the coordinator within this time of each other. */
+const SAME_SEND_MS = 120
+const HOLD_MS = 600
+const HOLDS_MAX = 3
+/** The time that a producer gets to connect again, beside the round trips. */
+const RECONNECT_MS = 30
+
+export class DepartingProducers {
+  readonly #parts: DepartureParts
+  readonly #waits: Waits
+  readonly #notices: Notices
+  /** The producers whose next request is refused. */
+  readonly #toRefuse = new Set<Client>()
+  readonly #toFail = new Set<Client>()
+  /** The producers' connections that this side has closed. */
+  readonly #ended = new Set<Client>()
+  /** Connections, and the ids of idempotent producers. A second error could take back sequence numbers that the
+   *  producer has used at the new leader since the first. */
+  readonly #refused = new Set<Client | number>()
+  /** When each transactional producer first looked for its coordinator. */
+  readonly #lookedMs = new Map<string, number>()
+  /** The first write of each producer in the current hold. */
+  readonly #firstHeldMs = new Map<Client, number>()
+  readonly #contents = new SentContents()
+  #lastWriteCount = 0
+  /** Until then, a producer that was made to refresh its metadata may still use the old one. */
+  #refreshingUntilMs = NEVER
+  /** True once each producer of `queuesAndIsStale` has to refresh, whenever it writes. */
+  #refusesQueuing = false
+
+  constructor(parts: DepartureParts, waits: Waits, notices: Notices) {
+    this.#parts = parts
+    this.#waits = waits
+    this.#notices = notices
+    for (const each of parts.clients().filter(isProducer)) keepHalfOpen(each)
+  }
+
+  /** A producer that refreshes may have no connection, and still a part of a send for this broker. */
+  get exist(): boolean {
+    return this.#parts.clients().some(isProducer) || this.#isRefreshing()
+  }
+
+  /** True the first time that a transactional producer looks for its coordinator. It then has to refresh, and leaves this
+   *  broker. Each part of a send looks by itself, and all have to wait, so that none is cut off by that. */
+  mustRefresh(transactionalId: string): boolean {
+    const firstMs = this.#lookedMs.get(transactionalId) ?? this.#waits.nowMs
+    this.#lookedMs.set(transactionalId, firstMs)
+    if (this.#notices.isPortClosed || this.#waits.nowMs - firstMs > SAME_SEND_MS) return false
+    this.#refreshingUntilMs = this.#waits.nowMs + BACKOFF_MS + REACTION_MS
+    return true
+  }
+
+  produce(client: Client, request: RequestOf<typeof produce>, handle: Handle<typeof produce>): Answer<typeof produce> {
+    keepHalfOpen(client)
+    if (request.acks === 0) return handle(request)
+    if (!this.#firstHeldMs.has(client)) this.#firstHeldMs.set(client, client.wroteMs)
+    const isAnswered = !this.#ended.has(client)
+    if (this.#toFail.has(client) && isAnswered) return failure(request)
+    const { producerId } = client
+    if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#contents.note(producerId, request)
+    if (isAnswered && !this.#mustRefuse(client)) return handle(request)
+    this.#toRefuse.delete(client)
+    if (this.#notices.isPortClosed && !isAnswered && producerId !== NO_PRODUCER_ID) this.#notices.stale.add(client)
+    this.#refused.add(identityOf(client))
+    this.#lastWriteCount++
+    const sendsEqualBatches = this.#contents.mayRepeat(producerId)
+    const write = { ...this.#parts, client, handle, isAnswered, sendsEqualBatches }
+    return refuseLastWrite(request, write).finally(() => {
+      this.#lastWriteCount--
+      this.#refreshingUntilMs = this.#waits.nowMs + BACKOFF_MS
+    })
+  }
+
+  #mustRefuse(client: Client): boolean {
+    // The other brokers refuse their parts of such a send, so that kafkajs repeats all of it.
+    if (this.#notices.isPortClosed && (this.#notices.stale.has(client) || isProxied(client))) return true
+    // The repeat of a first request could not be told from a later send with equal content.
+    if (this.#contents.hasOnlyOneRequest(client.producerId)) return false
+    if (this.#toRefuse.has(client)) return true
+    return this.#refusesQueuing && queuesAndIsStale(client) && !this.#refused.has(client.producerId)
+  }
+
+  async sendOn(): Promise<void> {
+    const { clients, others } = this.#parts
+    await this.#waits.until(() => !clients().some(each => this.#isThrottled(each)), this.#waits.leftMs - 2 * HOLD_MS)
+    if (!others.allKnowKafkajs) {
+      // Other programs hold back no responses, and cannot recognise the repeat of an idempotent batch.
+      return await this.#refreshActive(each => each.producerId === NO_PRODUCER_ID)
+    }
+    await this.#refreshActive(queuesAndIsStale)
+    await this.#awaitLooks()
+    this.#refusesQueuing = true
+    await this.#pauseProducers()
+    // A send that began before its producer saw the end may connect again for further parts. So the port closes later.
+    // A part that is throttled or being compressed would fail instead.
+    const prompt = this.#openProducers().filter(each => each.compressedBytes === 0 && !this.#isThrottled(each))
+    const reconnectMs = await this.#end(prompt)
+    if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
+    await this.#closePort()
+    await this.#end(this.#openProducers())
+    if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
+    await this.#storeLastWrites()
+  }
+
+  async #refreshActive(isChosen: (producer: Client) => boolean): Promise<void> {
+    const spareMs = () => this.#waits.leftMs - 2 * HOLD_MS
+    const isActive = (each: Client) => each.awaitsResponses && this.#waits.nowMs - each.wroteMs < PRODUCER_SILENT_MS
+    const active = this.#parts.clients().filter(isActive).filter(isChosen)
+    if (active.length > 0) await this.#makeRefresh(active, Math.min(NEXT_REQUEST_MS, spareMs()))
+    const isCompressing = ({ compressionMs, wroteMs }: Client) =>
+      compressionMs > 0 && this.#waits.nowMs < Math.max(wroteMs, this.#refreshingUntilMs) + compressionMs
+    await this.#waits.until(() => !active.some(isCompressing), spareMs())
+    await this.#waits.until(() => !this.#isRefreshing(), this.#waits.leftMs)
+  }
+
+  /** A transaction whose send is held back would look for its coordinator only when this broker is gone. */
+  async #awaitLooks(): Promise<void> {
+    const isInTransaction = ({ transactionalId, wroteMs }: Client) =>
+      transactionalId !== null && !this.#lookedMs.has(transactionalId) && this.#waits.nowMs - wroteMs < REACTION_MS
+    await this.#waits.until(() => !this.#parts.clients().some(isInTransaction), 2 * REACTION_MS)
+  }
+
+  /** Returns when each send that the other brokers have accepted has reached this one. */
+  async #closePort(): Promise<void> {
+    const producers = this.#openProducers()
+    const compressing = producers.filter(each => each.compressedBytes > 0)
+    for (const each of compressing) this.#notices.stale.add(each)
+    this.#notices.throttled = producers.filter(each => this.#isThrottled(each))
+    this.#notices.isPortClosed = true
+    this.#parts.refuseConnections()
+    await this.#notices.send()
+    await this.#waits.pause(Math.min(CLOSE_MS, longestCompressionMs(compressing)))
+  }
+
+  /** Ends while the other brokers hold back their responses. */
+  async #pauseProducers(): Promise<void> {
+    let busy = await this.#holdUntilQuiet()
+    for (let holds = 1; busy !== null && holds < HOLDS_MAX && this.#waits.leftMs > 2 * HOLD_MS; holds++) {
+      await this.#hold(false)
+      await this.#makeRefresh(busy, BACKOFF_MS)
+      busy = await this.#holdUntilQuiet()
+    }
+    await this.#failBacklogs(busy ?? [])
+  }
+
+  /** Closes this side of the producers' connections. Returns the time in which one would connect and write again. */
+  async #end(producers: readonly Client[]): Promise<number> {
+    const sinceMs = this.#waits.nowMs
+    for (const each of producers) {
+      this.#ended.add(each)
+      each.connection.endAfterResponses()
+    }
+    await this.#waits.until(() => producers.every(hasClosed), CLOSE_MS)
+    return Math.min(2 * REACTION_MS, RECONNECT_MS + 2 * (this.#waits.nowMs - sinceMs))
+  }
+
+  async #haveReturned(withinMs: number): Promise<boolean> {
+    const sinceMs = this.#waits.nowMs - REACTION_MS
+    const hasReturned = (each: Client) => each.awaitsResponses && (each.compressedBytes === 0 || each.wroteMs > sinceMs)
+    const haveReturned = () => this.#isRefreshing() || this.#openProducers().some(hasReturned)
+    await this.#waits.until(haveReturned, withinMs)
+    return haveReturned()
+  }
+
+  /** What crosses the end of a connection is stored before the other brokers let its send resolve. */
+  async #storeLastWrites(): Promise<void> {
+    const { writes, beganMs } = this.#parts
+    this.#waits.untilMs = beganMs + LAST_WRITES_UNTIL_MS
+    const isStored = () => this.#lastWriteCount === 0 && writes.clients.length === 0
+    await this.#end(this.#openProducers())
+    await this.#waits.until(isStored, this.#waits.leftMs)
+    await this.#hold(false)
+    // A program whose event loop is blocked makes its next send before it sees the end of the connection.
+    await this.#waits.until(() => [...this.#ended].every(hasClosed), beganMs + PRODUCERS_UNTIL_MS - this.#waits.nowMs)
+    this.#notices.blocked = [...this.#ended].filter(each => !hasClosed(each))
+    if (this.#notices.blocked.length > 0) await this.#notices.send()
+    await this.#waits.until(isStored, this.#waits.leftMs)
+  }
+
+  #openProducers(): Client[] {
+    return this.#parts.clients().filter(each => isProducer(each) && !this.#ended.has(each))
+  }
+
+  #isThrottled(client: Client): boolean {
+    return client.throttledUntilMs > this.#waits.nowMs
+  }
+
+  #isRefreshing(): boolean {
+    return this.#lastWriteCount > 0 || this.#waits.nowMs < this.#refreshingUntilMs
+  }
+
+  async #makeRefresh(busy: readonly Client[], waitMs: number): Promise<void> {
+    // A send that still waits for another broker when it is repeated would go there twice.
+    // The sends of an idempotent producer have queued up while the responses were held back.
+    const hasQueue = busy.some(each => each.producerId !== NO_PRODUCER_ID) && this.#waits.leftMs > 3 * HOLD_MS
+    await this.#waits.pause(hasQueue ? HOLD_MS : REACTION_MS)
+    for (const each of busy) if (!this.#refused.has(identityOf(each))) this.#toRefuse.add(each)
+    await this.#waits.until(() => this.#toRefuse.size === 0, waitMs)
+    this.#toRefuse.clear()
+    // An idempotent producer sends one request at a time, and may have many more that are bound for this broker.
+    const refused = busy.filter(each => this.#refused.has(identityOf(each)))
+    await this.#waits.until(
+      () => this.#lastWriteCount === 0 && this.#areQuiet(refused),
+      this.#waits.leftMs - 2 * HOLD_MS
+    )
+  }
+
+  /** What an idempotent producer has not sent when the port closes would be dropped silently. An error fails it. */
+  async #failBacklogs(busy: readonly Client[]): Promise<void> {
+    const idempotent = busy.filter(each => each.producerId !== NO_PRODUCER_ID)
+    for (const each of idempotent) this.#toFail.add(each)
+    await this.#waits.until(() => this.#areQuiet(idempotent), HOLD_MS)
+  }
+
+  #areQuiet(producers: readonly Client[]): boolean {
+    return this.#busyAmong(producers, REACTION_MS).length === 0
+  }
+
+  #busyAmong(producers: readonly Client[], withinMs: number): Client[] {
+    const writing = new Set(this.#parts.writes.clients)
+    return producers.filter(
+      each => writing.has(each) || this.#waits.nowMs - each.wroteMs < withinMs + each.compressionMs
+    )
+  }
+
+  /** While the other brokers hold back their responses, a producer that awaits its sends begins no new one. Returns
+   *  null if all have paused, and otherwise those that go on. */
+  async #holdUntilQuiet(): Promise<Client[] | null> {
+    const { clients } = this.#parts
+    await this.#waits.until(() => this.#lastWriteCount === 0, HOLD_MS)
+    if (this.#notices.holdsResponses && this.#isRefreshing()) await this.#hold(false)
+    await this.#waits.until(() => !this.#isRefreshing(), BACKOFF_MS)
+    await this.#hold(true)
+    const heldMs = this.#waits.nowMs
+    const producers = () => clients().filter(each => each.awaitsResponses)
+    const leastMs = Math.min(HOLD_MS, REACTION_MS + longestCompressionMs(producers()))
+    const isQuiet = () =>
+      this.#waits.nowMs - heldMs >= leastMs && this.#lastWriteCount === 0 && this.#areQuiet(producers())
+    // A refresh may be waiting behind a response that is held back.
+    const hasRefresh = (): boolean => this.#refreshingUntilMs > heldMs
+    await this.#waits.until(() => hasRefresh() || isQuiet(), HOLD_MS)
+    if (hasRefresh()) return []
+    if (isQuiet()) return null
+    // A producer that awaits its sends may have begun one late in the hold.
+    const writing = new Set(this.#parts.writes.clients)
+    const goesOn = (each: Client) =>
+      writing.has(each) || each.wroteMs - (this.#firstHeldMs.get(each) ?? each.wroteMs) > REACTION_MS
+    const busy = this.#busyAmong(producers(), 2 * REACTION_MS).filter(goesOn)
+    if (busy.length > 0) return busy
+    await this.#waits.until(isQuiet, 2 * REACTION_MS)
+    return isQuiet() ? null : this.#busyAmong(producers(), REACTION_MS)
+  }
+
+  #hold(holdsResponses: boolean): Promise<void> {
+    this.#notices.holdsResponses = holdsResponses
+    this.#firstHeldMs.clear()
+    return this.#notices.send()
+  }
+}
+
+/** The other brokers will refuse the next send of such a producer (stale-producers.ts). If it is idempotent, its parts
+ *  wait in a queue for each broker, and this one may have answered its part by then. So it has to refresh before. */
+function queuesAndIsStale(client: Client): boolean {
+  const isQueuing = client.producerId !== NO_PRODUCER_ID && client.transactionalId === null
+  return isQueuing && (client.compressedBytes > 0 || isProxied(client))
+}
+
+/** kafkajs may connect again with the same object, and would take the end of this connection for that of the next. */
+function keepHalfOpen({ connection }: Client): void {
+  connection.staysHalfOpen = true
+}
+
+const longestCompressionMs = (producers: readonly Client[]): number =>
+  producers.reduce((longest, each) => Math.max(longest, each.compressionMs), 0)
+const hasClosed = (client: Client): boolean => client.connection.signal.aborted
+const isProducer = (client: Client): boolean => client.wroteMs !== NEVER
+const identityOf = (client: Client): Client | number =>
+  client.producerId === NO_PRODUCER_ID ? client : client.producerId

@@ -1,0 +1,49 @@
+// The time that a stopping broker has for its kafkajs clients. Every wait of the stop ends when it is used up.
+import type { Clock } from '../../runtime/clock.ts'
+import { pause } from '../../runtime/waiting.ts'
+import { RETRY_MS } from '../clients/surroundings.ts'
+
+/** Counted from the beginning of the stop. Members send a heartbeat every 3 s, or every 5 s without partitions. Docker
+ *  kills a process after 10 s. */
+export const PRODUCERS_FROM_MS = 3300
+export const MEMBERS_UNTIL_MS = 5300
+export const PRODUCERS_UNTIL_MS = 6000
+export const LAST_WRITES_UNTIL_MS = 7000
+/** The time that a client gets to act on a response. */
+export const REACTION_MS = 150
+/** The time that a client gets to notice the end of a connection. */
+export const CLOSE_MS = 750
+
+export class Waits {
+  /** On the monotonic clock. */
+  untilMs: number
+  /** True if too few nodes stay to serve the clients, or when the departure is complete. Nothing is waited for then. */
+  isOver = false
+  readonly #clock: Clock
+
+  constructor(clock: Clock, untilMs: number) {
+    this.#clock = clock
+    this.untilMs = untilMs
+  }
+
+  get nowMs(): number {
+    return this.#clock.monotonicMs()
+  }
+
+  get leftMs(): number {
+    return this.isOver ? 0 : this.untilMs - this.nowMs
+  }
+
+  /** Each look comes after the sockets were read, so that a stall of this process does not pass for silence. */
+  async until(holds: () => boolean, limitMs: number): Promise<void> {
+    const untilMs = this.nowMs + Math.min(limitMs, this.leftMs)
+    while (!this.isOver && !holds() && this.nowMs < untilMs) {
+      await pause(this.#clock, RETRY_MS)
+      await new Promise<void>(resolve => this.#clock.endOfTurn(resolve))
+    }
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.until(() => false, ms)
+  }
+}
