@@ -74,3 +74,12 @@ export const storeStartOffsets = api({
   request: { groupId: text, starts: array({ topic: text, partition: i32, offset: i64 }) },
   response: {}
 })
+
+/** A client with this id has got its metadata from the sender. */
+export const refreshNotice = api({
+  ...OWN,
+  key: 10_006,
+  name: 'RefreshNotice',
+  request: { clientId: text },
+  response: {}
+})

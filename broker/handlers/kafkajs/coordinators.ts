@@ -89,7 +89,6 @@ const onFindCoordinator = workaround(findCoordinator, async (request, { client, 
   const response = await handle(request)
   if (request.keyType !== TRANSACTION_KEY || response.errorCode !== ErrorCode.NONE) return response
   if (!client.isForwarded && !kafkajs.isStopping && kafkajs.staleProducers.mustRefresh(client)) {
-    kafkajs.staleProducers.refreshes(client)
     return { ...response, nodeId: UNKNOWN_NODE }
   }
   const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))

@@ -27,10 +27,7 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   noteProducer(client, request)
   if (kafkajs.departure) return kafkajs.departure.producers.produce(client, request, handle)
   if (!kafkajs.isStopping && kafkajs.staleProducers.mustRepeat(client)) {
-    return kafkajs.stopping.released().then(() => {
-      kafkajs.staleProducers.refreshes(client)
-      return retriableRefusal(request)
-    })
+    return kafkajs.stopping.released().then(() => retriableRefusal(request))
   }
   if (kafkajs.stopping.isEmpty) return handle(request)
   return andThen(handle(request), response => kafkajs.stopping.released().then(() => response))

@@ -1,7 +1,7 @@
 // Producers that still take a stopped broker for a leader, and would notice the stop only in the middle of a send: behind
 // a proxy, with a blocked event loop, or while they compress. kafkajs drops the failed part of a send if its new leader has
 // answered another part. So every broker refuses their next send, and kafkajs repeats all of it.
-import { stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
+import { refreshNotice, stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { type Client, NEVER } from '../clients/client.ts'
@@ -30,8 +30,12 @@ class Absence {
   closedMs: number
   notice: Notice | null = null
   hasReturned = false
-  /** When each producer first refreshed its metadata, or got an error that makes it refresh. */
+  /** When each producer first refreshed its metadata. */
   readonly refreshedMs = new WeakMap<Client, number>()
+  /** The producers that were refused, and have not refreshed since. */
+  readonly refused = new Set<Client>()
+  /** The transactional producers that were told to refresh. */
+  readonly told = new WeakSet<Client>()
   /** The producers whose refresh has been failed. */
   readonly failed = new WeakSet<Client>()
 
@@ -40,8 +44,22 @@ class Absence {
     this.closedMs = nowMs + UNNOTICED_MS
   }
 
-  /** The producers that the broker has named, and whose next send is refused. */
-  named(nowMs: number): Producers {
+  /** Whether the producer could notice this absence in the middle of a send. */
+  concerns(client: Client, nowMs: number): boolean {
+    return isAmong(this.#named(nowMs), client) || (!this.hasReturned && isProxied(client))
+  }
+
+  /** The same for a connection that may not have shown its producer id. */
+  concernsId(client: Client, nowMs: number): boolean {
+    return this.#named(nowMs).some(each => each.clientId === client.clientId) || this.concerns(client, nowMs)
+  }
+
+  refreshed(client: Client, nowMs: number): void {
+    this.refused.delete(client)
+    if (!this.refreshedMs.has(client)) this.refreshedMs.set(client, nowMs)
+  }
+
+  #named(nowMs: number): Producers {
     const { staleProducers = [], blockedProducers = [] } = this.notice ?? {}
     return nowMs - this.closedMs < NOTICING_MS ? [...staleProducers, ...blockedProducers] : blockedProducers
   }
@@ -78,29 +96,49 @@ export class StaleProducers {
   mustRepeat(client: Client): boolean {
     const isStarting = !this.#unfenced.has(this.#broker.nodeId)
     if (!client.awaitsResponses || (this.#absences.size === 0 && !isStarting)) return false
+    if (isStarting) return isProxied(client) && this.#others.allKnowKafkajs
     const nowMs = this.#nowMs()
-    const isStale = (absence: Absence): boolean =>
-      nowMs - (absence.refreshedMs.get(client) ?? nowMs) < EARLIER_SENDS_MS &&
-      (isAmong(absence.named(nowMs), client) || (!absence.hasReturned && isProxied(client)))
-    return (isStarting ? isProxied(client) : this.#closed().some(isStale)) && this.#others.allKnowKafkajs
+    const unnoticed = this.#closed().filter(
+      each => nowMs - (each.refreshedMs.get(client) ?? nowMs) < EARLIER_SENDS_MS && each.concerns(client, nowMs)
+    )
+    if (unnoticed.length === 0 || !this.#others.allKnowKafkajs) return false
+    for (const each of unnoticed) each.refused.add(client)
+    return true
   }
 
   /** Whether a transactional producer has to refresh. It would go on asking the absent broker for its coordinator, wait
    *  longer after each refused connection, and at last give up. The refresh delays a part of a send, which would be stored
    *  twice if another part is refused. */
   mustRefresh(client: Client): boolean {
-    const listsIt = ({ closedMs, refreshedMs, hasReturned }: Absence): boolean =>
-      !hasReturned && client.sinceMs < closedMs && !refreshedMs.has(client)
-    const mayBeRefused = (absence: Absence) =>
-      absence.named(this.#nowMs()).some(each => each.clientId === client.clientId)
+    const nowMs = this.#nowMs()
     const closed = this.#closed()
-    return closed.some(listsIt) && !closed.some(mayBeRefused) && !isProxied(client)
+    const listed = closed.filter(
+      each =>
+        !each.hasReturned && client.sinceMs < each.closedMs && !each.refreshedMs.has(client) && !each.told.has(client)
+    )
+    if (listed.length === 0 || closed.some(each => each.concernsId(client, nowMs))) return false
+    for (const each of listed) each.told.add(client)
+    return true
   }
 
-  /** Called when a client asks for metadata, or is about to. */
+  /** Called when a client asks for metadata. It asks one broker only, which may also be the absent one. So the refusals
+   *  go on until some broker has seen the refresh. */
   refreshes(client: Client): void {
-    for (const { refreshedMs } of this.#absences.values()) {
-      if (!refreshedMs.has(client)) refreshedMs.set(client, this.#nowMs())
+    if (this.#absences.size === 0) return
+    const nowMs = this.#nowMs()
+    const mayBeRefused = (each: Absence): boolean =>
+      (client.wroteMs !== NEVER || !each.refreshedMs.has(client)) && each.concernsId(client, nowMs)
+    if (this.#closed().some(mayBeRefused)) {
+      this.acceptRefused(client.clientId)
+      void this.#others.ask(refreshNotice, { clientId: client.clientId })
+    }
+    for (const each of this.#absences.values()) each.refreshed(client, nowMs)
+  }
+
+  /** Called when a client with this id has refreshed at any broker. */
+  acceptRefused(clientId: string): void {
+    for (const absence of this.#absences.values()) {
+      for (const each of absence.refused) if (each.clientId === clientId) absence.refreshed(each, this.#nowMs())
     }
   }
 

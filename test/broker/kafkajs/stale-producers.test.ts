@@ -6,14 +6,19 @@ import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import kafkajs, { type ISocketFactory } from 'kafkajs'
+import kafkajs, { type ISocketFactory, type Kafka } from 'kafkajs'
 import { type Test, test } from 'tap'
+import { connect } from '../../../clients/connection.ts'
 import { type RunningBroker, startBroker } from '../../../clients/index.ts'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
 import { longOnly } from '../../form.ts'
-import { Brokers, becomes, SPREAD, toEach, valuesOf } from './fixture.ts'
+import { Brokers, becomes, SPREAD, toEach, valuesOf, write } from './fixture.ts'
 
 const HOST = '127.0.0.1'
+/** kafkajs repeats a send after this time. */
+const REPEAT_MS = 300
 const { CompressionCodecs, CompressionTypes } = kafkajs
 
 /** Accepts connections also while the broker's port is closed, and then ends them. */
@@ -29,7 +34,8 @@ async function startProxy(t: Test, brokerPort: number): Promise<number> {
   return (server.address() as net.AddressInfo).port
 }
 
-async function startBehindProxies(t: Test): Promise<{ brokers: RunningBroker[]; addresses: string[] }> {
+/** Three brokers with the topic 'orders'. */
+async function startBehindProxies(t: Test): Promise<{ brokers: RunningBroker[]; addresses: string[]; kafka: Kafka }> {
   const ports = await freePorts(9)
   const [forClients, forBrokers, controllers] = [ports.slice(0, 3), ports.slice(3, 6), ports.slice(6)]
   const addresses = await Promise.all(forClients.map(async port => `${HOST}:${await startProxy(t, port)}`))
@@ -54,15 +60,15 @@ async function startBehindProxies(t: Test): Promise<{ brokers: RunningBroker[]; 
     await Promise.all(brokers.map(each => each.stop()))
     rmSync(directory, { recursive: true })
   })
-  return { brokers, addresses }
-}
-
-test('producers behind a proxy that were silent during a stop store their next sends whole and once', async t => {
-  const { brokers, addresses } = await startBehindProxies(t)
   const kafka = new kafkajs.Kafka({ brokers: addresses.slice(1), logLevel: 0, connectionTimeout: 30_000 })
   const admin = kafka.admin()
   const replicaAssignment = SPREAD.map((replicas, partition) => ({ partition, replicas }))
   await admin.createTopics({ topics: [{ topic: 'orders', replicaAssignment }] }).finally(() => admin.disconnect())
+  return { brokers, addresses, kafka }
+}
+
+test('producers behind a proxy that were silent during a stop store their next sends whole and once', async t => {
+  const { brokers, kafka } = await startBehindProxies(t)
   const configs = { plain: {}, idempotent: { idempotent: true }, shop: { idempotent: true, transactionalId: 'shop' } }
   const senders = Object.entries(configs).map(([name, config]) => {
     const producer = kafka.producer(config)
@@ -89,6 +95,26 @@ test('producers behind a proxy that were silent during a stop store their next s
     (await stored()).filter(each => !each.includes('-d-')),
     expected.sort()
   )
+})
+
+test('a producer behind a proxy is refused until it has refreshed, at any broker', async t => {
+  const { brokers, addresses } = await startBehindProxies(t)
+  const open = async (index: number) => {
+    const connection = await connect(HOST, Number(addresses[index]!.split(':')[1]), { clientId: 'shop' })
+    t.teardown(() => connection.destroy())
+    return connection
+  }
+  const [second, third] = [await open(1), await open(2)]
+  const isRefused = async () => (await write(second, 'orders', 'a'))[0] === ErrorCode.NOT_LEADER_OR_FOLLOWER
+  t.equal(await isRefused(), false)
+  await brokers[0]!.stop()
+  await becomes('a refusal', isRefused)
+  const untilMs = performance.now() + 2 * REPEAT_MS
+  let areAllRefused = true
+  while (performance.now() < untilMs) areAllRefused &&= await isRefused()
+  t.ok(areAllRefused)
+  await third.send(metadata, 6, { topics: [] })
+  await becomes('a stored write', async () => !(await isRefused()))
 })
 
 test('a send that is being compressed while a broker stops is stored whole and once', async t => {
