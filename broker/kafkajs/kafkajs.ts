@@ -39,7 +39,7 @@ export class Kafkajs {
     this.#others = new OtherBrokers(broker)
     this.repeats = new Repeats(broker.clock)
     this.stopping = new StoppingBrokers(broker.clock)
-    this.staleProducers = new StaleProducers(broker, this.#others)
+    this.staleProducers = new StaleProducers(broker)
     this.startOffsets = new StartOffsets(broker, this.#others)
     if (this.#isEnabled) reportGrownTopics(broker)
     broker.metadata.onChange((image, delta) => {

@@ -7,9 +7,6 @@ const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as c
 /** Partitions for which a producer writes to a broker that forwards them. */
 const FORMER_LEADERS = array({ topic: text, partition: i32, brokerId: i32 })
 
-/** A plain producer has no producer id, so all that share a client id count as one. */
-const PRODUCERS = array({ clientId: text, producerId: i64 })
-
 /** The first request of a connection. All later ones are those of this client, and are not forwarded again. */
 export const forwardFor = api({
   ...OWN,
@@ -28,9 +25,8 @@ export const stopNotice = api({
     brokerId: i32,
     holdsResponses: bool,
     isPortClosed: bool,
-    staleProducers: PRODUCERS, // They may be in the middle of a send.
-    blockedProducers: PRODUCERS, // They have not noticed the end of their connection.
-    throttledProducers: PRODUCERS // They may still hold back a part of a send.
+    // They may still hold back a part of a send. Plain producers that share a client id count as one.
+    throttledProducers: array({ clientId: text, producerId: i64 })
   },
   response: { isStopping: bool }
 })
@@ -72,14 +68,5 @@ export const storeStartOffsets = api({
   key: 10_005,
   name: 'StoreStartOffsets',
   request: { groupId: text, starts: array({ topic: text, partition: i32, offset: i64 }) },
-  response: {}
-})
-
-/** A client with this id has got its metadata from the sender. */
-export const refreshNotice = api({
-  ...OWN,
-  key: 10_006,
-  name: 'RefreshNotice',
-  request: { clientId: text },
   response: {}
 })

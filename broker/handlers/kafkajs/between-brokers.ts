@@ -27,10 +27,6 @@ const ANSWERS = new Map([
     kafkajs.staleProducers.noticed(request)
     return { isStopping: kafkajs.isStopping }
   }),
-  entry(messages.refreshNotice, ({ clientId }, { kafkajs }) => {
-    kafkajs.staleProducers.acceptRefused(clientId)
-    return {}
-  }),
   entry(messages.findProducer, (request, { kafkajs }) => kafkajs.findProducer(request)),
   entry(messages.expectRepeats, (request, { kafkajs }) => {
     kafkajs.repeats.expect(request)

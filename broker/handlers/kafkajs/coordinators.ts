@@ -88,13 +88,13 @@ async function untilStable({ groupId, topics }: RequestOf<typeof offsetFetch>, {
 const onFindCoordinator = workaround(findCoordinator, async (request, { client, services: { kafkajs }, handle }) => {
   const response = await handle(request)
   if (request.keyType !== TRANSACTION_KEY || response.errorCode !== ErrorCode.NONE) return response
-  if (!client.isForwarded && !kafkajs.isStopping && kafkajs.staleProducers.mustRefresh(client)) {
+  if (!client.isForwarded && !kafkajs.isStopping && kafkajs.staleProducers.mustRefreshOnce(client)) {
     return { ...response, nodeId: UNKNOWN_NODE }
   }
   const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
   const asked = stopping.map(id => client.ask(id, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS }))
   const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)
-  return kafkajs.departure?.producers.mustRefresh(request.key) || isAskedFor
+  return kafkajs.departure?.producers.mustRefreshOnce(request.key) || isAskedFor
     ? { ...response, nodeId: UNKNOWN_NODE }
     : response
 })

@@ -9,7 +9,6 @@ import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Client, NEVER } from '../../kafkajs/clients/client.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { completeFetch, completeListOffsets } from '../../kafkajs/forwarding/reads.ts'
-import { retriableRefusal } from '../../kafkajs/stop/last-write.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import { andThen } from '../../runtime/later.ts'
@@ -26,9 +25,6 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   if (client.isForwarded) return handle(request)
   noteProducer(client, request)
   if (kafkajs.departure) return kafkajs.departure.producers.produce(client, request, handle)
-  if (!kafkajs.isStopping && kafkajs.staleProducers.mustRepeat(client)) {
-    return kafkajs.stopping.released().then(() => retriableRefusal(request))
-  }
   if (kafkajs.stopping.isEmpty) return handle(request)
   return andThen(handle(request), response => kafkajs.stopping.released().then(() => response))
 })
@@ -72,8 +68,8 @@ const onListOffsets = workaround(listOffsets, async (request, { client, services
 
 const onMetadata = workaround(metadata, (request, call) => {
   const { stopping, departure, repeats, staleProducers } = call.services.kafkajs
-  if (staleProducers.mustFail(call.client)) return andThen(call.handle(request), withFailedTopics)
-  staleProducers.refreshes(call.client)
+  if (staleProducers.mustFailOnce(call.client)) return andThen(call.handle(request), withFailedTopics)
+  staleProducers.noteRefresh(call.client)
   if (stopping.isEmpty && repeats.isEmpty && departure === null) return call.handle(request)
   return andThen(call.handle(request), response => withStoppingBrokers(withFormerLeaders(response, call), call))
 })
@@ -100,7 +96,7 @@ function withFormerLeaders(
 /** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a
  *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. Nor
  *  must a transactional producer: it asks any listed broker for its coordinator, and waits longer after each refused
- *  connection. Its parts wait while it refreshes (`DepartingProducers.mustRefresh`), unless they are being compressed. */
+ *  connection. Its parts wait while it refreshes (`DepartingProducers.mustRefreshOnce`), unless they are being compressed. */
 function withStoppingBrokers(
   response: ResponseDraft<typeof metadata>,
   { client, context, services }: Call<typeof metadata>

@@ -30,7 +30,7 @@ export class OtherBrokers {
 
   /** The result has null for each broker that does not respond, or does not know the request. */
   ask<A extends Api>(api: A, request: RequestDraft<A>): Promise<(ResponseOf<A> | null)[]> {
-    return Promise.all(this.live.map(id => this.askOne(id, api, request)))
+    return Promise.all(this.live.map(id => this.#askOne(id, api, request)))
   }
 
   close(): void {
@@ -38,7 +38,7 @@ export class OtherBrokers {
     for (const link of this.#links.values()) link.close()
   }
 
-  async askOne<A extends Api>(brokerId: BrokerId, api: A, request: RequestDraft<A>): Promise<ResponseOf<A> | null> {
+  async #askOne<A extends Api>(brokerId: BrokerId, api: A, request: RequestDraft<A>): Promise<ResponseOf<A> | null> {
     if (this.#isClosed || !knowsKafkajs(this.#broker, brokerId)) return null
     const { network, clock, nodeId } = this.#broker
     const link =

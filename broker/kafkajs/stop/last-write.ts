@@ -90,7 +90,7 @@ async function failTransaction(request: Request, { client, isAnswered }: LastWri
 }
 
 /** kafkajs refreshes its metadata after this error. */
-export function retriableRefusal(request: Request): Response {
+function retriableRefusal(request: Request): Response {
   return refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 

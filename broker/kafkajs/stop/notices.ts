@@ -12,8 +12,6 @@ const NOTICE_MS = 250
 export class Notices {
   holdsResponses = false
   isPortClosed = false
-  readonly stale = new Set<Client>()
-  blocked: readonly Client[] = []
   throttled: readonly Client[] = []
   readonly #broker: Surroundings
   readonly #others: OtherBrokers
@@ -34,8 +32,6 @@ export class Notices {
       brokerId: broker.nodeId,
       holdsResponses: this.holdsResponses,
       isPortClosed: this.isPortClosed || waits.isOver,
-      staleProducers: [...this.stale],
-      blockedProducers: this.blocked,
       throttledProducers: this.throttled
     })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.

@@ -59,8 +59,6 @@ export class DepartingProducers {
   #lastWriteCount = 0
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
   #refreshingUntilMs = NEVER
-  /** True once each producer of `queuesAndIsStale` has to refresh, whenever it writes. */
-  #refusesQueuing = false
 
   constructor(parts: DepartureParts, waits: Waits, notices: Notices) {
     this.#parts = parts
@@ -76,7 +74,7 @@ export class DepartingProducers {
 
   /** True the first time that a transactional producer looks for its coordinator. It then has to refresh, and leaves this
    *  broker. Each part of a send looks by itself, and all have to wait, so that none is cut off by that. */
-  mustRefresh(transactionalId: string): boolean {
+  mustRefreshOnce(transactionalId: string): boolean {
     const firstMs = this.#lookedMs.get(transactionalId) ?? this.#waits.nowMs
     this.#lookedMs.set(transactionalId, firstMs)
     if (this.#notices.isPortClosed || this.#waits.nowMs - firstMs > SAME_SEND_MS) return false
@@ -94,7 +92,6 @@ export class DepartingProducers {
     if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#contents.note(producerId, request)
     if (isAnswered && !this.#mustRefuse(client)) return handle(request)
     this.#toRefuse.delete(client)
-    if (this.#notices.isPortClosed && !isAnswered && producerId !== NO_PRODUCER_ID) this.#notices.stale.add(client)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
     const sendsEqualBatches = this.#contents.mayRepeat(producerId)
@@ -105,13 +102,10 @@ export class DepartingProducers {
     })
   }
 
+  /** The repeat of a first request cannot be told from a later send with equal content, so it would be stored twice.
+   *  Behind a proxy, that is better than a producer that does not refresh. */
   #mustRefuse(client: Client): boolean {
-    // The other brokers refuse their parts of such a send, so that kafkajs repeats all of it.
-    if (this.#notices.isPortClosed && (this.#notices.stale.has(client) || isProxied(client))) return true
-    // The repeat of a first request could not be told from a later send with equal content.
-    if (this.#contents.hasOnlyOneRequest(client.producerId)) return false
-    if (this.#toRefuse.has(client)) return true
-    return this.#refusesQueuing && queuesAndIsStale(client) && !this.#refused.has(client.producerId)
+    return this.#toRefuse.has(client) && (!this.#contents.hasOnlyOneRequest(client.producerId) || isProxied(client))
   }
 
   async sendOn(): Promise<void> {
@@ -121,9 +115,8 @@ export class DepartingProducers {
       // Other programs hold back no responses, and cannot recognise the repeat of an idempotent batch.
       return await this.#refreshActive(each => each.producerId === NO_PRODUCER_ID)
     }
-    await this.#refreshActive(queuesAndIsStale)
-    await this.#awaitLooks()
-    this.#refusesQueuing = true
+    await this.#refreshActive(noticesDuringSend)
+    await this.#awaitCoordinatorLookups()
     await this.#pauseProducers()
     // A send that began before its producer saw the end may connect again for further parts. So the port closes later.
     // A part that is throttled or being compressed would fail instead.
@@ -148,17 +141,16 @@ export class DepartingProducers {
   }
 
   /** A transaction whose send is held back would look for its coordinator only when this broker is gone. */
-  async #awaitLooks(): Promise<void> {
+  async #awaitCoordinatorLookups(): Promise<void> {
     const isInTransaction = ({ transactionalId, wroteMs }: Client) =>
       transactionalId !== null && !this.#lookedMs.has(transactionalId) && this.#waits.nowMs - wroteMs < REACTION_MS
     await this.#waits.until(() => !this.#parts.clients().some(isInTransaction), 2 * REACTION_MS)
   }
 
-  /** Returns when each send that the other brokers have accepted has reached this one. */
+  /** Returns when each send that was being compressed has reached this broker. */
   async #closePort(): Promise<void> {
     const producers = this.#openProducers()
     const compressing = producers.filter(each => each.compressedBytes > 0)
-    for (const each of compressing) this.#notices.stale.add(each)
     this.#notices.throttled = producers.filter(each => this.#isThrottled(each))
     this.#notices.isPortClosed = true
     this.#parts.refuseConnections()
@@ -206,8 +198,6 @@ export class DepartingProducers {
     await this.#hold(false)
     // A program whose event loop is blocked makes its next send before it sees the end of the connection.
     await this.#waits.until(() => [...this.#ended].every(hasClosed), beganMs + PRODUCERS_UNTIL_MS - this.#waits.nowMs)
-    this.#notices.blocked = [...this.#ended].filter(each => !hasClosed(each))
-    if (this.#notices.blocked.length > 0) await this.#notices.send()
     await this.#waits.until(isStored, this.#waits.leftMs)
   }
 
@@ -292,11 +282,10 @@ export class DepartingProducers {
   }
 }
 
-/** The other brokers will refuse the next send of such a producer (stale-producers.ts). If it is idempotent, its parts
- *  wait in a queue for each broker, and this one may have answered its part by then. So it has to refresh before. */
-function queuesAndIsStale(client: Client): boolean {
-  const isQueuing = client.producerId !== NO_PRODUCER_ID && client.transactionalId === null
-  return isQueuing && (client.compressedBytes > 0 || isProxied(client))
+/** Such a producer could find its connection ended after other parts of a send have left. So it has to refresh before.
+ *  A transactional one does that when it looks for its coordinator. */
+function noticesDuringSend(client: Client): boolean {
+  return client.transactionalId === null && (client.compressedBytes > 0 || isProxied(client))
 }
 
 /** kafkajs may connect again with the same object, and would take the end of this connection for that of the next. */

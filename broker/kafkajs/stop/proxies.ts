@@ -7,8 +7,6 @@ import type { Client } from '../clients/client.ts'
 export interface Route {
   readonly protocol: string | undefined
   readonly advertised: { readonly host: string; readonly port: number } | undefined
-  /** The host name under which the other brokers reach this one. */
-  readonly hostForBrokers: string | undefined
   /** If this broker runs in a container: the address from which connections from the host machine arrive. */
   readonly hostGateway: string | null
   readonly remoteAddress: string
@@ -26,14 +24,12 @@ export function mayHaveProxy(route: Route): boolean {
   // The sidecar of a service mesh connects from a loopback address to the address of the pod.
   if (isLoopback(remoteAddress) && !isLoopback(localAddress)) return true
   if (isLoopback(host)) return !isLoopback(localAddress)
-  return host !== (IPV4.test(host) ? localAddress : route.hostForBrokers)
+  return IPV4.test(host) && host !== localAddress
 }
 
 export function isProxied({ connection, broker: { config, metadata, nodeId, hostGateway } }: Client): boolean {
   const { listenerName, remoteAddress, localAddress, localPort } = connection
   const protocol = config.listeners.find(each => each.name === listenerName)?.protocol
-  const endPoints = metadata.image.brokers.get(nodeId)?.endPoints ?? []
-  const advertised = endPoints.find(each => each.name === listenerName)
-  const hostForBrokers = endPoints.find(each => each.name === config.interBrokerListener)?.host
-  return mayHaveProxy({ protocol, advertised, hostForBrokers, hostGateway, remoteAddress, localAddress, localPort })
+  const advertised = metadata.image.brokers.get(nodeId)?.endPoints.find(each => each.name === listenerName)
+  return mayHaveProxy({ protocol, advertised, hostGateway, remoteAddress, localAddress, localPort })
 }

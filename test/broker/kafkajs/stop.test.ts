@@ -172,8 +172,7 @@ test('a proxy is suspected where the client has not connected to the advertised 
     protocol: 'PLAINTEXT',
     hostGateway: null,
     remoteAddress: '192.0.2.1',
-    localAddress: '192.0.2.7',
-    hostForBrokers: 'kafka-1'
+    localAddress: '192.0.2.7'
   }
   const at = (host: string, port: number, more: Partial<Route> = {}) =>
     mayHaveProxy({ ...direct, localPort: 9092, advertised: { host, port }, ...more })
@@ -183,7 +182,6 @@ test('a proxy is suspected where the client has not connected to the advertised 
   )
   t.strictSame([at('kafka-1', 19092), at('192.0.2.9', 9092), at('localhost', 9092)], [true, true, true])
   t.equal(at('kafka-1', 9092, { hostGateway: '192.0.2.1' }), true)
-  t.equal(at('balancer', 9092), true, 'a name that the other brokers do not use')
   t.equal(at('kafka-1', 9092, { remoteAddress: '127.0.0.6' }), true, 'a sidecar')
   t.equal(at('kafka-1', 19092, { protocol: 'SSL' }), false)
 })

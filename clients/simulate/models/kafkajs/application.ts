@@ -174,7 +174,10 @@ export class Application {
     const number = this.#sends++
     const values = Array.from({ length: count }, (_, index) => `${service}:${number}:${index}`)
     const beganMs = room.clock.monotonicMs()
-    const told = await write(values.map(value => ({ key: String(room.random.below(1000)), value }))).catch(() => null)
+    // kafkajs gives a record without a key another partition in each attempt.
+    const hasKeys = room.random.below(3) > 0
+    const messages = values.map(value => ({ key: hasKeys ? String(room.random.below(1000)) : null, value }))
+    const told = await write(messages).catch(() => null)
     this.counts[told === null ? 'kafkajsFailedSends' : 'kafkajsSends']++
     if (told === null || (this.#brokenMs.get(service) ?? -1) >= beganMs) return false
     // A broker that has not answered yet leaves a null in the result.
