@@ -32,7 +32,7 @@ test('a run takes only one of the two packages', async t => {
 })
 
 /** These seeds find the bugs. If a code change alters the events, the search goes on with the next. */
-const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 3, 'leaves its members': 13 }
+const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 3, 'leaves its members': 28 }
 
 for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
   const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes(words))!
