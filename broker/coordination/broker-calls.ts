@@ -4,6 +4,7 @@
 
 import { isFailure } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { PeerLink } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { PeerDenials } from '../security/acls/peer-denials.ts'
@@ -12,6 +13,7 @@ export type Link = Pick<PeerLink, 'send' | 'close'>
 
 export interface CallOptions {
   readonly clock: Clock
+  readonly metadata: MetadataCache
   readonly denials: PeerDenials
   readonly openLink: (brokerId: BrokerId) => Link
 }
@@ -37,6 +39,11 @@ export class BrokerCalls<Item, Result> {
   constructor(options: CallOptions, send: Send<Item, Result>) {
     this.#o = options
     this.#send = send
+    // A call that was repeated shortly before the failover would otherwise wait for a second timeout.
+    options.metadata.onBrokerLost(brokerId => {
+      this.#links.get(brokerId)?.close()
+      this.#links.delete(brokerId)
+    })
   }
 
   /** Resolves with null if no response arrives. The request may have had its effect anyway. */

@@ -42,12 +42,9 @@ export class Kafkajs {
     this.staleProducers = new StaleProducers(broker)
     this.startOffsets = new StartOffsets(broker, this.#others)
     if (this.#isEnabled) reportGrownTopics(broker)
-    broker.metadata.onChange((image, delta) => {
-      for (const brokerId of delta.brokers) {
-        const { fenced = true, inControlledShutdown = false } = image.brokers.get(brokerId) ?? {}
-        // Requests that wait for a silent broker go to its successor.
-        if (fenced && !inControlledShutdown) for (const each of this.#clients.values()) each.closeLink(brokerId)
-      }
+    // Requests that wait for a silent broker go to its successor.
+    broker.metadata.onBrokerLost(brokerId => {
+      for (const each of this.#clients.values()) each.closeLink(brokerId)
     })
   }
 

@@ -7,7 +7,6 @@ import { readShareGroupState } from '../../../protocol/messages/read-share-group
 import { readShareGroupStateSummary } from '../../../protocol/messages/read-share-group-state-summary.ts'
 import { writeShareGroupState } from '../../../protocol/messages/write-share-group-state.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER } from '../../../replication/metadata/partition.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
 import { BrokerCalls, type CallOptions, type Link } from '../../coordination/broker-calls.ts'
@@ -25,7 +24,6 @@ const APIS = {
 
 export interface RoutingOptions extends CallOptions {
   readonly nodeId: BrokerId
-  readonly metadata: MetadataCache
   readonly channel: Pick<ControllerChannel, 'autoCreate'>
   readonly coordinator: ShareCoordinator
 }

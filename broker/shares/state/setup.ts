@@ -73,10 +73,11 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
   })
   const calls: CallOptions = {
     clock,
+    metadata,
     denials: new PeerDenials(o),
     openLink: brokerId => linkTo(brokerId, o, 'share-state', () => commitTimeoutMs + LINK_MARGIN_MS)
   }
-  const routing = new Routing({ ...calls, nodeId: config.nodeId, metadata, channel, coordinator })
+  const routing = new Routing({ ...calls, nodeId: config.nodeId, channel, coordinator })
   const endOffsets = new EndOffsets(partitions, calls)
   const persister = new OrderedPersister({
     clock,

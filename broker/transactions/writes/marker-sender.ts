@@ -4,7 +4,6 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER } from '../../../replication/metadata/partition.ts'
 import { BrokerCalls, type CallOptions } from '../../coordination/broker-calls.ts'
 import type { PartitionSet } from '../transaction.ts'
@@ -14,7 +13,6 @@ const VERSION = 2
 
 export interface MarkerSenderOptions extends CallOptions {
   readonly nodeId: BrokerId
-  readonly metadata: MetadataCache
   readonly writer: MarkerWriter
 }
 

@@ -21,8 +21,8 @@ import { MarkerWriter } from './marker-writer.ts'
 import { Verification } from './verification.ts'
 
 /**
- * The timeout of requests to other brokers. A running broker responds within COMMIT_TIMEOUT_MS, and an unresponsive
- * broker will have lost its leaderships by the time a request times out.
+ * The timeout of requests to other brokers. A running broker responds within COMMIT_TIMEOUT_MS. A request to a
+ * silent broker ends earlier if that broker is fenced.
  */
 const LINK_TIMEOUT_MS = COMMIT_TIMEOUT_MS + 2_000
 
