@@ -60,6 +60,10 @@ function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<st
     Date: Object.assign(class extends Date {}, { now: () => clock.nowMs() }),
     performance: { now: () => clock.monotonicMs() },
     Math: Object.create(Math, { random: { value: () => random.below(RANDOM_STEPS) / RANDOM_STEPS } }),
+    // The partitioner begins at a random partition for records without a key.
+    global: {
+      crypto: { randomBytes: (length: number) => Buffer.from(Array.from({ length }, () => random.below(256))) }
+    },
     // NODE_ENV=test would change how kafkajs retries.
     process: { env: {}, arch: process.arch, platform: process.platform }
   }
