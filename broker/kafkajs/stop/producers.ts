@@ -150,12 +150,11 @@ export class DepartingProducers {
   /** Returns when each send that was being compressed has reached this broker. */
   async #closePort(): Promise<void> {
     const producers = this.#openProducers()
-    const compressing = producers.filter(each => each.compressedBytes > 0)
     this.#notices.throttled = producers.filter(each => this.#isThrottled(each))
     this.#notices.isPortClosed = true
     this.#parts.refuseConnections()
     await this.#notices.send()
-    await this.#waits.pause(Math.min(CLOSE_MS, longestCompressionMs(compressing)))
+    await this.#waits.pause(Math.min(CLOSE_MS, longestCompressionMs(producers)))
   }
 
   /** Ends while the other brokers hold back their responses. */
