@@ -107,6 +107,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     const erased = assigned && shard.assigned.run(assigned, () => assigned.erase())
     if (erased instanceof Refusal) return refusedJoin(memberId, erased.errorCode)
     const newMemberId = this.#newMemberId(request, client)
+    if (client.isKafkajs) shard.kafkajs.beforeJoin(groupId)
     const keepsAssignment = client.isKafkajs === true && shard.kafkajs.keepsAssignment(groupId, memberId)
     const join = (token: Token): Input => ({ kind: 'join', token, request, client, newMemberId, keepsAssignment })
     return shard.admits(groupId, join)

@@ -26,11 +26,18 @@ export class KafkajsGroups {
     this.#owner = owner
   }
 
-  /** Called for each join. kafkajs also joins again to change its coordinator, and after an error of a fetch. */
+  /** A member that a Fetch has told of added partitions joins with nothing changed, which by itself starts no rebalance. */
+  beforeJoin(groupId: string): void {
+    const { live, topics, now } = this.#owner
+    const group = live().get(groupId)
+    const reason = group && this.#addedOf(group).atJoin(group, topics, now().monotonicMs)
+    if (reason) live().run(group, { kind: 'partitions-added', reason })
+  }
+
+  /** kafkajs also joins again to change its coordinator, and after an error of a fetch. */
   keepsAssignment(groupId: string, memberId: string): boolean {
     const group = this.#owner.live().get(groupId)
     if (group === undefined) return false
-    this.#addedOf(group)
     return group.state === 'Stable' && isLeader(group, memberId) && isAssignmentCurrent(group, this.#owner.topics)
   }
 

@@ -8,6 +8,7 @@ import { OtherBrokers } from './clients/other-brokers.ts'
 import type { Surroundings } from './clients/surroundings.ts'
 import { senderOf } from './clients/versions.ts'
 import { ForwardedWrites } from './forwarding/writes.ts'
+import { GrownTopics } from './grown-topics.ts'
 import { StartOffsets } from './start-offsets.ts'
 import { Departure } from './stop/departure.ts'
 import { Repeats } from './stop/repeats.ts'
@@ -23,6 +24,7 @@ export class Kafkajs {
   readonly writes = new ForwardedWrites()
   readonly repeats: Repeats
   readonly startOffsets: StartOffsets
+  readonly grownTopics: GrownTopics
   readonly stopping: StoppingBrokers
   readonly staleProducers: StaleProducers
   /** Set once this broker sends its clients away. */
@@ -41,7 +43,8 @@ export class Kafkajs {
     this.stopping = new StoppingBrokers(broker.clock)
     this.staleProducers = new StaleProducers(broker)
     this.startOffsets = new StartOffsets(broker, this.#others)
-    if (this.#isEnabled) reportGrownTopics(broker)
+    this.grownTopics = new GrownTopics(broker)
+    if (this.#isEnabled) this.grownTopics.watch()
     // Requests that wait for a silent broker go to its successor.
     broker.metadata.onBrokerLost(brokerId => {
       for (const each of this.#clients.values()) each.closeLink(brokerId)
@@ -50,6 +53,11 @@ export class Kafkajs {
 
   get isStopping(): boolean {
     return this.#stopBeganMs !== NEVER
+  }
+
+  /** False beside a node of Apache Kafka or of an older release. */
+  get isKnownToAll(): boolean {
+    return this.#others.allKnowKafkajs
   }
 
   /** Called for each request of a connection, as long as `mayBeKafkajs` is true. Returns its client if kafkajs has sent it. */
@@ -109,19 +117,4 @@ export class Kafkajs {
   #direct(): Client[] {
     return [...this.#clients.values()].filter(each => !each.isForwarded && each.connection.mayBeKafkajs)
   }
-}
-
-function reportGrownTopics({ metadata, groups }: Surroundings): void {
-  const counts = new Map([...metadata.image.topicsById].map(([topicId, topic]) => [topicId, topic.partitions.length]))
-  metadata.onChange((image, delta) => {
-    for (const { topicId } of delta.deletedTopics.values()) counts.delete(topicId)
-    for (const topicId of delta.partitions.keys()) {
-      const topic = image.topicsById.get(topicId)
-      if (topic === undefined) continue
-      const { length } = topic.partitions
-      const before = counts.get(topicId) ?? length
-      counts.set(topicId, length)
-      if (length > before) groups.topicGrew(topic.name, before, length)
-    }
-  })
 }

@@ -48,13 +48,15 @@ export function partitionsAddedSince(members: Members, { byName }: KnownTopics):
   })
 }
 
-/** Decides at the heartbeats of one group when it rebalances for added partitions. */
+/** Decides at the heartbeats and joins of one group when it rebalances for added partitions. */
 export class AddedPartitions {
   #checked = ''
   #reason = ''
   #foundMs = 0
-  /** An assignor may leave out partitions on purpose, so one reason causes one rebalance. */
+  /** An assignor may leave out partitions on purpose, so one reason causes one rebalance at a heartbeat. */
   #usedReason = ''
+  /** The rebalance at a join comes so soon that the assignor may still miss the partitions. The heartbeats then repeat it. */
+  #usedAtJoin = ''
   #heartbeatMs = Number.NEGATIVE_INFINITY
 
   /** Returns the reason for a rebalance, or null. */
@@ -69,6 +71,15 @@ export class AddedPartitions {
     const { size } = group.members
     if (size > 1 && pauseMs < HEARTBEAT_MS / size && nowMs - this.#foundMs < HEARTBEAT_MS) return null
     this.#usedReason = this.#reason
+    return this.#reason
+  }
+
+  /** Returns the reason for a rebalance, or null. */
+  atJoin(group: ClassicGroup, topics: KnownTopics, nowMs: number): string | null {
+    if (group.state !== 'Stable' || group.protocolType !== 'consumer') return null
+    this.#check(group, topics, nowMs)
+    if (['', this.#usedAtJoin, this.#usedReason].includes(this.#reason)) return null
+    this.#usedAtJoin = this.#reason
     return this.#reason
   }
 

@@ -12,7 +12,9 @@ import { completeFetch, completeListOffsets } from '../../kafkajs/forwarding/rea
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import { andThen } from '../../runtime/later.ts'
+import { pause } from '../../runtime/waiting.ts'
 import { registeredEndpoint } from '../base/endpoints.ts'
+import type { Services } from '../base/services.ts'
 import { type Call, workaround } from './workaround.ts'
 
 /** kafkajs sends heartbeats only between fetches, and waits for all its fetches before it joins a group or uses other
@@ -43,7 +45,8 @@ function noteProducer(client: Client, { transactionalId, acks, topicData }: Requ
   client.compressedBytes = Math.max(client.compressedBytes, bytes)
 }
 
-const onFetch = workaround(fetch, (request, { client, context, services: { kafkajs }, handle }) => {
+const onFetch = workaround(fetch, (request, { client, context, services, handle }) => {
+  const { kafkajs } = services
   const isOfConsumer = request.replicaId === CONSUMER && request.sessionEpoch === WITHOUT_SESSION
   if (client.isForwarded || !isOfConsumer || !isInCluster(client.broker)) return handle(request)
   client.fetchedMs = client.connection.receivedMs
@@ -53,10 +56,32 @@ const onFetch = workaround(fetch, (request, { client, context, services: { kafka
   }
   const usualMs = request.minBytes > 1 ? request.maxWaitMs : FETCH_WAIT_MS
   const maxWaitMs = Math.min(request.maxWaitMs, kafkajs.stopping.isEmpty ? usualMs : FETCH_WAIT_DURING_STOP_MS)
-  return andThen(handle({ ...request, maxWaitMs }), response =>
+  const { fetchedMs } = client
+  const completed = andThen(handle({ ...request, maxWaitMs }), response =>
     completeFetch(client, request, response, context.responseMemory ?? WITHOUT_ACCOUNT)
   )
+  return andThen(completed, response =>
+    kafkajs.grownTopics.isEmpty ? response : withRebalance(response, fetchedMs, services)
+  )
 })
+
+/** Makes the consumer of a topic that has just got partitions join again. Only moldau's coordinator would start it at
+ *  their beginning. */
+async function withRebalance(
+  response: ResponseDraft<typeof fetch>,
+  receivedMs: number,
+  { kafkajs, clock }: Services
+): Promise<ResponseDraft<typeof fetch>> {
+  if (!kafkajs.isKnownToAll) return response
+  for (const { topic = '', partitions = [] } of response.responses ?? []) {
+    const refusalMs = kafkajs.grownTopics.refusalMs(topic, receivedMs)
+    const served = partitions.find(each => !each.errorCode)
+    if (refusalMs === null || served === undefined) continue
+    await pause(clock, Math.max(0, refusalMs - clock.monotonicMs()))
+    Object.assign(served, { errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
+  }
+  return response
+}
 
 const onListOffsets = workaround(listOffsets, async (request, { client, services: { kafkajs }, handle }) => {
   const response = await handle(request)

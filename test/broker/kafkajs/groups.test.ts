@@ -118,6 +118,28 @@ test('groups', async t => {
     await consumer.disconnect()
   })
 
+  await t.test('a member hears of added partitions without a heartbeat, and skips nothing', async t => {
+    await brokers.create('told', [...SPREAD, ...SPREAD])
+    const read: string[] = []
+    let heartbeats = 0
+    const consumer = cluster.kafka().consumer({ groupId: 'told', sessionTimeout: 120_000, heartbeatInterval: 100_000 })
+    consumer.on(consumer.events.HEARTBEAT, () => heartbeats++)
+    await consumer.subscribe({ topic: 'told' })
+    await consumer.run({ eachMessage: async ({ message }) => void read.push(String(message.value)) })
+    consumer.pause([{ topic: 'told', partitions: [0] }])
+    await new Promise(resolve => consumer.on(consumer.events.FETCH, resolve))
+    await cluster.produce('told', [{ partition: 0, value: 'not committed' }])
+    await admin.createPartitions({ topicPartitions: [{ topic: 'told', count: 7 }] })
+    await becomes('the partition', () => [1, 2, 3].every(id => brokers.state('told', 6, id)))
+    await cluster.produce('told', [{ partition: 6, value: 'added' }])
+    await becomes('the added partition', () => read.includes('added'))
+    consumer.resume([{ topic: 'told', partitions: [0] }])
+    await cluster.produce('told', [{ partition: 0, value: 'last' }])
+    await becomes('the last record', () => read.includes('last'))
+    t.strictSame([read, heartbeats], [['added', 'not committed', 'last'], 0])
+    await consumer.disconnect()
+  })
+
   await t.test('two joins of one member on one connection both succeed', async t => {
     const request = { groupId: 'twice', sessionTimeoutMs: 60_000, protocolType: 'jobs', protocols: [{ name: 'any' }] }
     const open = () => brokers.open(brokers.state(CONSUMER_OFFSETS)!.leader)

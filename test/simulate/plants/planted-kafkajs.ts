@@ -47,7 +47,10 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: added partitions cause no rebalance',
     expected: ['nothing-skipped'],
-    changes: one('broker/groups/coordinator.js', 'shard.kafkajs.beforeHeartbeat(request.groupId)', 'void 0')
+    changes: [
+      ...one('broker/groups/coordinator.js', 'shard.kafkajs.beforeHeartbeat(request.groupId)', 'void 0'),
+      ...one('broker/kafkajs/grown-topics.js', 'this.#noticeMs.set(topic, noticeMs)', 'void 0')
+    ]
   },
   {
     name: 'kafkajs: a group begins added partitions at their end',
