@@ -109,7 +109,7 @@ export class StartOffsets {
     this.#unknown.set(client, unknown)
   }
 
-  /** Called at a member's heartbeat, commit or leave. kafkajs sends these only after it has asked for all its
+  /** Called at a member's heartbeat, commit or leave, and at the join for added partitions. kafkajs sends these only after it has asked for all its
    *  offsets. Any sooner, the end that another consumer was told could be taken for this member's start. */
   store(client: Client): Promise<void> | null {
     const unknown = this.#unknown.get(client)

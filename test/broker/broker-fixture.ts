@@ -1,15 +1,12 @@
 // A complete broker in this process, with real files and sockets, and a raw client with one method for each common
 // request. The test advances the broker's clock. The broker must not close idle connections, because the clock may
 // advance a lot between two requests.
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { readdirSync } from 'node:fs'
 import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, startBroker } from '../../broker/broker.ts'
 import { loadConfig } from '../../broker/config/config.ts'
 import { type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { systemRandom } from '../../broker/runtime/clock.ts'
-import { createLogger } from '../../broker/runtime/logger.ts'
 import { type Connection, connect } from '../../clients/connection.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -18,7 +15,10 @@ import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../protocol/records/builder.ts'
+import { testLogger } from '../harness/brokers.ts'
 import { RealTurnsClock } from '../harness/clock.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { until } from '../harness/waiting.ts'
 import type { FaultyFiles } from '../storage/catalog/fixture.ts'
 import { FaultyFiles as Recorder } from '../storage/catalog/fixture.ts'
 
@@ -149,7 +149,6 @@ export class TestBroker {
   async stop(): Promise<void> {
     for (const each of this.#opened) await each.close()
     await this.broker.stop()
-    rmSync(this.directory, { recursive: true })
   }
 }
 
@@ -185,13 +184,12 @@ export function worldOf(t: Test, ...set: string[]): Promise<TestBroker> {
 }
 
 export async function worldWith(t: Test, options: Partial<BrokerOptions>, ...set: string[]): Promise<TestBroker> {
-  // t.testdir() cannot be used: tap removes that directory before the teardown, when the broker may still be writing.
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
+  const directory = temporaryDirectory()
   const clock = new RealTurnsClock()
   const brake = new Brake()
   const files = brake.on(Recorder.create())
   const lines: TestBroker['lines'] = []
-  const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
+  const logger = testLogger(lines)
   const { config } = loadConfig({
     set: ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${directory}`, 'connections.max.idle.ms=-1', ...set]
   })
@@ -200,13 +198,4 @@ export async function worldWith(t: Test, options: Partial<BrokerOptions>, ...set
   const world: TestBroker = new TestBroker({ broker, clock, files, lines, directory, holdSyncs: () => brake.hold() })
   t.teardown(() => world.stop())
   return world
-}
-
-/** Waits until the condition holds. The wait does not depend on the test's clock. */
-export async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  for (let turn = 0; turn < 20_000; turn++) {
-    if (await holds()) return
-    await new Promise(resolve => setImmediate(resolve))
-  }
-  throw new Error(`never happened: ${what}`)
 }

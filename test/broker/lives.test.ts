@@ -1,12 +1,10 @@
 // Restarts a broker on the same directory. Tests which data must still exist afterwards, and which deleted data must
 // not return.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { type Broker, startBroker } from '../../broker/broker.ts'
 import { loadConfig } from '../../broker/config/config.ts'
-import { createLogger } from '../../broker/runtime/logger.ts'
 import { type Connection, connect } from '../../clients/connection.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -16,11 +14,14 @@ import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../protocol/records/builder.ts'
+import { testLogger } from '../harness/brokers.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { shows } from '../harness/shows.ts'
+import { eventually } from '../harness/waiting.ts'
 import { FaultyFiles } from '../storage/catalog/fixture.ts'
 
 class Lives {
-  readonly directory = mkdtempSync(join(tmpdir(), 'moldau-lives-'))
+  readonly directory = temporaryDirectory()
   readonly lines: { msg: string }[] = []
   readonly fatal: Error[] = []
   files = FaultyFiles.create()
@@ -32,12 +33,11 @@ class Lives {
     this.settings = set
     t.teardown(async () => {
       await this.stop()
-      rmSync(this.directory, { recursive: true })
     })
   }
 
   async start(): Promise<Connection> {
-    const logger = createLogger({ level: 'info', to: { write: line => this.lines.push(JSON.parse(line)) } })
+    const logger = testLogger(this.lines)
     const { config } = loadConfig({
       set: [
         'listeners=PLAINTEXT://127.0.0.1:0',
@@ -87,11 +87,10 @@ class Lives {
   }
 
   async coordinator(): Promise<void> {
-    for (;;) {
-      const response = await this.client.send(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })
-      if (response.coordinators[0]?.errorCode === 0) return
-      await new Promise(resolve => setTimeout(resolve, 20))
-    }
+    await eventually(
+      () => this.client.send(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] }),
+      response => response.coordinators[0]?.errorCode === 0
+    )
   }
 
   async commit(groupId: string, committedOffset: number): Promise<number> {

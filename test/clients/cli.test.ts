@@ -5,7 +5,8 @@ import { createServer } from 'node:net'
 import { test } from 'tap'
 import { settingsAsMarkdown } from '../../broker/config/listing.ts'
 import { VERSION } from '../../broker/version.ts'
-import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { freePorts, listen } from '../harness/ports.ts'
 import { startMoldau } from '../harness/processes.ts'
 import { shows } from '../harness/shows.ts'
 import { isLinux, withSlashes } from '../systems.ts'
@@ -56,7 +57,7 @@ test('moldau config lists the settings as text, as JSON, and as the documented p
 })
 
 test('moldau start with invalid settings prints one line, exits with code 1, and leaves no files', async t => {
-  const directory = t.testdir({ 'bad.properties': 'node.id=1\nnum.partitions=many\n' })
+  const directory = temporaryDirectory({ 'bad.properties': 'node.id=1\nnum.partitions=many\n' })
   const cases: [string[], RegExp][] = [
     [['start', 'nowhere.properties'], /^moldau: settings file nowhere\.properties: there is no such file\n$/],
     [['start', '.'], /^moldau: settings file \.: it is a directory\n$/],
@@ -75,7 +76,7 @@ test('moldau start with invalid settings prints one line, exits with code 1, and
 })
 
 test('moldau start without a file starts a broker, prints its address, and stops cleanly', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const broker = run(['start', ...LOCAL], directory)
   const { input: out } = await broker.prints(/readyz/)
   t.match(
@@ -94,7 +95,7 @@ test('moldau start without a file starts a broker, prints its address, and stops
 })
 
 test('moldau start continues when the process that reads its output has ended', async t => {
-  const broker = run(['start', ...LOCAL], t.testdir())
+  const broker = run(['start', ...LOCAL], temporaryDirectory())
   broker.child.stdout?.destroy()
   await broker.logs(/broker-started/)
   broker.child.kill('SIGTERM')
@@ -102,7 +103,7 @@ test('moldau start continues when the process that reads its output has ended', 
 })
 
 test('moldau start refuses a port in use, a data directory in use, and the data directory of another node', async t => {
-  const directory = t.testdir({ 'not-a-directory': '' })
+  const directory = temporaryDirectory({ 'not-a-directory': '' })
   const first = run(['start', ...LOCAL], directory)
   const port = Number((await first.prints(/127\.0\.0\.1:(\d+).*readyz/s))[1])
   const locked = await run(['start', ...LOCAL], directory).ended
@@ -129,11 +130,10 @@ test('moldau start refuses a port in use, a data directory in use, and the data 
 })
 
 test('moldau start with an HTTP port in use prints a warning and starts the broker', async t => {
-  const directory = t.testdir()
-  const other = createServer().listen(0, '127.0.0.1')
+  const directory = temporaryDirectory()
+  const other = createServer()
   t.teardown(() => other.close())
-  await new Promise(resolve => other.once('listening', resolve))
-  const { port } = other.address() as { port: number }
+  const port = await listen(other)
   const args = ['start', ...LOCAL, '--set', `moldau.http.listener=127.0.0.1:${port}`]
   const broker = run([...args, '--set', 'moldau.log.level=warn'], directory)
   await broker.prints(/Ctrl-C/)
@@ -146,7 +146,7 @@ test('moldau start with an HTTP port in use prints a warning and starts the brok
 })
 
 test('moldau start accepts a settings file of Kafka, with one warning for each setting without an effect', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   writeFileSync(
     `${directory}/server.properties`,
     `process.roles=broker,controller\nnode.id=5\ncontroller.quorum.voters=5@127.0.0.1:19092\n` +
@@ -174,7 +174,7 @@ test('moldau start accepts a settings file of Kafka, with one warning for each s
 })
 
 test('moldau format prepares a directory as Kafka does, and refuses a directory of another cluster', async t => {
-  const directory = t.testdir({
+  const directory = temporaryDirectory({
     'node.properties': 'node.id=5\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs=data\n',
     'other.properties': 'node.id=6\nlog.dirs=data\n',
     'foreign.properties': 'node.id=5\nlog.dirs=foreign\n',
@@ -223,7 +223,7 @@ test('moldau format prepares a directory as Kafka does, and refuses a directory 
 })
 
 test('a node that waits for other nodes logs their ids, is live but not ready, and can be stopped', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const [own, other, http] = await freePorts(3)
   const settings = {
     'node.id': '1',

@@ -1,12 +1,10 @@
-// The requests of one connection are answered in order, and each one gets its own response. An invalid response closes
-// the connection.
-import { once } from 'node:events'
 import net, { type AddressInfo } from 'node:net'
 import { test } from 'tap'
 import { FrameReader } from '../../broker/net/frames.ts'
 import { connect } from '../../clients/connection.ts'
 import { decodeRequest, encodeRequest, encodeResponse, parseRequestHeader } from '../../protocol/frame.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
+import { listen } from '../harness/ports.ts'
 import { shows } from '../harness/shows.ts'
 
 /** Starts a server. `onFrame` gets each complete request frame, and may answer it. */
@@ -19,8 +17,7 @@ async function serve(onFrame: (frame: Buffer, socket: net.Socket) => void) {
       for (let frame = reader.next(); frame; frame = reader.next()) onFrame(frame, socket)
     })
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  await listen(server)
   return { port: (server.address() as AddressInfo).port, close: () => server.close() }
 }
 

@@ -1,8 +1,6 @@
-// The package's entry point exports the functions of clients/index.ts, with and without the V8 code cache.
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import { test } from 'tap'
 import * as library from '../../clients/index.ts'
+import { outputOf } from '../harness/processes.ts'
 
 const PROGRAM = `
   import * as moldau from 'moldau'
@@ -14,7 +12,7 @@ const PROGRAM = `
 
 test('the package loads from the V8 code cache, and runs the same script if V8 rejects the cache', async t => {
   for (const flags of [[], ['--no-opt']]) {
-    const { stdout } = await promisify(execFile)(process.execPath, [...flags, '--input-type=module', '-e', PROGRAM], {
+    const stdout = await outputOf([process.execPath, ...flags, '--input-type=module', '-e', PROGRAM], {
       env: {}
     })
     t.strictSame(JSON.parse(stdout), {

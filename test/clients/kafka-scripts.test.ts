@@ -8,10 +8,11 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { STANDARD_AUTHORIZER } from '../../broker/config/settings/security.ts'
-import { startBroker } from '../../clients/index.ts'
 import { lineParser } from '../../clients/kafka-scripts/console-producer.ts'
 import { runScript } from '../../clients/kafka-scripts/scripts.ts'
-import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { startBroker } from '../harness/brokers.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { freePorts, listen } from '../harness/ports.ts'
 import { needsUnix } from '../systems.ts'
 import { brokerWith, type Result, run, start } from './commands/command-process.ts'
 
@@ -93,9 +94,9 @@ test('without a broker the checks fail, and kafka-topics waits until it has star
 
 test('cub waits until a service answers with success', async t => {
   const statuses = [503, 200]
-  const server = createServer((_, response) => response.writeHead(statuses.shift() ?? 500).end()).listen(0, '127.0.0.1')
+  const server = createServer((_, response) => response.writeHead(statuses.shift() ?? 500).end())
   t.teardown(() => void server.close().closeAllConnections())
-  await once(server, 'listening')
+  await listen(server)
   t.strictSame(await call(`cub sr-ready 127.0.0.1 ${(server.address() as AddressInfo).port} 30`), printed(''))
   t.strictSame(statuses, [])
 })
@@ -139,7 +140,7 @@ test('kafka-configs and kafka-acls prepare a user, who logs in with --command-co
   const rights = (await acls('--list')).out.match(/(?<=name=|operation=)\w+/g)
   t.strictSame(rights, ['g', 'READ', 'a', 'DESCRIBE', 'READ'])
 
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const [file, jaas] = [join(directory, 'client.properties'), join(directory, 'jaas.conf')]
   const login = (password: string) =>
     `org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="${password}";`
@@ -206,7 +207,7 @@ test("other forms and other scripts fail, and name moldau's command", async t =>
 })
 
 test('the image has the scripts at the paths of the other images', needsUnix('a shell script'), async t => {
-  const root = t.testdir()
+  const root = temporaryDirectory()
   execFileSync(fileURLToPath(new URL('../../../container/install-kafka-scripts', import.meta.url)), [root])
   const paths = [
     ...['usr/bin/kafka-topics', 'bin/kafka-configs', 'opt/kafka/bin/kafka-broker-api-versions.sh'],

@@ -5,6 +5,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
+import { temporaryDirectory } from '../harness/directories.ts'
 
 const command = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'clients', 'moldau.cjs')
 const source = "(function (require, file) { process.stdout.write('whole ' + typeof require('node:net') + ' ' + file) })"
@@ -18,7 +19,7 @@ function together(code: Uint8Array, script: string): Buffer {
 }
 
 test('the moldau command uses its V8 code cache, or loads the modules if Node rejects the cache', async t => {
-  const bin = t.testdir({ 'cli.js': "process.stdout.write('modules')", 'package.json': '{"type":"module"}' })
+  const bin = temporaryDirectory({ 'cli.js': "process.stdout.write('modules')", 'package.json': '{"type":"module"}' })
   copyFileSync(command, join(bin, 'moldau.cjs'))
   const said = (...flags: string[]) => execFileSync(process.execPath, [...flags, join(bin, 'moldau.cjs')]).toString()
   const cache = join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`)

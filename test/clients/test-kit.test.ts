@@ -4,9 +4,10 @@ import { once } from 'node:events'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
-import { type RunningBroker, type StartBrokerOptions, startBroker, startCluster } from '../../clients/index.ts'
+import type { RunningBroker, StartBrokerOptions } from '../../clients/index.ts'
 import { API_NAMES } from '../../clients/launch/in-process/api-names.ts'
 import { longOnly } from '../form.ts'
+import { startBroker, startCluster } from '../harness/brokers.ts'
 import { securedSettings } from './console/secured-console.ts'
 
 async function brokerFor(t: Test, options: StartBrokerOptions): Promise<{ broker: RunningBroker; kafka: Kafka }> {
@@ -207,7 +208,7 @@ test('produce() fills a topic, and leaves the faults to the program under test',
 })
 
 test('kafka() logs in on a secured broker, as the broker or as a given user, and stop() disconnects it', async t => {
-  const secured = Object.fromEntries((await securedSettings(t)).settings.map(each => each.split(/=(.*)/).slice(0, 2)))
+  const secured = Object.fromEntries((await securedSettings()).settings.map(each => each.split(/=(.*)/).slice(0, 2)))
   const withScram = {
     'inter.broker.listener.name': 'CLIENT',
     'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-512',

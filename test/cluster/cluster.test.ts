@@ -6,12 +6,14 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { format } from '../../broker/startup/format.ts'
 import { connect } from '../../clients/connection.ts'
-import { type LocalCluster, until } from '../../clients/launch/processes/cluster.ts'
+import type { LocalCluster } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../clients/launch/processes/layout.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { longOnly } from '../form.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { until } from '../harness/waiting.ts'
 import { withSlashes } from '../systems.ts'
 import { kafkaOf, leaderOf, local, over } from './local.ts'
 
@@ -53,9 +55,9 @@ async function traffic(cluster: LocalCluster, groupId: string) {
   return {
     acked,
     /** Waits until this many more records are acknowledged. */
-    goesOn: async (more = 30, limitMs = 30_000) => {
+    goesOn: async (more = 30) => {
       const from = acked.size
-      await until(async () => acked.size >= from + more, limitMs, 'more records to be acknowledged')
+      await until(async () => acked.size >= from + more, 'more records to be acknowledged')
     },
     /** Stops the producer and waits until everything is read. Returns the differences between the acknowledged and the
      *  read records. */
@@ -63,7 +65,7 @@ async function traffic(cluster: LocalCluster, groupId: string) {
       isStopping = true
       await sending
       const missing = () => [...acked].filter(([value, place]) => read.get(place) !== value)
-      await until(async () => missing().length === 0, 30_000, 'everything to be read').catch(() => {})
+      await until(async () => missing().length === 0, 'everything to be read').catch(() => {})
       await Promise.all([producer.disconnect(), consumer.disconnect()])
       const values = [...read.values()].filter(value => value.startsWith(groupId))
       const twice = values.filter((value, index) => values.indexOf(value) !== index)
@@ -90,7 +92,7 @@ async function heals(cluster: LocalCluster): Promise<void> {
     const view = await cluster.view()
     return view?.partitions.every(each => each.leaderId >= 0 && each.isr.length === each.replicas.length) === true
   }
-  await until(isWhole, 30_000, 'all copies to be in sync')
+  await until(isWhole, 'all copies to be in sync')
 }
 
 async function kill(cluster: LocalCluster, ...nodeIds: number[]): Promise<void> {
@@ -119,7 +121,7 @@ const partitionsOf = (cluster: LocalCluster): Promise<number>[] =>
   Array.from({ length: PARTITIONS }, (_, partition) => leaderOf(cluster, TOPIC, partition))
 
 test('kafkajs loses no acknowledged record while the processes of a three-node cluster fail', LONG, async t => {
-  const { cluster, lines } = await local(t, { directory: t.testdir() })
+  const { cluster, lines } = await local(t, { directory: temporaryDirectory() })
   await cluster.start()
   await createTopic(cluster)
   const view = await cluster.view()
@@ -164,7 +166,6 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
       cluster.process(victim).pause()
       await until(
         async () => (await cluster.view())?.brokers.includes(victim) === false,
-        20_000,
         'the paused node to be fenced'
       )
       // kafkajs would keep asking the paused broker, which does not answer. So this client gets only the addresses of the
@@ -172,7 +173,6 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
       const others = [1, 2, 3].filter(each => each !== victim)
       await until(
         async () => (await Promise.all(partitionsOf(cluster))).every(each => others.includes(each)),
-        20_000,
         'leaders'
       )
       const producer = kafkaOf(cluster, 'late', others).producer()
@@ -182,7 +182,7 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
       await producer.disconnect()
       cluster.process(victim).resume()
       await heals(cluster)
-      await load.goesOn(10, 90_000)
+      await load.goesOn(10)
       t.pass('the resumed node takes part without a restart')
     }
   )
@@ -233,7 +233,7 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
 })
 
 test('a stopped cluster starts again with the same records', LONG, async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const first = await local(t, { directory })
   await first.cluster.start()
   await createTopic(first.cluster)
@@ -291,7 +291,7 @@ group.initial.rebalance.delay.ms=0
 }
 
 test("three nodes with Kafka's settings files form a cluster, and refuse another node's directory", LONG, async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const port = await reserveRange(3)
   const first = asKafkaWrites(t, directory, port)
   await first.cluster.start()
@@ -324,7 +324,7 @@ test("three nodes with Kafka's settings files form a cluster, and refuse another
 })
 
 test('nodes whose directories were formatted with the same cluster id form that cluster at once', LONG, async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const port = await reserveRange(3)
   const { cluster } = asKafkaWrites(t, directory, port)
   for (const { file } of cluster.layout) {

@@ -3,11 +3,12 @@
 import { existsSync } from 'node:fs'
 import { Kafka, logLevel } from 'kafkajs'
 import { test } from 'tap'
-import { startCluster } from '../../clients/index.ts'
-import { until } from '../../clients/launch/processes/cluster.ts'
 import { becomesInSync } from '../../clients/launch/processes/in-sync.ts'
 import { Watch } from '../../clients/launch/processes/watch.ts'
 import { longOnly } from '../form.ts'
+import { startCluster } from '../harness/brokers.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { until } from '../harness/waiting.ts'
 
 const TOPIC = 'orders'
 
@@ -53,7 +54,7 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
     for (const { nodeId } of cluster.nodes) {
       const isWhole = async () =>
         (await view(nodeId))?.partitions.every(each => each.leaderId > 0 && each.isr.length === 3) === true
-      await until(isWhole, 30_000, `node ${nodeId} to see all copies in sync`)
+      await until(isWhole, `node ${nodeId} to see all copies in sync`)
     }
   }
   await send('first')
@@ -64,7 +65,7 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
 
   cluster.pause(2)
   const held = send('while 2 is held')
-  await until(async () => (await view(1))?.brokers.includes(2) === false, 20_000, 'node 2 to be fenced')
+  await until(async () => (await view(1))?.brokers.includes(2) === false, 'node 2 to be fenced')
   // kafkajs keeps waiting for the paused broker, and learns of the new leader only when that broker continues.
   cluster.resume(2)
   await held
@@ -74,7 +75,7 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
   cluster.partition([1, 2], [3])
   const gone = async () =>
     (await view(1))?.brokers.includes(3) === false && (await view(2))?.brokers.includes(3) === false
-  await until(gone, 20_000, 'nodes 1 and 2 to work without node 3')
+  await until(gone, 'nodes 1 and 2 to work without node 3')
   const lonely = new Kafka({ brokers: [cluster.node(3).bootstrap], logLevel: logLevel.NOTHING, retry: { retries: 0 } })
   const alone = lonely.producer({ retry: { retries: 0 } })
   await alone.connect()
@@ -101,7 +102,7 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
     eachMessage: async ({ partition, message }) => void read.get(partition)?.add(String(message.value))
   })
   const isRead = async () => [...read.values()].every(values => values.has('last'))
-  await until(isRead, 30_000, 'everything to be read').catch(error => t.fail(error.message))
+  await until(isRead, 'everything to be read').catch(error => t.fail(error.message))
   await consumer.disconnect()
   for (const [partition, values] of read)
     t.strictSame([...values], acked, `the acknowledged records of partition ${partition}`)
@@ -122,7 +123,7 @@ test('once kill() of the controller node has resolved, the other nodes no longer
 })
 
 test('startCluster() on existing data resolves when all replicas are in sync again', async t => {
-  const dataDirectory = t.testdir()
+  const dataDirectory = temporaryDirectory()
   const first = await startCluster({ dataDirectory, topics: [`${TOPIC}:3`] })
   // One after the other, so that the nodes leave the in-sync replicas.
   for (const node of first.nodes) await node.stop()

@@ -4,6 +4,7 @@ import net from 'node:net'
 import { test } from 'tap'
 import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
 import { LinkProxy } from '../../scripts/soak/link-proxy.ts'
+import { listen } from '../harness/ports.ts'
 
 test('the link proxy can forward bytes, hold them back, reset connections, and refuse connections', async t => {
   const received: string[] = []
@@ -29,9 +30,8 @@ test('the link proxy can forward bytes, hold them back, reset connections, and r
     socket.on('data', chunk => note(`2 got ${chunk}`))
     socket.on('close', () => note('2 closed'))
   })
-  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  const port = await listen(server)
   t.teardown(() => server.close())
-  const { port } = server.address() as net.AddressInfo
   const node = (nodeId: number, at: number): NodeLayout => ({
     nodeId,
     host: '127.0.0.1',

@@ -5,6 +5,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import type { Test } from 'tap'
 import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../clients/launch/processes/layout.ts'
+import { keepLog } from '../harness/logs.ts'
 import { CLI, UNHOOKED } from '../harness/processes.ts'
 
 export interface LocalOptions {
@@ -30,7 +31,10 @@ export function over(t: Test, nodes: readonly NodeLayout[]): Local {
   const cluster = new LocalCluster({
     nodes,
     command: [...UNHOOKED, CLI],
-    onLine: (nodeId, line) => lines.get(nodeId)?.push(line)
+    onLine: (nodeId, line) => {
+      keepLog(`node ${nodeId}`, line)
+      lines.get(nodeId)?.push(line)
+    }
   })
   t.teardown(() => cluster.kill())
   return { cluster, lines }

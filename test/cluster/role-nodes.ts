@@ -4,10 +4,11 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { end, launch, run } from '../../scripts/kafka/process.ts'
+import { keepLog } from '../harness/logs.ts'
+import { freePorts } from '../harness/ports.ts'
 import { CLI } from '../harness/processes.ts'
-import { until } from '../interop/frame/suite.ts'
+import { until } from '../harness/waiting.ts'
 import { withSlashes } from '../systems.ts'
 
 const LISTENERS = ['broker', 'controller', 'http', 'spare'] as const
@@ -74,12 +75,13 @@ export class RoleNodes {
     const child = kafka
       ? launch(kafka, ['kafka.Kafka', file], { env, output })
       : launch(process.execPath, [CLI, 'start', file], { env, output })
+    child.once('exit', () => keepLog(`node ${nodeId}`, readFileSync(output, 'utf8')))
     this.#running.set(nodeId, { child, ended: once(child, 'exit') })
-    return await until(`node ${nodeId} is ready`, 90_000, () => {
+    return await until(() => {
       const text = readFileSync(output, 'utf8')
       if (child.exitCode !== null) throw new Error(text.slice(-3000))
       return ready.test(text) ? text : undefined
-    })
+    }, `node ${nodeId} is ready`)
   }
 
   /** Resolves with the exit code. */

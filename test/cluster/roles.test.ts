@@ -1,19 +1,16 @@
-// Real processes that are only brokers or only controllers, and `moldau quorum` on them.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { longOnly } from '../form.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { shows } from '../harness/shows.ts'
-import { until } from '../interop/frame/suite.ts'
+import { until } from '../harness/waiting.ts'
 import { needsUnix } from '../systems.ts'
 import { moldau, RoleNodes } from './role-nodes.ts'
 
 async function nodesFor(t: Test): Promise<RoleNodes> {
-  const nodes = await RoleNodes.in(mkdtempSync(join(tmpdir(), 'moldau-roles-')))
+  const nodes = await RoleNodes.in(temporaryDirectory())
   t.teardown(async () => {
     await nodes.killAll()
-    rmSync(nodes.home, { recursive: true })
   })
   return nodes
 }
@@ -75,7 +72,7 @@ async function withDeadLeader(t: Test) {
   await Promise.all([...voters, 4, 5].map(id => nodes.start(id)))
   const admin = (words: string) => moldau(...words.split(' '), '-b', nodes.address(5, 'broker'))
   const described = (what: string, pattern: RegExp) =>
-    until(what, 30_000, async () => pattern.exec(await admin('quorum describe')) ?? undefined)
+    until(async () => pattern.exec(await admin('quorum describe')) ?? undefined, what)
   const [, dead] = await described('a voter leads', /^leader (\d)/)
   await nodes.end(Number(dead), 'SIGKILL')
   await described('another voter leads', new RegExp(`^leader [^${dead}].*kraft.version 0.* 4 +observer +127`, 's'))

@@ -1,12 +1,12 @@
 // Registrations on all brokers at once, while one broker process after the other is killed.
 import { test } from 'tap'
-import { until } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../clients/launch/processes/layout.ts'
 import { longOnly } from '../form.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { until } from '../harness/waiting.ts'
 import { over } from './local.ts'
 
 const CLIENTS = 6
-const WAIT_MS = 60_000
 const PER_ROUND = 40
 
 interface Acknowledged {
@@ -18,7 +18,7 @@ interface Acknowledged {
 
 for (const brokers of [1, 3]) {
   test(`no id is given twice and no schema is lost through kill -9, with ${brokers} brokers`, longOnly, async t => {
-    const nodes = await layOutAnywhere({ directory: t.testdir(), brokers, withConsole: true })
+    const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers, withConsole: true })
     const { cluster } = over(t, nodes)
     await cluster.start()
     const ask = async (node: number, path: string, body?: object) => {
@@ -38,7 +38,7 @@ for (const brokers of [1, 3]) {
         answer = await ask(node, path, body)
         return answer !== null
       }
-      await until(isAnswered, WAIT_MS, path)
+      await until(isAnswered, path)
       return answer
     }
     const acknowledged: Acknowledged[] = []
@@ -58,7 +58,7 @@ for (const brokers of [1, 3]) {
     const clients = Promise.all(Array.from({ length: CLIENTS }, (_, client) => register(client)))
     const round = async (): Promise<void> => {
       const goal = acknowledged.length + PER_ROUND
-      await until(async () => acknowledged.length >= goal, WAIT_MS, 'more registrations')
+      await until(async () => acknowledged.length >= goal, 'more registrations')
     }
     for (const node of cluster.processes) {
       await round()

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { checkCopies, checkPartition } from '../../scripts/soak/check.ts'
 import { idOf, Notes, TOPIC } from '../../scripts/soak/load.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 
 /** Correct data of a partition with two producers: the acknowledged records, the log, and what the group has read. */
 function sound() {
@@ -38,7 +39,7 @@ test('the checks at the end of a soak run find each kind of error', async t => {
 })
 
 test('the soak check reports replicas that differ in one byte, but ignores where their segments begin', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const copy = (node: number, ...segments: string[]): string => {
     const folder = `${directory}/${node}/${TOPIC}-0`
     mkdirSync(folder, { recursive: true })

@@ -1,7 +1,5 @@
 // The dashboard and the alert rules use only metrics that a broker has after some traffic.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { Metrics } from '../../broker/metrics/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
@@ -10,6 +8,7 @@ import { commit } from '../broker/http/commit.ts'
 import { queueOf } from '../broker/shares/fixture.ts'
 import { securedSettings } from '../clients/console/secured-console.ts'
 import { reportOf } from '../clients/mirror/reports.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 
 interface Panel {
   readonly id: number
@@ -24,9 +23,8 @@ const alerts = readFileSync('docs/alerts.yml', 'utf8')
 const namesIn = (expression: string): string[] => expression.match(/\b(kafka|moldau|nodejs|process)_[a-z_]+/g) ?? []
 
 test('the dashboard and the alert rules use only metrics that exist', async t => {
-  const { settings } = await securedSettings(t)
-  const store = mkdtempSync(join(tmpdir(), 'moldau-store-'))
-  t.teardown(() => rmSync(store, { recursive: true, maxRetries: 5 }))
+  const { settings } = await securedSettings()
+  const store = temporaryDirectory()
   const { world, worker } = await queueOf(
     t,
     {},

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { test } from 'tap'
+import { directoryInProject } from './directories.ts'
 
 const REFUSED = [
   't.same(a, 0)',
@@ -27,7 +28,7 @@ const ACCEPTED = [
 test('the lint reports each loose comparison, and no exact one', async t => {
   const { plugins } = JSON.parse(readFileSync('biome.json', 'utf8')) as { plugins: string[] }
   const lines = [...REFUSED, ...ACCEPTED]
-  const cwd = t.testdir({
+  const cwd = directoryInProject({
     'biome.json': JSON.stringify({ plugins: plugins.map(path => resolve(path)) }),
     'planted.ts': lines.join('\n')
   })

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import http, { type IncomingMessage, type ServerResponse } from 'node:http'
 import https from 'node:https'
 import type { AddressInfo } from 'node:net'
+import { listen } from './ports.ts'
 
 export const TEST_KEYS = { accessKeyId: 'testkey', secretAccessKey: 'testsecret123' }
 
@@ -39,7 +40,7 @@ const BUCKET = 'bucket'
 
 export async function startMockS3(options: { delayMs?: number; tls?: https.ServerOptions } = {}): Promise<MockS3> {
   const server = options.tls ? https.createServer(options.tls) : http.createServer()
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   const endpoint = `${options.tls ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`
   const mock: MockS3 = {
     endpoint,

@@ -1,9 +1,18 @@
-// Starts Node.js or `moldau` for a test: without hooks, and so that it can be sent signals on every system.
+// Starts the programs of tests, and ends those that a test leaves behind. Node.js runs without hooks, and so that it can
+// be sent signals on every system.
 
-import type { ChildProcessWithoutNullStreams, SpawnOptionsWithoutStdio, StdioOptions } from 'node:child_process'
+import assert from 'node:assert/strict'
+import type {
+  ChildProcessWithoutNullStreams,
+  SpawnOptions,
+  SpawnOptionsWithoutStdio,
+  StdioOptions
+} from 'node:child_process'
+import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { Program } from '../../scripts/program.ts'
 import { isWindows } from '../systems.ts'
+import { keepLog } from './logs.ts'
 
 export const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 
@@ -19,13 +28,39 @@ const SIGNAL_HOOK = `data:text/javascript,${encodeURIComponent(`process.execArgv
 process.on('message', ({ signal }) => signal && (process.emit(signal, signal) || process.exit(1)))
 process.channel?.unref()`)}`
 
+const running = new Set<Program>()
+
+export class TestProgram extends Program {
+  constructor(command: readonly string[], options: SpawnOptions = {}) {
+    super(command, options)
+    running.add(this)
+    this.child.once('exit', () => running.delete(this)).once('error', () => running.delete(this))
+    this.child.stderr?.on('data', chunk => keepLog(`process ${this.pid}`, String(chunk)))
+  }
+}
+
+/** Runs a program to its end, and returns its standard output. Rejects unless it exits with 0. */
+export async function outputOf(command: readonly string[], options: SpawnOptions = {}): Promise<string> {
+  const program = new TestProgram(command, options)
+  const { code, signal, out } = await program.ended
+  assert.equal(code, 0, `${command[0]} has ended with ${signal ?? code}: ${program.output}`)
+  return out
+}
+
+/** Does not wait for the end of their output, which a process that they have started may keep open. */
+export async function killPrograms(): Promise<void> {
+  const ends = [...running].map(({ child }) => once(child, 'exit'))
+  for (const { child } of running) child.kill('SIGKILL')
+  await Promise.all(ends)
+}
+
 export interface NodeOptions extends SpawnOptionsWithoutStdio {
   /** A program that starts Node.js, for example strace. */
   readonly under?: readonly string[] | undefined
 }
 
 /** On Windows, a signal from another process always kills. So there, all signals but SIGKILL are sent as messages. */
-export class NodeProgram extends Program {
+export class NodeProgram extends TestProgram {
   declare readonly child: ChildProcessWithoutNullStreams
 
   constructor(args: readonly string[], { under = [], ...options }: NodeOptions = {}) {

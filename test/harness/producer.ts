@@ -8,7 +8,7 @@ import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { NO_TIMESTAMP } from '../../protocol/records/batch.ts'
 import type { Api } from '../../protocol/schema.ts'
-import { eventually } from './eventually.ts'
+import { eventually } from './waiting.ts'
 
 export class TestProducer extends RawProducer<string> {
   client: Connection

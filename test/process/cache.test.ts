@@ -4,12 +4,13 @@ import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { BrokerProcess } from '../harness/broker-process.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { commit, committed, createTopic } from './load.ts'
 
 test("committed offsets are kept if the coordinators' cache is deleted, corrupt or outdated", async t => {
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   const cache = join(directory, '__cluster_metadata-0', 'moldau-state')
-  const older = join(t.testdirName, 'older')
+  const older = join(temporaryDirectory(), 'older')
   let position = 0
   /** Starts a broker, checks that the group continues where it was, commits more, and stops or kills the broker. */
   const live = async (end: 'stop' | 'kill') => {

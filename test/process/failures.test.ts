@@ -5,26 +5,24 @@ import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
   existsSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   statSync,
   truncateSync,
   writeFileSync
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { until } from '../../clients/launch/processes/cluster.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import type { Ended } from '../../scripts/program.ts'
 import { SYNCED_ENDS } from '../../storage/catalog/directory/checkpoints.ts'
 import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { shows } from '../harness/shows.ts'
+import { until } from '../harness/waiting.ts'
 import { needsLinux, needsUnix } from '../systems.ts'
 import type { Fault } from './faults.ts'
 import { batchFor, createTopic, Refused, readAll, send } from './load.ts'
@@ -57,7 +55,7 @@ async function startAndStop(o: ProcessOptions): Promise<void> {
 }
 
 test('a broker refuses the data directory of another node or cluster', async t => {
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   await startAndStop({ directory, set: { 'moldau.cluster.id': 'first-cluster' } })
   const cluster = new BrokerProcess({ directory, set: { 'moldau.cluster.id': 'other-cluster' } })
   endedInOneLine(
@@ -75,7 +73,7 @@ test('a broker refuses the data directory of another node or cluster', async t =
 })
 
 test('a broker refuses a data directory that another process uses', async t => {
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   const first = await BrokerProcess.start({ directory })
   endedInOneLine(
     t,
@@ -99,7 +97,7 @@ test(
   'a broker without write permission for its data directory exits with a one-line error',
   needsUnix('file modes'),
   async t => {
-    const directory = isRoot ? mkdtempSync(join(tmpdir(), 'moldau-closed-')) : t.testdir()
+    const directory = temporaryDirectory()
     chmodSync(directory, 0o555)
     const broker = new BrokerProcess({ directory: join(directory, 'data'), ...(isRoot ? { uid: 65534 } : {}) })
     const ended = await broker.ended
@@ -108,7 +106,6 @@ test(
       t.comment('not tested: the user nobody cannot read the program')
     else endedInOneLine(t, ended, /^moldau: log directory \S+: permission denied \(.*EACCES\)$/)
     chmodSync(directory, 0o755)
-    rmSync(directory, { recursive: true })
   }
 )
 
@@ -142,7 +139,7 @@ for (const { operation, path, journalBytes, markCount } of [
   { operation: 'fdatasync', path: 'unreplayed-journal/journal-', journalBytes: 1 << 20, markCount: 0 }
 ] as const) {
   test(`after a failed ${operation} of ${path} the broker exits, and restarts with every acknowledged record`, async t => {
-    const directory = t.testdir()
+    const directory = temporaryDirectory()
     const set = { 'moldau.log.journal.bytes': journalBytes }
     const { broker, connection, options, fail, heal } = await faultyBroker(directory, set)
     await createTopic(connection, 'orders', 2)
@@ -179,7 +176,7 @@ for (const { operation, path, journalBytes, markCount } of [
 }
 
 test('if a segment is unreadable, fetches from this segment fail, and other partitions continue', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const first = await faultyBroker(directory)
   await createTopic(first.connection, 'orders', 2)
   for (const partition of [0, 1])
@@ -196,7 +193,7 @@ test('if a segment is unreadable, fetches from this segment fail, and other part
 })
 
 test('a partition that has lost synced records goes offline untruncated; other partitions keep working', async t => {
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   // A journal would restore the lost bytes.
   const set = { 'replica.high.watermark.checkpoint.interval.ms': 50, 'moldau.log.journal.bytes': 0 }
   const broker = await BrokerProcess.start({ directory, set })
@@ -207,7 +204,7 @@ test('a partition that has lost synced records goes offline untruncated; other p
   }
   const checkpoint = join(directory, SYNCED_ENDS)
   const isNoted = async () => existsSync(checkpoint) && /^orders 0 3\b/m.test(readFileSync(checkpoint, 'utf8'))
-  await until(isNoted, 30_000, 'the checkpoint of all three records')
+  await until(isNoted, 'the checkpoint of all three records')
   await broker.kill()
   const file = join(directory, 'orders-0', `${'0'.repeat(20)}.log`)
   const size = statSync(file).size - 10
@@ -224,7 +221,7 @@ test('a partition that has lost synced records goes offline untruncated; other p
 
 /** Runs `work` on a small disk, or skips the test if this user may not mount a file system. */
 async function onSmallDisk(t: Test, sizeInMiB: number, work: (mount: string) => Promise<void>): Promise<void> {
-  const mount = join(t.testdir({ disk: {} }), 'disk')
+  const mount = join(temporaryDirectory({ disk: {} }), 'disk')
   try {
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${sizeInMiB}m`, 'tmpfs', mount], { stdio: 'ignore' })
   } catch {
@@ -267,7 +264,7 @@ test(
       await createTopic(connection, 'fresh', 1)
       const isAccepted = async () =>
         (await refusalOf(send(connection, { topic: 'fresh', partition: 0, records: big() }))) === 0
-      await until(isAccepted, 20_000, 'free space')
+      await until(isAccepted, 'free space')
       await broker.logs(/"disk-recovered"/)
       t.equal((await broker.stop()).code, 0)
     })

@@ -12,6 +12,7 @@ import { batchesOf } from '../../protocol/records/batch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { eventually } from '../harness/waiting.ts'
 
 const NONE = 0
 const TIMEOUT_MS = 30_000
@@ -146,14 +147,15 @@ export async function coordinatorOf(connection: Connection, group: string): Prom
 }
 
 /** Retries while the broker returns an error that every client retries. */
-export async function untilAnswered<T>(ask: () => Promise<T>, limitMs = 30_000): Promise<T> {
-  const began = Date.now()
-  for (;;) {
+export async function untilAnswered<T>(ask: () => Promise<T>): Promise<T> {
+  const askOnce = async (): Promise<{ response: T } | Refused> => {
     try {
-      return await ask()
+      return { response: await ask() }
     } catch (error) {
-      if (!(error instanceof Refused) || !AGAIN.has(error.errorCode) || Date.now() - began > limitMs) throw error
-      await new Promise(resolve => setTimeout(resolve, 5))
+      if (error instanceof Refused && AGAIN.has(error.errorCode)) return error
+      throw error
     }
   }
+  const result = await eventually(askOnce, each => !(each instanceof Refused), { what: 'a response' })
+  return (result as { response: T }).response
 }

@@ -19,6 +19,8 @@ import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { longOnly } from '../form.ts'
 import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { until } from '../harness/waiting.ts'
 import { needsLinux } from '../systems.ts'
 import { createTopic, send } from './load.ts'
 import { joined, watchedMember } from './member.ts'
@@ -34,7 +36,7 @@ const HEARTBEAT_MS = 1000
 /** Starts a broker and one group member that sends heartbeats to it. Watches the broker's memory. */
 async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptions' | 'set'> = {}) {
   const set = { 'moldau.http.listener': '127.0.0.1:0', ...o.set }
-  const broker = await BrokerProcess.start({ ...o, set, directory: join(t.testdir(), 'data') })
+  const broker = await BrokerProcess.start({ ...o, set, directory: join(temporaryDirectory(), 'data') })
   t.teardown(() => broker.child.kill('SIGKILL'))
   const connection = await broker.connect()
   const url = await httpOf(broker)
@@ -49,7 +51,7 @@ async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptio
     connection,
     /** Waits until no request is being processed, and checks the memory limits. */
     async end() {
-      await eventually(async () => !(await metrics(url)).some(([name, value]) => isInFlight(name) && value > 0))
+      await until(async () => !(await metrics(url)).some(([name, value]) => isInFlight(name) && value > 0))
       clearInterval(watch)
       const { count, slowestMs, failure } = await endMember()
       t.equal(failure, null)
@@ -65,7 +67,7 @@ async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptio
 const isInFlight = (name: string): boolean => /^moldau_memory_(bytes|waiting)/.test(name)
 
 async function httpOf(broker: BrokerProcess): Promise<string> {
-  await eventually(async () => /http:\S+\/readyz/.test(broker.out))
+  await until(async () => /http:\S+\/readyz/.test(broker.out))
   return (/(http:\S+)\/readyz/.exec(broker.out) as RegExpExecArray)[1]!
 }
 
@@ -83,14 +85,6 @@ function statusOf(broker: BrokerProcess, field: 'VmRSS' | 'VmHWM'): number {
 
 const residentBytes = (broker: BrokerProcess): number => statusOf(broker, 'VmRSS')
 const peakBytes = (broker: BrokerProcess): number => statusOf(broker, 'VmHWM')
-
-async function eventually(isTrue: () => Promise<boolean>): Promise<void> {
-  const limit = Date.now() + 30_000
-  while (!(await isTrue())) {
-    if (Date.now() > limit) throw new Error('it never came true')
-    await new Promise(resolve => setTimeout(resolve, 20))
-  }
-}
 
 function opened(port: number): Promise<net.Socket> {
   const socket = net.connect({ port, host: '127.0.0.1' })
@@ -196,7 +190,7 @@ test('memory stays within its limit if 1,000 connections send half of a 100 MB f
   const sockets = await openedMany(broker.port, 1000)
   const first = new Half(sockets[0] as net.Socket, head)
   await first.send(30 * MIB)
-  await eventually(async () => (await figure('moldau_memory_bytes{of="large-requests"}')) >= 99 * MIB)
+  await until(async () => (await figure('moldau_memory_bytes{of="large-requests"}')) >= 99 * MIB)
   // The first client goes on, or it would be disconnected for the others.
   const goingOn = setInterval(() => void first.send(PIECE.length), 80)
   t.teardown(() => clearInterval(goingOn))
@@ -205,7 +199,7 @@ test('memory stays within its limit if 1,000 connections send half of a 100 MB f
   // 700 KiB is more than the broker reads from a connection whose request waits for memory. The operating system
   // buffers the remaining bytes.
   await Promise.all([second, third, ...others].map(each => each.send(700 * 1024)))
-  await eventually(async () => (await figure('moldau_memory_waiting')) === 999)
+  await until(async () => (await figure('moldau_memory_waiting')) === 999)
   // In the meantime, clients with requests of normal size still get their answers.
   for (let i = 0; i < 10; i++) await send(connection, { topic: 'big', partition: 0, records: large(1000_000) })
   // When one large request is complete, the broker reads the next request. It ignores the requests of disconnected
@@ -339,7 +333,7 @@ test('memory stays within its limit with 1,000 groups of one member', LONG_ON_LI
   }))
   // The first members send no heartbeat until the last has joined.
   const joins = groups.map(each => joined(each.connection, each.groupId, METADATA, 300_000))
-  await eventually(async () => (await figure('moldau_memory_bytes{of="small-requests"}')) > 100 * METADATA.length)
+  await until(async () => (await figure('moldau_memory_bytes{of="small-requests"}')) > 100 * METADATA.length)
   const members = await Promise.all(joins)
   await Promise.all(groups.map((each, index) => live(each.connection, members[index]!)))
   await Promise.all(

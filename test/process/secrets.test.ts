@@ -1,17 +1,17 @@
 // No secret appears in the log, the metrics, a response about settings, an error or a crash report. Every secret of
 // this test contains the same word.
 import { createPrivateKey } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { test } from 'tap'
 import { loadConfig } from '../../broker/config/config.ts'
 import { connect } from '../../clients/connection.ts'
-import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { networkOf, ofBroker, PLAIN_MODULE, passwordLogin, TRUST } from '../broker/security/login-fixture.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { freePorts } from '../harness/ports.ts'
 import { shows } from '../harness/shows.ts'
 
 const SECRET = 'hunter2'
@@ -41,12 +41,12 @@ function leaksIn(texts: readonly unknown[]): string[] {
 }
 
 test('a broker that runs and crashes shows no secret', async t => {
-  const directory = mkdtempSync(`${tmpdir()}/moldau-test-`)
+  const directory = temporaryDirectory()
   const [httpPort] = await freePorts(1)
   const set = { ...SETTINGS, 'moldau.http.listener': `127.0.0.1:${httpPort}` }
   const nodeOptions = ['--import', CRASH, '--report-uncaught-exception', `--report-dir=${directory}`]
   const broker = await BrokerProcess.start({ directory: `${directory}/data`, set, env, nodeOptions })
-  t.teardown(() => broker.kill().then(() => rmSync(directory, { recursive: true })))
+  t.teardown(() => broker.kill())
   const logIn = async (mechanism: string, name: string, password: string) => {
     const network = await networkOf({
       ...passwordLogin(mechanism, name, password),
@@ -90,7 +90,7 @@ test('a broker that runs and crashes shows no secret', async t => {
 })
 
 test('errors and warnings about settings show no secret', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   for (const wrong of [
     { 'ssl.key.password': `${SECRET}!` },
     { 'ssl.kye.password': SECRET },

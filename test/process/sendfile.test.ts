@@ -12,7 +12,8 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
-import { until } from '../interop/frame/suite.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { until } from '../harness/waiting.ts'
 import { needsLinux } from '../systems.ts'
 import { createTopic, send, untilAnswered } from './load.ts'
 
@@ -28,7 +29,7 @@ const request = {
 
 /** Two partitions of 7 MB, which is more than the buffers of a socket can hold. */
 async function filled(t: Test, sendfile: boolean) {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const broker = await BrokerProcess.start({
     directory,
     set: { 'moldau.sendfile': String(sendfile), 'log.segment.delete.delay.ms': 0 }
@@ -66,7 +67,7 @@ async function stalledFetch({ port }: BrokerProcess): Promise<Socket> {
 
 async function deleteTopic(connection: Connection, directory: string): Promise<void> {
   await connection.send(deleteTopics, 5, { topicNames: ['t'], timeoutMs: 10_000 })
-  await until('the topic is deleted', 30_000, () => !existsSync(`${directory}/t-1`) || undefined)
+  await until(() => !existsSync(`${directory}/t-1`) || undefined, 'the topic is deleted')
 }
 
 test('a paused consumer gets the stored bytes, even if the topic is deleted during the pause', { skip }, async t => {
@@ -79,7 +80,7 @@ test('a paused consumer gets the stored bytes, even if the topic is deleted duri
     body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index]!)),
     [true, true]
   )
-  await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
+  await until(() => descriptors(broker) === 0 || undefined, 'the file is closed')
 })
 
 test('consumers that disconnect during a response leak no file descriptor, and affect no other consumer', {
@@ -92,7 +93,7 @@ test('consumers that disconnect during a response leak no file descriptor, and a
     t.ok(responses[0]?.partitions.every((each, index) => each.records?.equals(stored[index]!)))
   }
   await deleteTopic(connection, directory)
-  await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
+  await until(() => descriptors(broker) === 0 || undefined, 'the file is closed')
 })
 
 test('twenty paused consumers with 14 MB each do not make the response of another one smaller', { skip }, async t => {
@@ -111,7 +112,7 @@ test('with moldau.sendfile=false, a response keeps no file open', { skip }, asyn
   const { broker, connection, directory } = await filled(t, false)
   const socket = await stalledFetch(broker)
   await deleteTopic(connection, directory)
-  await t.resolves(until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined))
+  await t.resolves(until(() => descriptors(broker) === 0 || undefined, 'the file is closed'))
   socket.destroy()
 })
 
@@ -126,7 +127,7 @@ test('a large fetch over loopback switches its socket to the congestion control 
 
 test('cachedBytes counts written bytes, but not bytes that were never read or written', { skip }, async t => {
   const files = new NodeFiles()
-  const fd = files.open(`${t.testdir()}/sparse`, 'create')
+  const fd = files.open(`${temporaryDirectory()}/sparse`, 'create')
   files.writev(fd, [Buffer.alloc(100_000, 1)], 0)
   files.ftruncate(fd, BYTES)
   t.equal(files.sendfile?.cachedBytes(fd, 5, 99_995), 99_995)

@@ -1,7 +1,3 @@
-// A real broker with a small heap refuses what does not fit, goes on, and starts again on what it has accepted.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'tap'
 import { connect } from '../../clients/connection.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -11,12 +7,13 @@ import { buildBatch } from '../../protocol/records/builder.ts'
 import { upTo } from '../broker/limits/fixture.ts'
 import { longOnly } from '../form.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 
 const PARTITIONS = 50
 const PRODUCERS = 2500
 
 test('many producers and a huge Fetch do not end a broker with a heap of 64 MiB', longOnly, async t => {
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-small-heap-'))
+  const directory = temporaryDirectory()
   const options = {
     directory,
     nodeOptions: ['--max-old-space-size=64'],
@@ -29,7 +26,6 @@ test('many producers and a huge Fetch do not end a broker with a heap of 64 MiB'
   }
   t.teardown(async () => {
     await kill()
-    rmSync(directory, { recursive: true, force: true })
   })
   let client = await connect('127.0.0.1', broker.port)
   const write = async (producerId: number): Promise<number | undefined> => {

@@ -9,6 +9,7 @@ import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { batchFor, createTopic } from './load.ts'
 import type { Recorded } from './recorder.ts'
 
@@ -102,14 +103,14 @@ function unsynced(answered: readonly Answered[], events: readonly Recorded[]): A
 }
 
 test('without a journal, every acks=all response is sent after its segment is synced', async t => {
-  const { answered, events } = await run(t.testdir(), 'group-commit', 0)
+  const { answered, events } = await run(temporaryDirectory(), 'group-commit', 0)
   t.equal(answered.length, ANSWERS)
   t.notOk(events.some(event => event.kind === 'journal-write'))
   t.strictSame(unsynced(answered, events), [])
 })
 
 test('with the flush policy group-commit, every acks=all response is sent after its batch is synced', async t => {
-  const { answered, events } = await run(t.testdir(), 'group-commit')
+  const { answered, events } = await run(temporaryDirectory(), 'group-commit')
   t.equal(answered.length, ANSWERS)
   t.strictSame(unsynced(answered, events), [])
   t.ok(events.some(event => event.kind === 'journal-write'))
@@ -118,7 +119,7 @@ test('with the flush policy group-commit, every acks=all response is sent after 
 })
 
 test('with the flush policy page-cache, the sync-order check finds responses sent before the sync', async t => {
-  const { answered, events } = await run(t.testdir(), 'page-cache')
+  const { answered, events } = await run(temporaryDirectory(), 'page-cache')
   t.equal(answered.length, ANSWERS)
   t.equal(unsynced(answered, events).length, ANSWERS)
 })

@@ -1,40 +1,53 @@
-// `npm test`: runs the built test files, and prints a line for each, then the skipped tests, then the failures. The
-// last line is `N passed, N failed`. tap's own runner is not used, because its module hooks cost two seconds of CPU in
-// every process.
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
-import { availableParallelism, tmpdir } from 'node:os'
-import { join, relative, resolve, sep } from 'node:path'
+// `npm test`: runs the built test files of a set (../sets.ts). The last line is `N passed, N failed`. tap's own runner is
+// not used, because its module hooks cost two seconds of CPU in every process.
+import { availableParallelism } from 'node:os'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { ONLY_IN_LONG_FORM } from '../form.ts'
-import { withSlashes } from '../systems.ts'
-import { type FileOptions, killRunningFiles, runFile } from './file-process.ts'
-import { type Outcome, outcomeOf } from './outcome.ts'
+import { PROJECT } from '../harness/directories.ts'
+import { isSetName, type SetName, setsOf } from '../sets.ts'
+import { cpuSeconds } from './cpu.ts'
+import { filesOf, groupsOf, hasLongForm, nameOf } from './files.ts'
+import { outcomeOf } from './outcome.ts'
+import {
+  printDearest,
+  printFailures,
+  printResult,
+  printSkips,
+  type Result,
+  storeFailure,
+  storeResults
+} from './report.ts'
+import { cleanUpTestProcesses, type FileOptions, runInOneProcess } from './test-process.ts'
 
 const USAGE = `npm test -- [options] [FILE or FOLDER ...]
-  FILE, FOLDER       for example test/storage or test/storage/log/log.test.ts; all tests if there is none
-  --long             the long form, as in CI: more seeds, and the tests that take long by nature
-  --jobs COUNT       files that run at the same time; one more than there are cores, and 8 at most
+  FILE, FOLDER       all their tests, for example test/storage or test/storage/log/log.test.ts; without any, the short set
+  --long             the long form: more seeds, and the tests that take long by nature. Without a file, all files
+  --set NAME         short; ci, which is what .ci/run adds to the short set; or full, which is --long --apart
+  --apart            a process for each file
+  --jobs COUNT       processes that run at the same time; one more than there are cores, and 8 at most
   --seed NUMBER      the seed of fast-check; 1
-  --timeout SECONDS  the time limit of a file; 300`
+  --timeout SECONDS  the time limit of a file; 600
+  --results FOLDER   for the times of the files and the output of failures; a new folder in .work/results`
 
-const ROOT = resolve(import.meta.dirname, '../../..')
-const BUILD = join(ROOT, 'build')
-/** Further files that fail show only their last lines. */
-const FAILURES_IN_FULL = 10
-
-interface Result extends Outcome {
-  readonly name: string
+interface Options extends FileOptions {
+  readonly groups: readonly string[][]
+  readonly jobs: number
+  readonly results: string
+  readonly leftOut: number
 }
 
-function parseOptions() {
+function parseOptions(): Options {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       long: { type: 'boolean', default: false },
+      set: { type: 'string' },
+      apart: { type: 'boolean', default: false },
       // Many tests wait for timers and other processes, and leave their core unused.
       jobs: { type: 'string', default: String(Math.min(availableParallelism() + 1, 8)) },
       seed: { type: 'string', default: '1' },
-      timeout: { type: 'string', default: '300' },
+      timeout: { type: 'string', default: '600' },
+      results: { type: 'string' },
       help: { type: 'boolean', short: 'h' }
     }
   })
@@ -46,90 +59,76 @@ function parseOptions() {
     console.log(USAGE)
     process.exit(0)
   }
-  const paths = positionals.length > 0 ? positionals : [join(ROOT, 'test')]
+  const set = values.set ?? (positionals.length === 0 && !values.long ? 'short' : undefined)
+  if (set !== undefined && !isSetName(set)) throw new Error('--set must be short, ci or full')
+  const paths = positionals.length > 0 ? positionals : [join(PROJECT, 'test')]
+  const all = [...new Set(paths.flatMap(filesOf))]
+  const files = all.filter(file => set === undefined || isIn(set, file))
+  if (files.length === 0) throw new Error(`the set ${set} has none of these files`)
+  const time = new Date().toISOString().slice(0, 19).replaceAll(':', '-')
   return {
-    files: [...new Set(paths.flatMap(filesOf))],
+    groups: values.apart || set === 'full' ? files.map(file => [file]) : groupsOf(files),
+    leftOut: set === 'short' ? all.length - files.length : 0,
     jobs: numberOf('jobs'),
-    isLong: values.long,
+    isLong: values.long || set === 'ci' || set === 'full',
     seed: numberOf('seed'),
-    timeoutSeconds: numberOf('timeout')
+    timeoutSeconds: numberOf('timeout'),
+    results: resolve(values.results ?? join(PROJECT, '.work', 'results', time))
   }
 }
 
-/** Returns the built test files for a path of the sources or of the build. */
-function filesOf(given: string): string[] {
-  const path = resolve(given)
-  const isSource = `${path}${sep}`.startsWith(join(ROOT, 'test', sep))
-  const built = isSource ? join(BUILD, relative(ROOT, path)).replace(/\.ts$/, '.js') : path
-  if (!existsSync(built)) throw new Error(`${given} has no tests`)
-  const all = statSync(built).isFile()
-    ? [built]
-    : readdirSync(built, { recursive: true, encoding: 'utf8' }).map(name => join(built, name))
-  const files = all.filter(file => file.endsWith('.test.js')).sort()
-  if (files.length === 0) throw new Error(`${given} has no tests`)
-  return files
+function isIn(set: SetName, file: string): boolean {
+  const { shortForm, longForm } = setsOf(nameOf(file))
+  if (set === 'short') return shortForm
+  // CI has run the short set already.
+  return set === 'full' || (longForm === 'ci' && (!shortForm || hasLongForm(file)))
 }
 
-function nameOf(file: string): string {
-  return withSlashes(file.startsWith(BUILD + sep) ? relative(BUILD, file).replace(/\.js$/, '.ts') : file)
-}
-
-async function runAll(files: readonly string[], jobs: number, options: FileOptions): Promise<Result[]> {
-  const outputs = mkdtempSync(join(tmpdir(), 'moldau-tests-'))
-  process.once('exit', () => {
-    killRunningFiles()
-    rmSync(outputs, { recursive: true, force: true, maxRetries: 5 })
-  })
+async function runGroup(group: readonly string[], options: Options): Promise<Result[]> {
   const results: Result[] = []
-  const waiting = files.entries()
-  const work = async (): Promise<void> => {
-    for (const [index, file] of waiting) {
-      const beganMs = performance.now()
-      const outcome = outcomeOf(await runFile(file, join(outputs, `${index}.tap`), options))
-      const result = { name: nameOf(file), ...outcome }
-      results[index] = result
-      console.log(lineOf(result, performance.now() - beganMs))
-    }
+  // A process stops at a file that fails. A new one runs the rest.
+  while (results.length < group.length) {
+    const first = results.length
+    await runInOneProcess(group.slice(first), options, run => {
+      const name = nameOf(group[results.length]!)
+      const after = results.slice(first).map(each => each.name)
+      const result = { name, after, seconds: run.seconds, cpuSeconds: run.cpuSeconds, ...outcomeOf(run) }
+      if (result.failed > 0) storeFailure(options.results, name, run)
+      results.push(result)
+      printResult(result)
+    })
   }
-  await Promise.all(Array.from({ length: jobs }, work))
   return results
 }
 
-function lineOf({ name, passed, failed, skips }: Result, ms: number): string {
-  const counts = Object.entries({ passed, failed, skipped: skips.length }).filter(([, count]) => count > 0)
-  const text = counts.map(([word, count]) => `${count} ${word}`).join(', ')
-  return `${failed > 0 ? 'FAIL' : 'ok  '} ${(ms / 1000).toFixed(1).padStart(5)} s  ${name}: ${text}`
-}
-
-function printSkips(results: readonly Result[]): void {
-  const skips = results.flatMap(({ name, skips }) => skips.map(skip => ({ file: name, ...skip })))
-  const listed = skips.filter(({ reason }) => reason !== ONLY_IN_LONG_FORM)
-  if (listed.length > 0) console.log()
-  for (const { file, name, reason } of listed) console.log(`skip    ${file} > ${name}: ${reason}`)
-  if (skips.length > listed.length)
-    console.log(`\nTests that run ${ONLY_IN_LONG_FORM}: ${skips.length - listed.length}`)
-}
-
-function printFailures(results: readonly Result[]): void {
-  for (const [index, { name, details }] of results.filter(({ failed }) => failed > 0).entries()) {
-    console.log(`\nFAILED  ${name}`)
-    for (const line of index < FAILURES_IN_FULL ? details : details.slice(-3)) console.log(`  ${line}`)
+async function runAll(options: Options): Promise<Result[]> {
+  const results: Result[] = []
+  const waiting = options.groups.values()
+  const work = async (): Promise<void> => {
+    for (const group of waiting) results.push(...(await runGroup(group, options)))
   }
+  await Promise.all(Array.from({ length: options.jobs }, work))
+  return results.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-let options: ReturnType<typeof parseOptions>
+let options: Options
 try {
   options = parseOptions()
 } catch (error) {
   console.error(`${(error as Error).message}\n\n${USAGE}`)
   process.exit(2)
 }
-process.chdir(ROOT)
+process.chdir(PROJECT)
+process.once('exit', cleanUpTestProcesses)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130))
-const results = await runAll(options.files, options.jobs, options)
+const results = await runAll(options)
+storeResults(options.results, results)
+printDearest(results)
 printSkips(results)
-printFailures(results)
-const sum = (key: 'passed' | 'failed'): number => results.reduce((total, result) => total + result[key], 0)
-console.log(`\n${results.length} files in ${Math.round(process.uptime())} s`)
+if (options.leftOut > 0) console.log(`Files that run only with --long or by name: ${options.leftOut}`)
+printFailures(results, options.results, `${options.isLong ? '--long ' : ''}--seed ${options.seed}`)
+const sum = (key: 'passed' | 'failed' | 'cpuSeconds'): number => results.reduce((total, each) => total + each[key], 0)
+const cpu = Math.round(Math.max(cpuSeconds(), sum('cpuSeconds')))
+console.log(`\n${results.length} files in ${Math.round(process.uptime())} s, with ${cpu} s of CPU`)
 console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
 process.exitCode = sum('failed') === 0 ? 0 : 1

@@ -3,6 +3,10 @@
 
 export interface Ended {
   readonly output: string
+  /** Standard error, with the logs of the brokers. */
+  readonly log: string
+  /** The process has gone on with another file. */
+  readonly goesOn: boolean
   /** Null if the process has exited with status 0. Otherwise, how it has ended. */
   readonly failure: string | null
 }
@@ -13,6 +17,8 @@ export interface Skip {
 }
 
 export interface Outcome {
+  /** The names of the tests that have run. */
+  readonly tests: readonly string[]
   readonly passed: number
   readonly failed: number
   readonly skips: readonly Skip[]
@@ -20,32 +26,59 @@ export interface Outcome {
   readonly details: readonly string[]
 }
 
+/** The name of the test with which host.ts waits for the end of a file. */
+export const END_OF_FILE = '(end of file)'
+const HEADING = '## test: '
+/** The line in the log at which a test begins. */
+export const logHeading = (name: string): string => HEADING + name
+
 const MAX_LINES = 80
+const MAX_LOG_LINES = 60
+const RESULT = /^(?:not )?ok \d+(?: - (.*?))?(?: # time=.*)?$/
 const MAX_COLUMNS = 300
 const SKIP = /^ *ok \d+(?: - (.*?))? # (?:skip|todo)\b ?(.*)$/i
 const UNREMARKABLE = /^ *(ok \d|1\.\.\d|# Subtest|# time=|# \{ total|TAP version|$)/
 
-export function outcomeOf({ output, failure }: Ended): Outcome {
-  const lines = output.split(/\r?\n/)
+export function outcomeOf({ output, log, failure, goesOn }: Ended): Outcome {
+  const lines = output.split(/\r?\n/).filter(line => !line.includes(END_OF_FILE))
   const results = lines.filter(line => /^(not )?ok \d/.test(line))
   const failures = results.filter(line => line.startsWith('not'))
-  const passed = results.filter(line => line.startsWith('ok') && !SKIP.test(line)).length
+  const tests = results.filter(line => !SKIP.test(line)).map(nameIn)
+  const passed = tests.length - failures.length
   const skips = lines.flatMap(line => {
     const match = SKIP.exec(line)
     return match === null ? [] : [{ name: match[1] ?? '', reason: match[2] || 'no reason is given' }]
   })
-  const problem = failure ?? incompleteness(lines, results.length)
-  if (problem === null && failures.length === 0) return { passed, failed: 0, skips, details: [] }
+  const problem = failure ?? incompleteness(lines, results.length, goesOn)
+  if (problem === null && failures.length === 0) return { tests, passed, failed: 0, skips, details: [] }
   const printed = bounded(lines.filter(line => !UNREMARKABLE.test(line)))
   const details = [...printed, ...bounded(failures).filter(line => !printed.includes(line))]
   if (problem !== null) details.push(`the file ${problem}`)
-  return { passed, failed: Math.max(1, failures.length), skips, details }
+  details.push(...logOf(log, failures.map(nameIn)[0]))
+  return { tests, passed, failed: Math.max(1, failures.length), skips, details }
 }
 
-/** tap prints the number of tests after the last one. */
-function incompleteness(lines: readonly string[], tests: number): string | null {
+/** TAP escapes these two characters. */
+function nameIn(result: string): string {
+  return (RESULT.exec(result)?.[1] ?? '').replace(/\\([\\#])/g, '$1')
+}
+
+/** tap prints the number of tests at the end of the process. */
+function incompleteness(lines: readonly string[], tests: number, goesOn: boolean): string | null {
   if (tests === 0) return 'has run no test'
-  return lines.includes(`1..${tests}`) ? null : 'has ended before its last test'
+  return goesOn || lines.some(line => /^1\.\.\d+$/.test(line)) ? null : 'has ended before its last test'
+}
+
+/** The end of what was logged during the test that has failed first, or else during the last test. */
+function logOf(log: string, failed: string | undefined): string[] {
+  const parts = log
+    .split(HEADING)
+    .map((part, index) => (index === 0 ? `\n${part}` : part).trimEnd().split(/\r?\n/))
+    .filter(([name, ...lines]) => name !== END_OF_FILE || lines.length > 0)
+  const [, ...lines] = parts.find(([name]) => name === failed) ?? parts.at(-1) ?? []
+  if (lines.length === 0) return []
+  const shown = lines.slice(-MAX_LOG_LINES)
+  return [`the last ${shown.length} of ${lines.length} lines of the logs:`, ...bounded(shown)]
 }
 
 /** Keeps the first failures, and the last lines, which have the error of a crash. */

@@ -1,7 +1,8 @@
 // The runner of `npm test`, with test files that pass, fail, crash and hang.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { type Test, test } from 'tap'
+import { test } from 'tap'
+import { directoryInProject } from '../harness/directories.ts'
 import { outcomeOf } from './outcome.ts'
 
 const RUNNER = join(import.meta.dirname, 'main.js')
@@ -9,9 +10,9 @@ const FORM = new URL('../form.js', import.meta.url).href
 const PASSES = "test('passes', async t => { t.ok(1); t.ok(2); await t.test('inner', async t => t.ok(3)) })\n"
 
 /** The files lie inside of the project, so they can import tap. */
-function run(t: Test, files: Record<string, string>, ...options: string[]) {
+function run(files: Record<string, string>, ...options: string[]) {
   const head = `import { test } from 'tap'\nimport { longOnly } from '${FORM}'\n`
-  const folder = t.testdir(
+  const folder = directoryInProject(
     Object.fromEntries(Object.entries(files).map(([name, text]) => [`${name}.test.js`, text && head + text]))
   )
   const { status, stdout, stderr } = spawnSync(process.execPath, [RUNNER, ...options, folder], { encoding: 'utf8' })
@@ -22,11 +23,11 @@ function run(t: Test, files: Record<string, string>, ...options: string[]) {
 
 test('the runner counts tests and not assertions, and gives the reason of a skipped test', async t => {
   const file = `${PASSES}test('other', { skip: 'needs a tool' }, async () => {})\ntest('long', longOnly, async () => {})`
-  const short = run(t, { file })
+  const short = run({ file })
   t.strictSame([short.status, short.lastLine], [0, '1 passed, 0 failed'])
   t.match(short.stdout, /^skip .*file\.test\.js > other: needs a tool$/m)
   t.match(short.stdout, /only with --long: 1$/m)
-  t.equal(run(t, { file }, '--long').lastLine, '2 passed, 0 failed')
+  t.equal(run({ file }, '--long').lastLine, '2 passed, 0 failed')
 })
 
 test('a file fails if an assertion fails, if an error is not caught, or if it ends early or prints nothing', async t => {
@@ -39,7 +40,7 @@ test('a file fails if an assertion fails, if an error is not caught, or if it en
       "test('rejects', async () => { Promise.reject(new Error('not handled')); await new Promise(setImmediate) })",
     unfinished: "test('waits', () => new Promise(() => {}))"
   }
-  const { status, stdout, lastLine, failedFiles } = run(t, files)
+  const { status, stdout, lastLine, failedFiles } = run(files)
   t.equal(status, 1)
   t.strictSame(failedFiles, Object.keys(files))
   t.match(lastLine, /^\d passed, 6 failed$/)
@@ -47,27 +48,33 @@ test('a file fails if an assertion fails, if an error is not caught, or if it en
 })
 
 test('a file that never ends fails', async t => {
-  const { status, stdout, lastLine } = run(t, { loop: 'for (;;);' }, '--timeout', '1')
+  const { status, stdout, lastLine } = run({ loop: 'for (;;);' }, '--timeout', '1')
   t.strictSame([status, lastLine], [1, '0 passed, 1 failed'])
   t.match(stdout, 'has not ended within 1 s')
 })
 
 test('a folder without tests and a wrong option are errors', async t => {
-  const [empty, wrong] = [run(t, {}), run(t, { file: PASSES }, '--jobs', '0')]
+  const [empty, wrong] = [run({}), run({ file: PASSES }, '--jobs', '0')]
   t.strictSame([empty.status, wrong.status], [2, 2])
   t.match(empty.stderr, 'has no tests')
   t.match(wrong.stderr, '--jobs must be')
 })
 
 test('output that is cut short fails, and the details of a failure are bounded', async t => {
-  t.strictSame(outcomeOf({ output: 'ok 1 - first\n', failure: null }), {
+  t.strictSame(outcomeOf({ output: 'ok 1 - first\n', log: '', goesOn: false, failure: null }), {
+    tests: ['first'],
     passed: 1,
     failed: 1,
     skips: [],
     details: ['the file has ended before its last test']
   })
   const noise = `${'x'.repeat(1000)}\n`.repeat(1000)
-  const { details } = outcomeOf({ output: `${noise}not ok 1 - hidden\n${noise}1..1\n`, failure: null })
+  const { details } = outcomeOf({
+    output: `${noise}not ok 1 - hidden\n${noise}1..1\n`,
+    log: '',
+    goesOn: false,
+    failure: null
+  })
   t.ok(details.join('\n').length < 30_000)
   t.equal(details.at(-1), 'not ok 1 - hidden')
 })

@@ -16,6 +16,8 @@ import { FETCH_VERSION, recordBytesOf } from '../../scripts/bench/rows/fetch.ts'
 import { ALIASES, ROWS } from '../../scripts/bench/rows/index.ts'
 import { figureOf, ratiosOf, summaryOf, verdictOf } from '../../scripts/bench/summary.ts'
 import type { Measured, Row } from '../../scripts/bench/workload.ts'
+import { listen } from '../harness/ports.ts'
+import { until } from '../harness/waiting.ts'
 
 test("the benchmark's quantiles are within one percent of the recorded values", async t => {
   for (const scale of [0.001, 0.1, 3, 1000, 36_000]) {
@@ -91,10 +93,9 @@ test('the load generator joins responses that arrive in pieces, and keeps their 
   const answers = ['', 'a', 'some more', 'x'.repeat(3000), 'y'.repeat(500), 'z'].map(each => Buffer.from(each))
   const wire = Buffer.concat(answers.flatMap(each => [sized(each.length), each]))
   for (const pieceBytes of [1, 3, 7, 1000, wire.length]) {
-    const server = createServer({ noDelay: true }).listen(0, '127.0.0.1')
+    const server = createServer({ noDelay: true })
     const accepted = once(server, 'connection')
-    await once(server, 'listening')
-    const { port } = server.address() as { port: number }
+    const port = await listen(server)
     const pipe = await Pipe.open(`127.0.0.1:${port}`, 100)
     const [socket] = (await accepted) as [Socket]
     socket.on('error', () => {}).resume()
@@ -104,7 +105,7 @@ test('the load generator joins responses that arrive in pieces, and keeps their 
     for (let at = 0; at < wire.length; at += pieceBytes) {
       socket.write(wire.subarray(at, at + pieceBytes))
       // Waits until this piece has arrived, so that two pieces are never received together.
-      while (pipe.receivedBytes < Math.min(wire.length, at + pieceBytes)) await new Promise(setImmediate)
+      await until(() => pipe.receivedBytes >= Math.min(wire.length, at + pieceBytes))
     }
     t.strictSame(
       seen,

@@ -1,18 +1,19 @@
 // Tests the build script with a small project. The script builds only after changes, and can replace a program that is
 // in use. npm's `prepare` builds the package only if it is installed as a dependency.
 
-import { spawn, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Test, test } from 'tap'
-import { UNHOOKED } from '../harness/processes.ts'
+import { test } from 'tap'
+import { temporaryDirectory } from '../harness/directories.ts'
+import { TestProgram, UNHOOKED } from '../harness/processes.ts'
 import { shows } from '../harness/shows.ts'
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
 
-function clone(t: Test): string {
-  const root = t.testdir({
+function clone(): string {
+  const root = temporaryDirectory({
     'package.json': '{ "type": "module" }',
     clients: {
       'cli.ts': "import { word } from './word.ts'\nprocess.stdout.write(word)\n",
@@ -49,12 +50,12 @@ const madeAt = (root: string) => statSync(join(root, 'build', 'bin', 'cli.js'), 
 function build(root: string, words: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Promise<number | null> {
   const clean = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')))
   const options = { env: { ...clean, ...env }, stdio: 'ignore' } as const
-  const child = spawn(command, [...unhooked, join(root, 'scripts', 'build.mjs'), ...words], options)
-  return new Promise(resolve => child.on('exit', resolve))
+  const program = new TestProgram([command, ...unhooked, join(root, 'scripts', 'build.mjs'), ...words], options)
+  return program.ended.then(({ code }) => code)
 }
 
 test('two concurrent builds produce one program, and the program stays usable during the rebuild', async t => {
-  const root = clone(t)
+  const root = clone()
   t.strictSame(await Promise.all([build(root), build(root)]), [0, 0])
   t.equal(said(root), 'one')
   writeFileSync(join(root, 'clients', 'word.ts'), "export const word = 'two'\n")
@@ -73,7 +74,7 @@ test('two concurrent builds produce one program, and the program stays usable du
 })
 
 test('the build writes only what has changed, and deletes the output of deleted sources', async t => {
-  const root = clone(t)
+  const root = clone()
   writeFileSync(join(root, 'clients', 'gone.ts'), 'export const gone = 1\n')
   // This lock belongs to a build that was killed. No process can have this id, because it is above the maximum in
   // Linux.
@@ -97,7 +98,7 @@ test('the build writes only what has changed, and deletes the output of deleted 
 })
 
 test('the V8 code cache is built for the installed Node version; the program also runs without a cache', async t => {
-  const root = clone(t)
+  const root = clone()
   t.equal(await build(root), 0)
   const code = join(root, 'build', 'bin', `whole-${process.version}-${process.platform}-${process.arch}.cache`)
   const first = madeAt(root)
@@ -111,7 +112,7 @@ test('the V8 code cache is built for the installed Node version; the program als
 })
 
 test('in a git clone the moldau command builds the program; in an unbuilt package it explains the fix', t => {
-  const root = clone(t)
+  const root = clone()
   copyFileSync(join(project, 'scripts', 'moldau.cjs'), join(root, 'scripts', 'moldau.cjs'))
   const start = () => run(join(root, 'scripts', 'moldau.cjs'))
   shows(t, start(), { status: 0, stdout: 'one' })
@@ -122,7 +123,7 @@ test('in a git clone the moldau command builds the program; in an unbuilt packag
 })
 
 test('the prepare script builds the package if it is installed as a dependency, but not in a clone', async t => {
-  const root = clone(t)
+  const root = clone()
   const install = { npm_command: 'install', npm_config_local_prefix: root }
   t.equal(await build(root, ['--prepare'], install), 0)
   t.equal(await build(root, ['--prepare'], { ...install, npm_command: 'ci' }), 0)

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { UNHOOKED } from '../harness/processes.ts'
 
 const READER = `
@@ -14,7 +15,7 @@ const READER = `
   new vm.Script(bytes.toString('utf8', end), { cachedData: bytes.subarray(8, end) }).cachedDataRejected`
 
 test('a new process accepts the compiled code that the build writes', async t => {
-  const file = join(t.testdir(), 'whole.cache')
+  const file = join(temporaryDirectory(), 'whole.cache')
   const node = (...args: string[]): string =>
     execFileSync(UNHOOKED[0], [...UNHOOKED.slice(1), ...args], { encoding: 'utf8' })
   node(fileURLToPath(new URL('../../scripts/code-cache.js', import.meta.url)), file)

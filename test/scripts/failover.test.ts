@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { Ledger, NO_COUNTS } from '../../scripts/bench/application/ledger.ts'
 import { isWrong, resultTable, sumOf } from '../../scripts/bench/application/results.ts'
 import type { Result } from '../../scripts/bench/application/round.ts'
-import { Program } from '../../scripts/program.ts'
+import { TestProgram } from '../harness/processes.ts'
 
 const ALWAYS = { fromMs: 0, toMs: 1000 }
 
@@ -25,7 +25,7 @@ const resultOf = (changes: Partial<Result>): Result => ({
 })
 
 const failover = (words: string) =>
-  new Program([
+  new TestProgram([
     process.execPath,
     resolve(import.meta.dirname, '../../scripts/examples/failover.js'),
     ...words.split(' ')

@@ -9,6 +9,7 @@ import { GENERAL_KINDS } from '../../clients/simulate/world/fault-kinds.ts'
 import { noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
 import { countFrom } from '../../scripts/soak/options.ts'
 import { proofLine, type SavedRun, soakReport, sumOf } from '../../scripts/soak/sum.ts'
+import { temporaryDirectory } from '../harness/directories.ts'
 import { shows } from '../harness/shows.ts'
 
 const HOUR_MS = 3_600_000
@@ -99,7 +100,7 @@ test('the soak summary checks each requirement, and names those that are not met
 const SOAK = fileURLToPath(new URL('../../scripts/soak.js', import.meta.url))
 
 test('a restarted soak test continues with the next seed, and saves the options of each run', t => {
-  const file = join(t.testdir(), 'sum')
+  const file = join(temporaryDirectory(), 'sum')
   const args = [
     SOAK,
     '--hours=0.004',
@@ -160,7 +161,7 @@ console.log(JSON.stringify(told))
 `
 
 test("the soak test's disk quota acts like a full disk: one short write, then errors until space is free", t => {
-  const folder = t.testdir()
+  const folder = temporaryDirectory()
   const hook = new URL('../../scripts/soak/full-disk-hook.js', import.meta.url).href
   const flag = join(folder, 'full')
   const args = ['--import', hook, '--input-type=module', '-e', QUOTA, join(folder, 'log'), flag]

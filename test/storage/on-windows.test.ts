@@ -1,11 +1,9 @@
-// Runs every test of logs, journal, cleaner and catalog that uses the in-memory disk again, under the rules of Windows
-// (as-on-windows.ts).
-import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { longOnly } from '../form.ts'
+import { TestProgram } from '../harness/processes.ts'
 
 const HERE = path.dirname(fileURLToPath(import.meta.url))
 const RULES = new URL('./as-on-windows.js', import.meta.url).href
@@ -20,18 +18,10 @@ function usesMemoryDisk(file: string): boolean {
 }
 
 /** Returns the failures that the file reports, or null if it passes. */
-function failuresOf(file: string): Promise<string | null> {
-  const options = { maxBuffer: 1 << 28 }
-  return new Promise(resolve => {
-    execFile(
-      process.execPath,
-      ['--import', PRELOAD, '--import', RULES, '--import', SEED, file],
-      options,
-      (error, out) => {
-        resolve(error === null ? null : (/^ *not ok(.*\n){1,40}/m.exec(out)?.[0] ?? error.message))
-      }
-    )
-  })
+async function failuresOf(file: string): Promise<string | null> {
+  const program = new TestProgram([process.execPath, '--import', PRELOAD, '--import', RULES, '--import', SEED, file])
+  const { code, out, err } = await program.ended
+  return code === 0 ? null : (/^ *not ok(.*\n){1,40}/m.exec(out)?.[0] ?? err)
 }
 
 for (const folder of ['log', 'journal', 'cleaner', 'catalog']) {

@@ -7,7 +7,8 @@ import { deleteEach } from '../../../clients/admin/topics.ts'
 import { ALL_BROKERS, ofTopic } from '../../../clients/remote/configs.ts'
 import { remoteSegmentCount } from '../../../protocol/cluster/remote-log.ts'
 import { longOnly } from '../../form.ts'
-import { Bucket, COMPACTED, Site, TIERED, until } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Bucket, COMPACTED, Site, TIERED } from './fixture.ts'
 
 const INTERVAL = 'moldau.remote.backup.interval.ms'
 
@@ -26,19 +27,19 @@ test('only changes are written, and what is not needed is deleted', async t => {
   const before = lasting()
   for (const _ of [1, 2]) {
     const nowMs = Date.now()
-    await until('a round', () => site.services.backup.status!.succeededMs > nowMs)
+    await until(() => site.services.backup.status!.succeededMs > nowMs, 'a round')
   }
   t.strictSame(lasting(), before, 'an idle cluster writes only its sign of life')
   await until(
-    'old versions are deleted',
-    () => bucket.keys('backup/cluster').length === 2 && bucket.keys('backup/alive').length === 2
+    () => bucket.keys('backup/cluster').length === 2 && bucket.keys('backup/alive').length === 2,
+    'old versions are deleted'
   )
 
   const folder = `compacted/${site.idOf('table')}/0/`
   const earlier = bucket.copy()
   await applyTrim(site.remote, [{ topic: 'table', partition: 0, from: 0, to: 2, end: 4 }])
   await deleteEach(site.remote, ['doomed'])
-  await until('the deleted records and the deleted topic are gone', () => bucket.keys('compacted/').length === 4)
+  await until(() => bucket.keys('compacted/').length === 4, 'the deleted records and the deleted topic are gone')
   t.strictSame([site.copyOf('table').startOffset, rangesOf()], [2, ['1-3', '3-4']])
   await site.backedUp()
   const drill = await Site.start(t, new Bucket())
@@ -52,9 +53,9 @@ test('only changes are written, and what is not needed is deleted', async t => {
   }
   cpSync(bucket.path(kept[0]!), bucket.path(`${folder}${site.copyOf('table').sequence + 1}-0123456789abcdef.list`))
   await site.set(ALL_BROKERS, { 'moldau.remote.sweep.interval.ms': '1' })
-  await until('the sweep', () => bucket.keys('compacted/').join() === kept.join())
+  await until(() => bucket.keys('compacted/').join() === kept.join(), 'the sweep')
   await site.set(ofTopic('table'), { 'cleanup.policy': 'delete' })
-  await until('a topic that is not compacted has no copy', () => bucket.keys('compacted/').length === 0)
+  await until(() => bucket.keys('compacted/').length === 0, 'a topic that is not compacted has no copy')
 })
 
 test('a tombstone that compaction has removed leads to a full copy', async t => {
@@ -64,13 +65,13 @@ test('a tombstone that compaction has removed leads to a full copy', async t => 
   await site.create('table', { ...COMPACTED, ...eager })
   await site.writeSegments('table', ['gone=1', 'kept=1'], ['more=1'])
   await site.set(ALL_BROKERS, { [INTERVAL]: '-1' })
-  await until('the setting applies', () => site.services.config.get(INTERVAL) === -1)
+  await until(() => site.services.config.get(INTERVAL) === -1, 'the setting applies')
   await site.write('table', 'gone')
   let count = 0
-  await until('the tombstone is removed', async () => {
+  await until(async () => {
     await site.write('table', `key-${count++}=1`)
     return !(await site.read('table')).some(each => each.includes('gone'))
-  })
+  }, 'the tombstone is removed')
   await site.set(ALL_BROKERS, { [INTERVAL]: '40' })
   await site.backedUp()
   const drill = await Site.start(t, new Bucket(), { 'log.cleaner.enable': false })
@@ -90,7 +91,7 @@ test('a cluster that moves to another store backs everything up there', longOnly
   await site.commit('billing', 'table', 1)
   await site.backedUp()
   await site.set(ALL_BROKERS, { 'moldau.remote.store': second.url })
-  await until('the full copy', () => remoteSegmentCount(site.copyOf('table')) === 1)
+  await until(() => remoteSegmentCount(site.copyOf('table')) === 1, 'the full copy')
   await site.backedUp()
   t.strictSame([second.keys('compacted/').length, second.keys('backup/groups').length], [2, 1])
 })
@@ -125,5 +126,5 @@ test('verify names missing, short and damaged objects, and counts leftovers', as
     ['orders-0 damaged']
   )
   await site.set(ALL_BROKERS, { 'moldau.remote.sweep.interval.ms': '1' })
-  await until('the metadata is written again', async () => !(await check(false)).problems.includes('null damaged'))
+  await until(async () => !(await check(false)).problems.includes('null damaged'), 'the metadata is written again')
 })

@@ -4,7 +4,8 @@ import { verify } from '../../../clients/admin/store/verify.ts'
 import { ofTopic } from '../../../clients/remote/configs.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { longOnly } from '../../form.ts'
-import { Bucket, Site, until } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Bucket, Site } from './fixture.ts'
 import { TransactionalLoad, UNDER_LOAD } from './transactional-load.ts'
 
 test('three nodes come back as three, of which one dies meanwhile, and as one', longOnly, async t => {
@@ -26,7 +27,7 @@ test('three nodes come back as three, of which one dies meanwhile, and as one', 
 
   const site = await Site.start(t, bucket, {}, 3)
   const restored = site.restore(bucket)
-  await until('a topic exists', () => site.services.metadata.image.topicsByName.has('table'))
+  await until(() => site.services.metadata.image.topicsByName.has('table'), 'a topic exists')
   await site.cluster.kill(1)
   const report = await restored
   await load.check(site.remote, report)

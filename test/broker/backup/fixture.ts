@@ -1,8 +1,6 @@
 // Clusters in this process whose store is a directory, with rounds every few milliseconds.
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
 import type { RestoreOptions, RestoreReport } from '../../../broker/backup/reports.ts'
@@ -20,7 +18,9 @@ import { Remote, ResponseError } from '../../../clients/remote/remote.ts'
 import { END, offsetsAt, START } from '../../../clients/remote/topics.ts'
 import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { TestProducer } from '../../harness/producer.ts'
+import { until } from '../../harness/waiting.ts'
 
 type Settings = Readonly<Record<string, string | number | boolean>>
 
@@ -36,24 +36,9 @@ export const QUICK = {
   'share.coordinator.state.topic.num.partitions': '1'
 }
 
-export async function until(what: string, holds: () => unknown, pauseMs = 5): Promise<void> {
-  for (const endMs = performance.now() + 60_000; !(await holds()); await sleep(pauseMs))
-    if (performance.now() > endMs) throw new Error(`never happened: ${what}`)
-}
-
-/** Removed at the exit, since brokers may write until the last teardown has run. */
-const directories: string[] = []
-process.on('exit', () => {
-  for (const each of directories) rmSync(each, { recursive: true, force: true, maxRetries: 3 })
-})
-
 export class Bucket {
-  readonly directory = mkdtempSync(join(tmpdir(), 'moldau-bucket-'))
+  readonly directory = temporaryDirectory()
   readonly url = pathToFileURL(this.directory).href
-
-  constructor() {
-    directories.push(this.directory)
-  }
 
   /** Sorted. */
   keys(prefix = ''): string[] {
@@ -107,8 +92,7 @@ export class Site {
 
   static async start(t: Test, bucket: Pick<Bucket, 'url'> | null, settings: Settings = {}, brokers = 1): Promise<Site> {
     const store = bucket && { 'moldau.remote.store': bucket.url }
-    const logLevel = process.env.TEST_LOG === '1' ? 'warn' : 'silent'
-    const cluster = await startCluster({ brokers, logLevel, settings: { ...QUICK, ...store, ...settings } })
+    const cluster = await startCluster({ brokers, settings: { ...QUICK, ...store, ...settings } })
     const remote = await Remote.connect({ addresses: parseAddresses(cluster.bootstrap, 'test') })
     t.teardown(async () => {
       remote.close()
@@ -212,7 +196,7 @@ export class Site {
   }
 
   /** Resolves when the store has all stable records of the tiered and the compacted topics. */
-  uploaded(): Promise<void> {
+  async uploaded(): Promise<void> {
     const isUploaded = ({ partitions, metadata }: Services): boolean =>
       [...partitions.all()].every(({ isLeader, log, topicId, topicPartition, lastStableOffset }) => {
         const kind = log.config.tiering ? 'tiered' : log.config.compacts ? 'compacted' : null
@@ -220,7 +204,7 @@ export class Site {
         const { startOffset, endOffset } = entryOf(metadata.image, kind, { topicId, ...topicPartition })
         return endOffset >= lastStableOffset && startOffset >= log.logStartOffset
       })
-    return until('the uploads', () => this.all.every(isUploaded))
+    await until(() => this.all.every(isUploaded), 'the uploads')
   }
 
   /** Resolves when the store has everything that was done before the call. */
@@ -228,7 +212,7 @@ export class Site {
     await this.uploaded()
     await Promise.all(this.all.map(each => each.tiering.state.catchUp()))
     const nowMs = Date.now()
-    await until('a back-up', () => this.all.every(each => each.backup.status!.succeededMs > nowMs))
+    await until(() => this.all.every(each => each.backup.status!.succeededMs > nowMs), 'a back-up')
   }
 
   /** As if the machines were gone. */
@@ -261,7 +245,7 @@ export async function committedRecords(remote: Remote, topic: string, partition:
   const at = async (timestamp: number, isolation?: 'read_committed') =>
     (await offsetsAt(remote, [{ topic, partition, timestamp }], isolation))[0]!.offset
   const [from, to] = [await at(START), await at(END)]
-  await until(`${topic} has no open transaction`, async () => (await at(END, 'read_committed')) >= to)
+  await until(async () => (await at(END, 'read_committed')) >= to, `${topic} has no open transaction`)
   const texts: string[] = []
   for await (const { records } of readSpans(remote, [{ topic, partition, from, to }], {
     isolation: 'read_committed'

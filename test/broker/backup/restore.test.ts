@@ -13,7 +13,8 @@ import { alterQuota, listQuotas } from '../../../clients/remote/quotas.ts'
 import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { setPassword } from '../../../clients/remote/users.ts'
 import { longOnly } from '../../form.ts'
-import { Bucket, COMPACTED, coverageOf, optionsOf, Site, TIERED, until } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Bucket, COMPACTED, coverageOf, optionsOf, Site, TIERED } from './fixture.ts'
 
 const SLOW_SIGN = draftOf(ALIVE, { intervalMs: 600_000 }).digest
 const WITH_ACLS = {
@@ -169,8 +170,9 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
 
   // The longer interval keeps the sign of life fresh on a slow machine.
   await old.set(ALL_BROKERS, { 'moldau.remote.backup.interval.ms': '600000' })
-  await until('a sign of life with this interval', () =>
-    bucket.keys('backup/alive').some(key => key.endsWith(SLOW_SIGN))
+  await until(
+    () => bucket.keys('backup/alive').some(key => key.endsWith(SLOW_SIGN)),
+    'a sign of life with this interval'
   )
   const site = await Site.start(t, bucket)
   await t.rejects(
@@ -184,7 +186,7 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
   await site.restore(bucket)
   await old.set(ALL_BROKERS, { 'moldau.remote.backup.interval.ms': '40' })
   await old.write('table', 'late=1')
-  await until('the old cluster gives up', () => /taken over/.test(old.services.backup.status!.failure ?? ''))
+  await until(() => /taken over/.test(old.services.backup.status!.failure ?? ''), 'the old cluster gives up')
   t.equal(bucket.keys('compacted/').length, 2)
   t.equal((await verify(old.remote, false)).problems[0]?.kind, 'owner')
 })
@@ -196,7 +198,7 @@ test('a restore is refused without a store, without a back-up, and in a cluster 
   await t.rejects(verify(site.remote, false), /this cluster has no store/)
   t.equal(site.services.backup.status, null)
   await site.set(ALL_BROKERS, { 'moldau.remote.store': own.url })
-  await until('a back-up', () => own.keys('backup/cluster').length > 0)
+  await until(() => own.keys('backup/cluster').length > 0, 'a back-up')
   await t.rejects(site.preview(new Bucket()), /has no back-up of a cluster/)
   await t.rejects(site.restore(own), /has only the back-up of this cluster itself/)
   await t.rejects(
@@ -218,7 +220,7 @@ test('a copy of a bucket without its claims is not taken for an empty one', long
   const bucket = (await copyOfLost(t)).copy(['backup/', 'topics/', 'compacted/'])
   const keys = bucket.lasting()
   const site = await Site.start(t, bucket)
-  await until('the first back-up', () => site.services.backup.status!.failure ?? bucket.keys('owners/').length > 0)
+  await until(() => site.services.backup.status!.failure ?? bucket.keys('owners/').length > 0, 'the first back-up')
   t.match(site.services.backup.status!.failure, /has no owner, but the objects of another cluster/)
   t.strictSame(bucket.lasting(), keys)
   await site.restore(bucket)
@@ -248,7 +250,7 @@ test('a damaged copy is named, and the restore goes on when the object is put ba
   const site = await Site.start(t, bucket)
   await t.rejects(site.restore(bucket), /table-0: compacted\/.* is damaged .* put the object back/)
   bucket.flipBit(key)
-  await until('the partition is filled', () => site.services.backup.report.damagedCopies.length === 0)
+  await until(() => site.services.backup.report.damagedCopies.length === 0, 'the partition is filled')
   await site.restore(bucket)
   t.strictSame(await site.read('table'), ABC)
 })

@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import type { Kafka } from 'kafkajs'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
-import { committedRecords, until } from './fixture.ts'
+import { eventually } from '../../harness/waiting.ts'
+import { committedRecords } from './fixture.ts'
 
 const PARTITIONS = [0, 1, 2]
 const TOPICS = {
@@ -56,7 +57,7 @@ export class TransactionalLoad {
       )
       return covered.length === 2 * PARTITIONS.length
     }
-    await until('the store has transactions', isCovered, 200)
+    await eventually(isCovered, Boolean, { what: 'the store has transactions', pauseMs: 200 })
   }
 
   /** Each partition has all committed records below its end, at their offsets, and no others. */

@@ -5,8 +5,9 @@ import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, lastOffset } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
+import { until } from '../../harness/waiting.ts'
 import { rollSegment } from '../../storage/log/state-access.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
 const MINUTE_MS = 60_000

@@ -9,7 +9,8 @@ import { describeTopicPartitions } from '../../../protocol/messages/describe-top
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const BROKER = 4
 

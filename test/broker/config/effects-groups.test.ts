@@ -8,7 +8,8 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const MINUTE_MS = 60_000
 const AT_ONCE = 'group.initial.rebalance.delay.ms=0'

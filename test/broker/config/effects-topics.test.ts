@@ -9,7 +9,8 @@ import { compressionOf, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
 const BROKER = 4

@@ -7,6 +7,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
 import { isPlaceholder } from '../../../broker/config/sources/placeholders.ts'
 import { loadStartSettings } from '../../../broker/config/start-settings.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 
 const TEXT = '# Lager in Köln\r\nlog.dirs=/srv/Bücher\r\nnum.partitions=6\r\n'
@@ -115,7 +116,7 @@ test('the environment variables that Kubernetes sets for Services are not read a
 })
 
 test('CLUSTER_ID sets the id of a new cluster, and is ignored if the directory already has a cluster id', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const load = (set: string[] = []) =>
     loadStartSettings({ env: { CLUSTER_ID: 'wanted' }, set: [`log.dirs=${directory}`, ...set] })
   t.equal((await load()).config.get('moldau.cluster.id'), 'wanted')

@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { isSamePath } from '../../../broker/config/directories.ts'
 import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 
 test('two spellings name one directory if the system treats them alike', async t => {
   t.ok(isSamePath('C:\\Kafka\\Data\\', 'c:/kafka/data', 'win32'))
@@ -26,7 +27,7 @@ test('single backslashes in a path get advice', async t => {
 })
 
 test('the providers of values read files with a byte order mark and in UTF-16', async t => {
-  const folder = t.testdir({
+  const folder = temporaryDirectory({
     'secrets.properties': Buffer.from('\ufeffpassword=Köln\r\n', 'utf16le'),
     wide: Buffer.from('\ufeffKöln\r\n', 'utf16le'),
     marked: '\ufeffKöln\r\n'

@@ -1,7 +1,7 @@
 // Requests to the controller must not affect each other. If a request times out, its connection is closed, and all
 // other requests on that connection fail. So requests that must not be repeated have a connection of their own.
 import { once } from 'node:events'
-import net, { type AddressInfo, type Socket } from 'node:net'
+import net, { type Socket } from 'node:net'
 import { test } from 'tap'
 import { Channel, type ChannelOptions } from '../../../broker/controller/channel.ts'
 import { FrameReader } from '../../../broker/net/frames.ts'
@@ -14,6 +14,7 @@ import { envelope } from '../../../protocol/messages/envelope.ts'
 import { initialFeatureRecords } from '../../../replication/controller/features.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
+import { listen } from '../../harness/ports.ts'
 
 interface Asked {
   readonly apiKey: number
@@ -37,9 +38,7 @@ async function controllerPeer() {
       for (const each of waiting) if (asked.length >= each.count) each.resolve()
     })
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
+  const port = await listen(server)
   const hasAsked = (count: number) =>
     new Promise<void>(resolve => {
       waiting.push({ count, resolve })

@@ -2,7 +2,7 @@
 // can answer. A new topic can be used on all brokers. Malformed Envelope requests are refused as in Kafka.
 import { type Test, test } from 'tap'
 import { type Connection, connect } from '../../../clients/connection.ts'
-import { type RunningCluster, startCluster } from '../../../clients/index.ts'
+import type { RunningCluster } from '../../../clients/index.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { allocateProducerIds } from '../../../protocol/messages/allocate-producer-ids.ts'
@@ -21,6 +21,7 @@ import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { unregisterBroker } from '../../../protocol/messages/unregister-broker.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 
 const TOPIC = 2

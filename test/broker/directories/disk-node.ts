@@ -27,7 +27,7 @@ import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cac
 import { MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import { seededRandom } from '../../harness/random.ts'
-import { until } from '../../storage/catalog/fixture.ts'
+import { until } from '../../harness/waiting.ts'
 
 export const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
 const SETTINGS = [
@@ -157,8 +157,8 @@ export class DiskNode {
     return this.services.metadata.image.topicsByName.get(topic)?.partitions[0] ?? assert.fail('no partition')
   }
 
-  logged(event: string, count = 1): Promise<void> {
-    return until(() => this.events.filter(each => each === event).length >= count)
+  async logged(event: string, count = 1): Promise<void> {
+    await until(() => this.events.filter(each => each === event).length >= count)
   }
 }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import type { Fault } from '../../../storage/files/disk-faults.ts'
-import { until } from '../../storage/catalog/fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { nodeWithTopics } from './disk-node.ts'
 
 const FAULTS = [

@@ -9,7 +9,7 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { byForm } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../storage/catalog/fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { batchOf } from '../../storage/log/fixture.ts'
 import { type DiskNode, nodeWithTopics, RATE } from './disk-node.ts'
 

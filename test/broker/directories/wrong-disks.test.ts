@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
-import { until } from '../../storage/catalog/fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { DiskNode, nodeWithTopics } from './disk-node.ts'
 
 const IN_FIRST = 'metadata.log.dir=/a'

@@ -1,8 +1,9 @@
 // Fetches of a large batch while the memory for responses is used up.
 import { test } from 'tap'
 import { fetch } from '../../../protocol/messages/fetch.ts'
+import { until } from '../../harness/waiting.ts'
 import { refuseSpans } from '../../storage/log/state-access.ts'
-import { until, worldOf } from '../broker-fixture.ts'
+import { worldOf } from '../broker-fixture.ts'
 
 const TAKEN = 2 ** 27
 

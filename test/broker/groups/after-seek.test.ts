@@ -13,9 +13,9 @@ import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { SimulatedClock } from '../../harness/clock.ts'
-import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, worldOf } from '../broker-fixture.ts'
+import { eventually, until } from '../../harness/waiting.ts'
+import { worldOf } from '../broker-fixture.ts'
 
 const member = {
   memberId: 'm',

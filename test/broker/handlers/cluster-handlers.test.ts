@@ -17,7 +17,8 @@ import { unregisterBroker } from '../../../protocol/messages/unregister-broker.t
 import type { Api } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { worldOf } from '../broker-fixture.ts'
 
 function versionsOf({ versions: [lowest, highest] }: Api): number[] {
   return Array.from({ length: highest - lowest + 1 }, (_, index) => lowest + index)

@@ -12,7 +12,8 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 /** A batch with one record of this size. */
 const BATCH = buildBatch({ records: [{ timestamp: 1_700_000_000_000, key: null, value: Buffer.alloc(300, 'v') }] })

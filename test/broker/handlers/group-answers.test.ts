@@ -20,7 +20,8 @@ import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Api } from '../../../protocol/schema.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const APIS = new Map<string, Api>(
   [

@@ -1,7 +1,8 @@
 // Commits an offset for partition 0 without being a member of the group, as tools do.
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
-import { type TestBroker, until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import type { TestBroker } from '../broker-fixture.ts'
 
 export async function commit(
   world: TestBroker,

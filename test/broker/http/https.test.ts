@@ -16,7 +16,7 @@ import { shows } from '../../harness/shows.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 async function serve(t: Test, ...more: string[]) {
-  const { authority, renew, settings } = await securedSettings(t)
+  const { authority, renew, settings } = await securedSettings()
   const { broker, clock } = await worldOf(t, ...settings, ...more)
   // The broker refuses a new certificate that is not valid according to the broker's clock.
   clock.ms = Date.now()
@@ -117,7 +117,7 @@ test('if a client listener needs no login, an HTTP caller without credentials ha
 })
 
 test('moldau.http.tls.listener must name a TLS listener, and passwords over plain HTTP cause a warning', async t => {
-  const { settings } = await securedSettings(t)
+  const { settings } = await securedSettings()
   const configOf = (...more: string[]) => loadConfig({ set: [...settings, ...more] }).config
   t.throws(() => tlsListenerOf(configOf('moldau.http.tls.listener=OTHER')), /this broker has CLIENT, BROKER/)
   t.match(passwordWarning(configOf(), '::'), 'set moldau.http.tls.listener')

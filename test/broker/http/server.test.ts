@@ -14,6 +14,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 function logged() {
@@ -54,7 +55,7 @@ test('/livez returns 200 while the process runs, and /readyz returns 200 only wh
   t.strictSame(await ask('/readyz'), [200, '{"status":"ready"}'])
   t.equal((await ask('/other'))[0], 404)
   turns.start()
-  while (turns.count < 3) await new Promise(setImmediate)
+  await until(() => turns.count >= 3)
   turns.stop()
   memory.takeSmall(17)
   const [status, text] = await ask('/metrics')

@@ -5,14 +5,15 @@ import type { Test } from 'tap'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import type { Connection as Accepted } from '../../../broker/net/connection.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
-import { type RunningCluster, startCluster } from '../../../clients/index.ts'
-import { until } from '../../../clients/launch/processes/cluster.ts'
+import type { RunningCluster } from '../../../clients/index.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
+import { startCluster } from '../../harness/brokers.ts'
+import { until } from '../../harness/waiting.ts'
 import { logIn } from '../rights/users.ts'
 
 export const SPREAD = [
@@ -26,9 +27,6 @@ const SETTINGS = {
   'group.initial.rebalance.delay.ms': 0,
   'broker.session.timeout.ms': 60_000
 }
-
-export const becomes = (what: string, isSo: () => unknown): Promise<void> =>
-  until(async () => Boolean(await isSo()), 60_000, what)
 
 export interface Member {
   readonly consumer: Consumer
@@ -103,10 +101,10 @@ export class Brokers {
   async beginMove(name: string, replicas: number[]): Promise<void> {
     const admin = await this.open(this.controller)
     await admin.send(alterPartitionReassignments, 0, { topics: [{ name, partitions: [{ replicas }] }] })
-    await becomes('the new leader', async () => {
+    await until(async () => {
       await admin.send(electLeaders, 2, { topicPartitions: [{ topic: name, partitions: [0] }] })
       return this.state(name)?.leader === replicas[0] && this.state(name)?.replicas.length === replicas.length
-    })
+    }, 'the new leader')
   }
 
   async move(name: string, replicas: number[]): Promise<void> {
@@ -131,12 +129,12 @@ export class Brokers {
     consumer.on(consumer.events.CRASH, () => member.crashes++)
     await consumer.subscribe({ topic, fromBeginning })
     await consumer.run({ eachMessage: async ({ message }) => void member.read.push(String(message.value)), ...run })
-    await becomes('a heartbeat', () => member.heartbeats > 0)
+    await until(() => member.heartbeats > 0, 'a heartbeat')
     return member
   }
 
   async #everywhere(isSo: (nodeId: number) => unknown): Promise<void> {
-    await becomes('all nodes', () => [1, 2, 3].every(isSo))
+    await until(() => [1, 2, 3].every(isSo), 'all nodes')
     await Promise.all([1, 2, 3].map(nodeId => this.services(nodeId).partitions.settled()))
   }
 }

@@ -4,7 +4,8 @@ import { startIn } from '../../../broker/kafkajs/start-offsets.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
-import { Brokers, becomes, type Member, SPREAD, toEach, valuesOf } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Brokers, type Member, SPREAD, toEach, valuesOf } from './fixture.ts'
 
 test('groups', async t => {
   const brokers = await Brokers.start(t)
@@ -13,7 +14,7 @@ test('groups', async t => {
   const groups = () => brokers.services(brokers.state(CONSUMER_OFFSETS)!.leader).groups
   const readBy = async (name: string, ...members: Member[]): Promise<string[]> => {
     const all = () => members.flatMap(each => each.read).sort()
-    await becomes(name, () => valuesOf(name).every(each => all().includes(each)))
+    await until(() => valuesOf(name).every(each => all().includes(each)), name)
     return all()
   }
   const filled = async (topic: string): Promise<void> => {
@@ -34,7 +35,7 @@ test('groups', async t => {
       await cluster.produce('moved', toEach(name))
       await readBy(name, member)
     }
-    await becomes('the commit', () => groups().offsetOf('moved', 'moved', 0)?.offset === 4)
+    await until(() => groups().offsetOf('moved', 'moved', 0)?.offset === 4, 'the commit')
     t.strictSame([member.read.sort(), member.joins], [valuesOf('a', 'b', 'c'), 1])
     await member.consumer.disconnect()
   })
@@ -60,7 +61,7 @@ test('groups', async t => {
         await filled(topic)
         const before = await brokers.member(topic, { autoCommit })
         await cluster.produce(topic, [{ partition: 0, value: 'first' }])
-        await becomes('the first record', () => before.read.length > 0)
+        await until(() => before.read.length > 0, 'the first record')
         await before.consumer.disconnect()
         await brokers.moveToNext(CONSUMER_OFFSETS)
         await cluster.produce(topic, toEach('a'))
@@ -93,9 +94,9 @@ test('groups', async t => {
       }
     })
     await cluster.produce('grown', ['holds the member up'])
-    await becomes('the handler', () => release)
+    await until(() => release, 'the handler')
     await admin.createPartitions({ topicPartitions: [{ topic: 'grown', count: 3 }] })
-    await becomes('the partitions', () => [1, 2, 3].every(id => brokers.state('grown', 2, id)))
+    await until(() => [1, 2, 3].every(id => brokers.state('grown', 2, id)), 'the partitions')
     await cluster.produce('grown', toEach('a'))
     release?.()
     t.strictSame(await readBy('a', { ...member, read }), valuesOf('a'))
@@ -109,11 +110,11 @@ test('groups', async t => {
 
   await t.test('so are those that are added while the group is stopped', async t => {
     await admin.createPartitions({ topicPartitions: [{ topic: 'grown', count: 4 }] })
-    await becomes('the partition', () => [1, 2, 3].every(id => brokers.state('grown', 3, id)))
+    await until(() => [1, 2, 3].every(id => brokers.state('grown', 3, id)), 'the partition')
     await cluster.produce('grown', [{ partition: 3, value: 'early' }])
     const { read, consumer } = await brokers.member('grown')
     await cluster.produce('grown', [{ partition: 3, value: 'late' }])
-    await becomes('the last record', () => read.includes('late'))
+    await until(() => read.includes('late'), 'the last record')
     t.strictSame(read, ['early', 'late'])
     await consumer.disconnect()
   })
@@ -130,12 +131,12 @@ test('groups', async t => {
     await new Promise(resolve => consumer.on(consumer.events.FETCH, resolve))
     await cluster.produce('told', [{ partition: 0, value: 'not committed' }])
     await admin.createPartitions({ topicPartitions: [{ topic: 'told', count: 7 }] })
-    await becomes('the partition', () => [1, 2, 3].every(id => brokers.state('told', 6, id)))
+    await until(() => [1, 2, 3].every(id => brokers.state('told', 6, id)), 'the partition')
     await cluster.produce('told', [{ partition: 6, value: 'added' }])
-    await becomes('the added partition', () => read.includes('added'))
+    await until(() => read.includes('added'), 'the added partition')
     consumer.resume([{ topic: 'told', partitions: [0] }])
     await cluster.produce('told', [{ partition: 0, value: 'last' }])
-    await becomes('the last record', () => read.includes('last'))
+    await until(() => read.includes('last'), 'the last record')
     t.strictSame([read, heartbeats], [['added', 'not committed', 'last'], 0])
     await consumer.disconnect()
   })
@@ -148,7 +149,7 @@ test('groups', async t => {
     await one.send(joinGroup, 5, first)
     const second = { ...request, memberId: (await other.send(joinGroup, 5, request)).memberId }
     const joins = Promise.all([other.send(joinGroup, 5, second), other.send(joinGroup, 5, second)])
-    await becomes('the second member', () => groups().sizeOf('twice') === 2)
+    await until(() => groups().sizeOf('twice') === 2, 'the second member')
     await one.send(joinGroup, 5, first)
     t.strictSame(
       (await joins).map(each => each.errorCode),
@@ -164,7 +165,7 @@ test('groups', async t => {
     const partitions = [0, 1, 2].map(partition => ({ partition, offset: '1' }))
     await transaction.sendOffsets({ consumerGroupId: 'exact', topics: [{ topic: 'exact', partitions }] })
     const joining = brokers.member('exact', {}, true)
-    await becomes('the assignment', () => groups().historyOf('exact').at(-1)?.to === 'Stable')
+    await until(() => groups().historyOf('exact').at(-1)?.to === 'Stable', 'the assignment')
     await transaction.commit()
     await cluster.produce('exact', toEach('a'))
     t.strictSame(await readBy('a', await joining), valuesOf('a'))

@@ -1,15 +1,14 @@
 // Producers that could notice a stop in the middle of a send.
 
-import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
 import net from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import kafkajs, { type Kafka } from 'kafkajs'
 import { type Test, test } from 'tap'
-import { type RunningBroker, startBroker } from '../../../clients/index.ts'
-import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
+import type { RunningBroker } from '../../../clients/index.ts'
 import { longOnly } from '../../form.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts, listen } from '../../harness/ports.ts'
 import { Brokers, SPREAD, toEach, valuesOf } from './fixture.ts'
 
 const HOST = '127.0.0.1'
@@ -23,7 +22,7 @@ async function startProxy(t: Test, brokerPort: number): Promise<number> {
     near.pipe(far).pipe(near)
   })
   t.teardown(() => void server.close())
-  await once(server.listen(0, HOST), 'listening')
+  await listen(server)
   return (server.address() as net.AddressInfo).port
 }
 
@@ -32,7 +31,7 @@ async function startBehindProxies(t: Test): Promise<{ brokers: RunningBroker[]; 
   const ports = await freePorts(9)
   const [forClients, forBrokers, controllers] = [ports.slice(0, 3), ports.slice(3, 6), ports.slice(6)]
   const addresses = await Promise.all(forClients.map(async port => `${HOST}:${await startProxy(t, port)}`))
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-proxies-'))
+  const directory = temporaryDirectory()
   const starting = addresses.map((address, index) => {
     const inner = `INNER://${HOST}:${forBrokers[index]}`
     const settings = {
@@ -49,7 +48,6 @@ async function startBehindProxies(t: Test): Promise<{ brokers: RunningBroker[]; 
   const brokers = await Promise.all(starting)
   t.teardown(async () => {
     await Promise.all(brokers.map(each => each.stop()))
-    rmSync(directory, { recursive: true })
   })
   const kafka = new kafkajs.Kafka({ brokers: addresses.slice(1), logLevel: 0, connectionTimeout: 30_000 })
   const admin = kafka.admin()

@@ -15,7 +15,8 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { Brokers, becomes, SPREAD, toEach, valuesOf, write } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Brokers, SPREAD, toEach, valuesOf, write } from './fixture.ts'
 
 test('producers lose nothing, and a group moves to its new coordinator without a rebalance', async t => {
   const brokers = await Brokers.start(t)
@@ -35,12 +36,12 @@ test('producers lose nothing, and a group moves to its new coordinator without a
       confirmed.push(...valuesOf(`${name}${count}`))
     }
   })
-  await becomes('a transaction', () => confirmed.includes('shop0-0'))
+  await until(() => confirmed.includes('shop0-0'), 'a transaction')
   await cluster.restart(brokers.state(CONSUMER_OFFSETS)!.leader)
   isSending = false
   await Promise.all(loops)
   await cluster.produce('orders', toEach('last'))
-  await becomes('the last records', () => valuesOf('last').every(each => member.read.includes(each)))
+  await until(() => valuesOf('last').every(each => member.read.includes(each)), 'the last records')
 
   const read = new Set(member.read)
   t.strictSame(
@@ -76,7 +77,7 @@ test('a transactional producer does not ask a stopped broker for its coordinator
   await stop
   for (let count = 0; count < 10; count++) await transact()
   t.equal(lateConnections, 0)
-  await becomes('the markers', async () => (await brokers.values('orders')).length >= 3 * names.length)
+  await until(async () => (await brokers.values('orders')).length >= 3 * names.length, 'the markers')
   t.strictSame((await brokers.values('orders')).sort(), valuesOf(...names).sort())
 })
 
@@ -84,9 +85,9 @@ test('a transactional producer that was silent during a stop is made to refresh,
   const brokers = await Brokers.start(t)
   const connection = await brokers.open(2)
   const find = async () => (await connection.send(findCoordinator, 2, { key: 'shop', keyType: 1 })).nodeId
-  await becomes('a coordinator', async () => (await find()) > 0)
+  await until(async () => (await find()) > 0, 'a coordinator')
   await brokers.cluster.node(1).stop()
-  await becomes('an unknown coordinator', async () => (await find()) === -1)
+  await until(async () => (await find()) === -1, 'an unknown coordinator')
   t.ok([2, 3].includes(await find()))
 })
 

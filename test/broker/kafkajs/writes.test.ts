@@ -14,8 +14,9 @@ import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { until } from '../../harness/waiting.ts'
 import { aclOf, oneRecordTo, SECURED, setAcls } from '../rights/users.ts'
-import { Brokers, becomes, SPREAD, toEach, valuesOf, write } from './fixture.ts'
+import { Brokers, SPREAD, toEach, valuesOf, write } from './fixture.ts'
 
 const NOT_LEADER = [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1]
 
@@ -43,7 +44,7 @@ test('writes at a former leader', async t => {
       await brokers.move(topic, [3, 2])
       await send('c')
       await transaction?.commit()
-      await becomes('the markers', async () => (await brokers.values(topic)).length >= 9)
+      await until(async () => (await brokers.values(topic)).length >= 9, 'the markers')
       t.strictSame((await brokers.values(topic)).sort(), valuesOf('a', 'b', 'c'))
     })
   }
@@ -110,9 +111,9 @@ test('writes at a former leader', async t => {
     await brokers.create('copied', [[old, next, slow]])
     cluster.pause(slow)
     const written = write(await brokers.open(old), 'copied', 'a')
-    await becomes('the copy', () => brokers.logEnd(next, 'copied') === 1)
+    await until(() => brokers.logEnd(next, 'copied') === 1, 'the copy')
     await brokers.beginMove('copied', [next, old, slow])
-    await becomes('the end of the leadership', () => brokers.services(old).kafkajs.writes.clients.length > 0)
+    await until(() => brokers.services(old).kafkajs.writes.clients.length > 0, 'the end of the leadership')
     cluster.resume(slow)
     t.strictSame(await written, [0, 0])
     t.strictSame(await brokers.values('copied'), ['a'])
@@ -125,12 +126,12 @@ test('writes at a former leader', async t => {
       await brokers.create(topic, [[old, next]])
       cluster.cut(old, next)
       const written = write(await brokers.open(old), topic, 'a', { acks })
-      await becomes('the append', () => brokers.logEnd(old, topic) === 1)
+      await until(() => brokers.logEnd(old, topic) === 1, 'the append')
       await brokers.beginMove(topic, [next, old])
       await brokers.services(next).partitions.settled()
       cluster.heal()
       t.strictSame(await written, [0, 0])
-      await becomes('the record', () => brokers.logEnd(next, topic) === 1)
+      await until(() => brokers.logEnd(next, topic) === 1, 'the record')
       t.strictSame(await write(await brokers.open(next), topic, 'b'), [0, 1])
     })
   }
@@ -147,7 +148,7 @@ test('writes at a former leader', async t => {
     const request = completed(produce.request, 7, { ...oneRecordTo('large'), acks: -1, timeoutMs: 30_000 })
     const answer = client.broker.handle(produce, request, context) as unknown as Later<ResponseOf<typeof produce>>
     const partition = [...brokers.services(old).partitions.all()].find(each => each.topicPartition.topic === 'large')
-    await becomes('the sync', () => partition?.log.syncedEndOffset === 1)
+    await until(() => partition?.log.syncedEndOffset === 1, 'the sync')
     answer.releasable?.release()
     await brokers.beginMove('large', [next, old])
     await brokers.services(next).partitions.settled()
@@ -163,7 +164,7 @@ test('a forwarded write has the rights and the quota of its client', async t => 
   await setAcls(admin, [aclOf('WRITE TOPIC', 'orders')])
   const entity = [{ entityType: 'user', entityName: 'alice' }]
   await admin.send(alterClientQuotas, 1, { entries: [{ entity, ops: [{ key: 'producer_byte_rate', value: 5 }] }] })
-  await becomes('the quota', () => [1, 2].every(id => brokers.services(id).quotas.hasClientQuotas))
+  await until(() => [1, 2].every(id => brokers.services(id).quotas.hasClientQuotas), 'the quota')
 
   const response = await (await brokers.open(1, 'alice')).send(produce, 7, oneRecordTo('orders'))
   t.equal(response.responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)

@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 export const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index)

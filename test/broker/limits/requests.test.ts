@@ -7,7 +7,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { smallWorld, upTo } from './fixture.ts'
 
 const { NONE, POLICY_VIOLATION } = ErrorCode

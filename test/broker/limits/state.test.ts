@@ -8,7 +8,7 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
-import { until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { firstRefusal, smallWorld, upTo } from './fixture.ts'
 
 const { NONE, POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED, INVALID_COMMIT_OFFSET_SIZE } = ErrorCode

@@ -7,9 +7,10 @@ import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
-import { Site, until } from '../backup/fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Site } from '../backup/fixture.ts'
 
-export { Site, until }
+export { Site }
 
 type Settings = Readonly<Record<string, string | number | boolean>>
 
@@ -53,12 +54,12 @@ export class Pair {
     return all.find(each => each.topic === topic && each.partition === index)
   }
 
-  copied(topic: string, endOffset: number, index = 0): Promise<void> {
-    return until(`${topic} is copied up to ${endOffset}`, () => this.partition(topic, index)?.endOffset === endOffset)
+  async copied(topic: string, endOffset: number, index = 0): Promise<void> {
+    await until(() => this.partition(topic, index)?.endOffset === endOffset, `${topic} is copied up to ${endOffset}`)
   }
 
   async stopped(topic: string): Promise<PartitionReport> {
-    await until(`${topic} has stopped`, () => this.partition(topic)?.state === 'stopped')
+    await until(() => this.partition(topic)?.state === 'stopped', `${topic} has stopped`)
     return this.partition(topic)!
   }
 }

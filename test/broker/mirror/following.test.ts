@@ -10,7 +10,8 @@ import { createAcls } from '../../../protocol/messages/create-acls.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { MIRROR_RESOURCE, secretsOf } from '../../../replication/metadata/mirror-state.ts'
-import { Pair, type Site, until } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { Pair, type Site } from './fixture.ts'
 
 const WITH_ACLS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -74,7 +75,7 @@ test("a group's offset follows in both directions, stays within the copy, and yi
   await pair.create({ groups: 'billing,ahead' })
   await pair.copied('orders', 4)
   const offsets = async () => {
-    await until('a round of the groups', async () => (await pair.refreshed()).groupRound?.failure === null)
+    await until(async () => (await pair.refreshed()).groupRound?.failure === null, 'a round of the groups')
     return (await Promise.all(['billing', 'ahead', 'other'].map(group => target.offsets(group)))).flat()
   }
   t.strictSame(await offsets(), ['orders 3', 'orders 4'])
@@ -99,7 +100,7 @@ test('the start offset of a share group follows, but only forward', async t => {
   await pair.copied('jobs', 4)
   const startAfter = async (offset: number) => {
     await setShareOffsets(source.remote, 'workers', [{ topic: 'jobs', partition: 0, offset }])
-    await until('a round of the groups', async () => (await pair.refreshed()).groupRound?.failure === null)
+    await until(async () => (await pair.refreshed()).groupRound?.failure === null, 'a round of the groups')
     return (await shareOffsets(target.remote, 'workers')).map(each => each.offset)
   }
   t.strictSame([await startAfter(1), await startAfter(3), await startAfter(2)], [[1], [3], [3]])

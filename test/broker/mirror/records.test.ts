@@ -7,7 +7,8 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { OWN_PRODUCER_IDS } from '../../../replication/metadata/mirror-state.ts'
-import { deleteBefore, deleteTopic, leaderOf, Pair, Site, until } from './fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { deleteBefore, deleteTopic, leaderOf, Pair, Site } from './fixture.ts'
 
 /** Appends at any offset, as if compaction had removed what is before it. */
 function writeAt(site: Site, topic: string, baseOffset: number, key: string): void {
@@ -33,7 +34,7 @@ test('records keep their offsets across gaps, and the log begins where the sourc
   const ends = { gaps: 901, cut: 5, emptied: 2, far: 5e9 + 1 }
   for (const [name, end] of Object.entries(ends)) await pair.copied(name, end)
   const starts = () => ['cut', 'emptied'].map(name => leaderOf(target, name).logStartOffset)
-  await until('the starts follow', () => starts().join() === '3,2')
+  await until(() => starts().join() === '3,2', 'the starts follow')
   await target.cluster.nodes[0]!.kill()
   await target.cluster.nodes[0]!.start()
   await source.write('emptied', 'c=1')
@@ -43,7 +44,7 @@ test('records keep their offsets across gaps, and the log begins where the sourc
   t.strictSame(await target.read('emptied'), ['2 c=1'])
   t.strictSame(await target.read('far'), ['5000000000 a=1'])
   await deleteBefore(source, 'cut', 4)
-  await until('DeleteRecords follows', () => starts()[0] === 4)
+  await until(() => starts()[0] === 4, 'DeleteRecords follows')
 })
 
 test('a mirrored topic refuses changes, and a promotion aborts open transactions and opens it', async t => {
@@ -100,7 +101,7 @@ test('a partition stops when the source has dropped records, until the loss is a
   await pair.copied('orders', 1)
   await pair.update({ isPaused: true })
   await producer.finish(true)
-  await until('the marker is written', () => leaderOf(source, 'orders').lastStableOffset === 2)
+  await until(() => leaderOf(source, 'orders').lastStableOffset === 2, 'the marker is written')
   await source.write('orders', 'b=1')
   await source.write('orders', 'c=1')
   await deleteBefore(source, 'orders', 3)
@@ -110,7 +111,7 @@ test('a partition stops when the source has dropped records, until the loss is a
   await t.rejects(pair.promote(), /cannot be promoted without a loss/)
   await askAny(target.remote, { action: 'accept-losses', name: 'm' })
   await pair.copied('orders', 4)
-  await until('the start follows', () => leaderOf(target, 'orders').logStartOffset === 3)
+  await until(() => leaderOf(target, 'orders').logStartOffset === 3, 'the start follows')
   t.strictSame(await target.read('orders'), ['3 c=1'], 'the transaction whose marker was dropped holds nobody back')
 })
 
@@ -122,7 +123,7 @@ test('a topic that was deleted and made again stops for good, and is copied anew
   await pair.create()
   await pair.copied('orders', 1)
   await deleteTopic(source, 'orders')
-  await until('the deletion is seen', () => pair.partition('orders')?.state === 'deleted')
+  await until(() => pair.partition('orders')?.state === 'deleted', 'the deletion is seen')
   await source.create('orders')
   await source.write('orders', 'a=new', 'b=new')
   await source.commit('billing', 'orders', 1)

@@ -8,7 +8,8 @@ import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const int16 = (value: number): Buffer => {
   const bytes = Buffer.alloc(2)

@@ -5,6 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { test } from 'tap'
 import type { Connection, OnFrame } from '../../../broker/net/connection.ts'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
+import { until } from '../../harness/waiting.ts'
 import { closed, frame, open, readUntil, serve } from './connection-fixture.ts'
 
 test('a stopping broker answers the requests that it has accepted', async t => {
@@ -20,7 +21,7 @@ test('a stopping broker answers the requests that it has accepted', async t => {
   const answer = readUntil(socket, 4)
   const end = closed(socket)
   socket.write(frame('late'))
-  while (connections.length === 0) await new Promise(setImmediate)
+  await until(() => connections.length > 0)
   const closing = listeners.close()
   t.ok(connections[0]?.signal.aborted, 'the signal of the waiting request is aborted')
   finish()
@@ -43,7 +44,7 @@ test('a stopping broker does not wait for a client that has already closed its e
   const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true })
   const answer = readUntil(socket, 4)
   socket.write(frame('late'))
-  while (!isAtWork) await new Promise(setImmediate)
+  await until(() => isAtWork)
   const closing = listeners.close()
   socket.end()
   await new Promise(resolve => socket.once('finish', resolve))

@@ -5,6 +5,7 @@ import { test } from 'tap'
 import { DeferredRequest } from '../../../broker/net/slot.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { Holds } from '../../../protocol/memory-pool.ts'
+import { until } from '../../harness/waiting.ts'
 import { closed, frame, open, readUntil, serve } from './connection-fixture.ts'
 
 test('the responses on a connection are sent in the order of the requests', async t => {
@@ -17,7 +18,7 @@ test('the responses on a connection are sent in the order of the requests', asyn
   const socket = await open(port)
   const answer = readUntil(socket, 3)
   socket.write(Buffer.concat([frame('a'), frame('b'), frame('c')]))
-  while (release.size < 2) await new Promise(setImmediate)
+  await until(() => release.size >= 2)
   release.get('b')?.()
   await new Promise(setImmediate)
   release.get('a')?.()
@@ -87,7 +88,7 @@ test('a connection is refused if it exceeds the total connection limit or the li
     await closed(await open(port))
     first.destroy()
     await closed(first)
-    while (listeners.connections.size > 0) await new Promise(setImmediate)
+    await until(() => listeners.connections.size === 0)
     const next = await open(port)
     const second = readUntil(next, 1)
     next.write(frame('b'))
@@ -178,10 +179,10 @@ test('when a connection ends, the memory of its requests is released, even for r
     budget.answers.consumer.take(others)
     const socket = await open(port)
     socket.write(Buffer.concat([frame('first'), frame('x'.repeat(100_000)), frame('last')]))
-    while (taken < 3) await new Promise(setImmediate)
+    await until(() => taken >= 3)
     t.ok(used() - others > 100_000)
     socket.resetAndDestroy()
-    while (listeners.connections.size > 0) await new Promise(setImmediate)
+    await until(() => listeners.connections.size === 0)
     finish()
     await new Promise(setImmediate)
     t.equal(used(), others)
@@ -219,7 +220,7 @@ test('an unread response uses only the memory budget of its reader: consumer, fo
   const holding = readers.filter(each => answers[each].usedBytes > 0)
   t.strictSame(holding, [begun.at(-1)], 'only the kind of reader whose response was begun last holds memory')
   socket.destroy()
-  while (listeners.connections.size > 0) await new Promise(setImmediate)
+  await until(() => listeners.connections.size === 0)
   t.strictSame(
     readers.map(each => answers[each].usedBytes),
     [0, 0, 0]

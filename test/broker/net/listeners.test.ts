@@ -13,7 +13,8 @@ import { describeQuorum } from '../../../protocol/messages/describe-quorum.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const portOf = (world: TestBroker, name: string): number =>
   world.broker.listeners.find(each => each.name === name)?.port ?? 0

@@ -1,6 +1,3 @@
-// A node that is older than this one closes the connection when it gets a version that it does not know. So a link asks
-// for the versions on each connection, and a voter without pre-votes never gets one as a real vote.
-import { once } from 'node:events'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
 import { apiVersionsOf } from '../../../broker/handlers/api-versions.ts'
@@ -18,6 +15,7 @@ import { unregisterController } from '../../../protocol/messages/unregister-cont
 import { vote } from '../../../protocol/messages/vote.ts'
 import type { Api, ResponseOf } from '../../../protocol/schema.ts'
 import { TestClock } from '../../harness/clock.ts'
+import { listen } from '../../harness/ports.ts'
 
 /** A node that answers Vote as Kafka 3.9 does. */
 async function olderPeer(t: Test) {
@@ -56,7 +54,7 @@ async function olderPeer(t: Test) {
       }
     })
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   const address = () => ({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
   const clock = new TestClock()
   const options = { network: nodeNetwork, clock, clientId: 'node', address, timeoutMs: () => 5000 }

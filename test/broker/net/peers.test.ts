@@ -1,7 +1,6 @@
 // A connection to another broker has several requests in flight, and connects again by itself. Each kind of failure has
 // its own error. If a request times out, the error never says that the connection was refused.
 
-import { once } from 'node:events'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
 import { FrameReader } from '../../../broker/net/frames.ts'
@@ -11,7 +10,9 @@ import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import { TestClock } from '../../harness/clock.ts'
+import { listen } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 
 /** Listens on a real port. Answers each Heartbeat request with the request's generation id as the error code. If the
  *  generation id is 1000 or higher, `onOdd` handles the request instead. */
@@ -33,8 +34,7 @@ async function peer(onOdd: (generation: number, socket: Socket) => void = () => 
       }
     })
   })
-  server.listen(port, '127.0.0.1')
-  await once(server, 'listening')
+  await listen(server, port)
   const address: Address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
   const stop = async () => {
     for (const each of sockets) each.destroy()
@@ -98,7 +98,7 @@ test('requests fail if the other node closes the connection, and the next reques
   t.equal((await ask(9)).errorCode, 9)
   t.equal(server.sockets.size, 3)
   for (const each of server.sockets) each.destroy()
-  while (ends.length < 3) await new Promise(resolve => setImmediate(resolve))
+  await until(() => ends.length >= 3)
   t.strictSame(ends, ['lost', 'lost', 'lost'], 'the end is reported at once, also without requests in flight')
   await server.stop()
 })
@@ -148,8 +148,7 @@ test('if a request times out, its connection is closed, and all other requests o
 
 test('a probe reports "silent" for a process that accepts connections but does not respond', async t => {
   const server = net.createServer(socket => socket.on('error', () => {}).resume())
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  await listen(server)
   const address: Address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
   t.equal(await probe(nodeNetwork, systemClock, address, 5000), 'accepted')
   t.equal(await probeProcess(nodeNetwork, systemClock, address, 50), 'silent')

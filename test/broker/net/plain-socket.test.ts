@@ -3,11 +3,12 @@ import { once } from 'node:events'
 import net from 'node:net'
 import { type Test, test } from 'tap'
 import { plainSocket } from '../../../broker/net/plain-socket.ts'
+import { listen } from '../../harness/ports.ts'
 
 /** `socket` is still connecting. `peer` does not read until it is resumed. */
 async function pair(t: Test): Promise<{ socket: net.Socket; peer: Promise<net.Socket> }> {
-  const server = net.createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const server = net.createServer({ pauseOnConnect: true })
+  await listen(server)
   const peer = once(server, 'connection').then(([accepted]) => accepted as net.Socket)
   const socket = plainSocket({}).connect((server.address() as net.AddressInfo).port, '127.0.0.1')
   t.teardown(async () => {

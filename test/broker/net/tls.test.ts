@@ -1,4 +1,5 @@
 // TLS listeners on real sockets: certificates of both sides, their replacement, and clients that misbehave.
+// Runs alone: it measures the memory of the process.
 
 import { randomBytes } from 'node:crypto'
 import dns from 'node:dns'
@@ -18,8 +19,11 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { listen } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import type { TestBroker } from '../broker-fixture.ts'
 import { AUTHORITY, LOOPBACK, makeCertificate, rsaKey } from '../security/certificates/make-certificate.ts'
 import {
   authority,
@@ -215,7 +219,7 @@ test('TLS on a plaintext port, or plaintext on a TLS port, is logged once a minu
 })
 
 test('the certificate is reloaded after a file change or AlterConfigs; a bad certificate is refused', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const save = (name: string, { key, certificate }: Issued): string => {
     writeFileSync(`${directory}/${name}`, key + certificate)
     return `${directory}/${name}`
@@ -269,8 +273,8 @@ test('an invalid TLS record closes an established connection', async t => {
       .on('error', () => {})
       .pipe(upstream)
       .pipe(client)
-  ).listen(0, '127.0.0.1')
-  await once(relay, 'listening')
+  )
+  await listen(relay)
   const socket = await tlsSocket(world, { port: (relay.address() as { port: number }).port })
   await userOf(new Connection(socket))
   upstream
@@ -284,8 +288,8 @@ test('an invalid TLS record closes an established connection', async t => {
 
 test('during 1,000 silent, slow and aborted handshakes, other clients are served and memory is bounded', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
-  const recorder = createServer().listen(0, '127.0.0.1')
-  await once(recorder, 'listening')
+  const recorder = createServer()
+  await listen(recorder)
   connect({ host: '127.0.0.1', port: (recorder.address() as { port: number }).port }).on('error', () => {})
   const [recorded] = (await once(recorder, 'connection')) as [Socket]
   const [hello] = (await once(recorded, 'data')) as [Buffer]

@@ -7,7 +7,7 @@ import { GREEDY_ALONE, GREEDY_REQUESTS, GreedyWork, USUAL_IN_FLIGHT } from '../.
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { TestClock } from '../../harness/clock.ts'
-import { until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { frame, open, readUntil, serve } from './connection-fixture.ts'
 
 const METADATA = `\0${String.fromCharCode(metadata.key)}`

@@ -8,7 +8,8 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const MIB = 1024 * 1024
 

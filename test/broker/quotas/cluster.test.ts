@@ -1,22 +1,20 @@
 // Quotas on three brokers with a manual clock: forwarded requests, and the exemption of brokers.
 
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
-import { createLogger } from '../../../broker/runtime/logger.ts'
 import { connect } from '../../../clients/connection.ts'
-import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { testLogger } from '../../harness/brokers.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts } from '../../harness/ports.ts'
 import { creating, fetching, producing, setQuotas } from './fixture.ts'
 
 const NODE_IDS = [1, 2, 3]
@@ -28,7 +26,7 @@ function passing<T>(clock: RealTurnsClock, work: Promise<T>): Promise<T> {
 }
 
 async function three(t: Test) {
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
+  const directory = temporaryDirectory()
   const clock = new RealTurnsClock()
   const ports = await freePorts(6)
   const starting = NODE_IDS.map(id => {
@@ -40,14 +38,13 @@ async function three(t: Test) {
       'offsets.topic.num.partitions=1',
       `log.dirs=${directory}/${id}`
     ]
-    const logger = createLogger({ level: 'error', to: { write: () => {} } })
+    const logger = testLogger([])
     const outside = { clock, logger, random: systemRandom, files: new NodeFiles() }
     return startBroker({ ...outside, config: loadConfig({ set }).config, onFatal: reason => t.fail(reason.message) })
   })
   const brokers = await passing(clock, Promise.all(starting))
   t.teardown(async () => {
     await passing(clock, Promise.all(brokers.map(each => each.stop())))
-    rmSync(directory, { recursive: true })
   })
   const open = (id: number) => connect('127.0.0.1', ports[id - 1]!)
   return { clock, open, services: brokers.map(each => each.services) }

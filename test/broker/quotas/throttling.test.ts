@@ -15,7 +15,8 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, worldOf } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import { worldOf } from '../broker-fixture.ts'
 import { creating, fetching, producing, setQuotas, type Values } from './fixture.ts'
 
 const GREEDY = { 'client-id': 'greedy' }

@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import type { Connection } from '../../../clients/connection.ts'
-import { startCluster } from '../../../clients/index.ts'
+import { startCluster } from '../../harness/brokers.ts'
 import { logIn, SECURED } from './users.ts'
 
 /**

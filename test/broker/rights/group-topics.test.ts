@@ -11,7 +11,7 @@ import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.t
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { streamsGroupDescribe } from '../../../protocol/messages/streams-group-describe.ts'
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { RawShareGroup } from '../groups/share/fixture.ts'
 import { securedCluster } from './fixture.ts'
 import { aclOf, addAcls, createResources, errorsIn, setAcls } from './users.ts'

@@ -1,21 +1,18 @@
-// Tests the authorization of requests between nodes: enabling the authorizer, restarting, and losing a right. Without
-// logins, all nodes and clients are User:ANONYMOUS.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { systemClock } from '../../../broker/runtime/clock.ts'
-import { createLogger } from '../../../broker/runtime/logger.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { Links } from '../../../clients/launch/in-process/links.ts'
 import { InProcessNode } from '../../../clients/launch/in-process/node.ts'
 import { RequestFaults } from '../../../clients/launch/in-process/request-faults.ts'
-import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { until } from '../../interop/frame/suite.ts'
+import { testLogger } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts } from '../../harness/ports.ts'
+import { eventually, until } from '../../harness/waiting.ts'
 import { securedCluster } from './fixture.ts'
 import { AUTHORIZER, aclOf, addAcls, createResources, errorsIn, oneRecordTo } from './users.ts'
 
@@ -25,9 +22,9 @@ const OPEN = [...Object.entries(AUTHORIZER).map(each => each.join('=')), 'allow.
 /** Three running nodes without an authorizer, and the topic `orders`. `add` changes the settings for the next start. */
 async function openCluster(t: Test) {
   const ports = await freePorts(6)
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
+  const directory = temporaryDirectory()
   const lines: { msg: string; nodeId: number; api?: string }[] = []
-  const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
+  const logger = testLogger(lines)
   const shared = { host: HOST, links: new Links(), faults: new RequestFaults(), dataClock: systemClock }
   const options = [1, 2, 3].map(nodeId => {
     const port = ports[nodeId - 1]!
@@ -45,7 +42,6 @@ async function openCluster(t: Test) {
   const nodes = options.map(each => new InProcessNode(each))
   t.teardown(async () => {
     await Promise.all(nodes.map(each => each.kill()))
-    rmSync(directory, { recursive: true })
   })
   await Promise.all(nodes.map(each => each.start()))
   const first = nodes[0]!
@@ -56,7 +52,7 @@ async function openCluster(t: Test) {
     for (const { settings } of options) settings.push(...more)
   }
   const logged = (msg: string, api?: string) =>
-    until(msg, 60_000, async () => lines.find(each => each.msg === msg && (!api || each.api === api)))
+    until(async () => lines.find(each => each.msg === msg && (!api || each.api === api)), msg)
   return { nodes, first, lines, add, logged }
 }
 
@@ -64,6 +60,12 @@ async function connected<T>({ port }: InProcessNode, use: (connection: Connectio
   const connection = await connect(HOST, port)
   return await use(connection).finally(() => connection.close())
 }
+
+const written = (nodes: readonly InProcessNode[]) =>
+  eventually(
+    () => write(nodes),
+    offset => offset !== undefined
+  )
 
 /** Sends a record to every node, and returns the offset that the leader has acknowledged. */
 async function write(nodes: readonly InProcessNode[]): Promise<number | undefined> {
@@ -91,7 +93,7 @@ test('authorization between nodes that are not super users', async t => {
     for (const node of nodes) {
       await node.stop()
       await node.start()
-      await until('a write', 60_000, () => write(nodes))
+      await written(nodes)
     }
     isWriting = false
     await writing
@@ -133,7 +135,7 @@ test('authorization between nodes that are not super users', async t => {
       await Promise.all([starting, ...nodes.map(each => each.kill())])
       add('super.users=User:ANONYMOUS')
       await Promise.all(nodes.map(each => each.start()))
-      t.ok(await until('a write', 60_000, () => write(nodes)))
+      t.ok(await written(nodes))
     }
   )
 })

@@ -1,5 +1,3 @@
-// Settings for brokers and clients with TLS and SASL, and an identity provider on a local port.
-import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -11,6 +9,7 @@ import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { createAuthority, type Issued, issue } from '../../../clients/admin/secure/authority.ts'
 import type { Connection } from '../../../clients/connection.ts'
 import { createDelegationToken } from '../../../protocol/messages/create-delegation-token.ts'
+import { listen } from '../../harness/ports.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 export type Settings = Readonly<Record<string, string>>
@@ -94,7 +93,7 @@ export async function identityProvider(
     else response.end(JSON.stringify({ access_token: await sign({ sub }), expires_in: 600 }))
   }
   const server = tls === undefined ? createServer(answer) : createTlsServer(tls, answer)
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   t.teardown(() => server.close().closeAllConnections())
   const url = `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${(server.address() as AddressInfo).port}`
   const settings: Settings = {

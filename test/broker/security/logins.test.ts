@@ -18,7 +18,8 @@ import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.t
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { saltPassword } from '../../../protocol/scram.ts'
 import { shows } from '../../harness/shows.ts'
-import { type TestBroker, until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
+import type { TestBroker } from '../broker-fixture.ts'
 import {
   connectWith,
   linesOf,

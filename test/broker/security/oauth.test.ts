@@ -12,9 +12,11 @@ import { oauthClient } from '../../../broker/security/sasl/oauthbearer.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { withSlashes } from '../../systems.ts'
-import { type TestBroker, until } from '../broker-fixture.ts'
+import type { TestBroker } from '../broker-fixture.ts'
 import { AUTHORITY, LOOPBACK, makeCertificate } from './certificates/make-certificate.ts'
 import {
   connectWith,
@@ -117,7 +119,7 @@ test("a client's connections share one token, and log in with a new token before
 test('signing keys can come from a file, and the user name can come from a configured claim', async t => {
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() })
   const key = 'sasl.oauthbearer.jwks.endpoint.url'
-  const file = `${t.testdir()}/keys.json`
+  const file = `${temporaryDirectory()}/keys.json`
   writeFileSync(file, await (await fetch(provider.settings[key]!)).text())
   const world: TestBroker = await oauthWorld(t, {
     ...provider.settings,
@@ -162,7 +164,7 @@ test('a key set may repeat ids and have unusual fields; keys for other purposes 
     { ...jwk, kid: 'twice' },
     ...Object.entries({ ...fit, ...unfit }).map(([kid, fields]) => ({ ...jwk, kid, ...fields }))
   ]
-  const directory = t.testdir({ keys: Buffer.from(`\ufeff${JSON.stringify({ keys })}`, 'utf16le') })
+  const directory = temporaryDirectory({ keys: Buffer.from(`\ufeff${JSON.stringify({ keys })}`, 'utf16le') })
   const world = await oauthWorld(t, {
     'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(`${directory}/keys`).href,
     'sasl.oauthbearer.expected.audience': 'kafka',
@@ -185,7 +187,7 @@ test("the ssl. options of the JAAS entry apply to the provider's keys and tokens
     makeCertificate('provider', { issuer, extensions: [LOOPBACK] }),
     makeCertificate('a', { issuer })
   ]
-  const directory = t.testdir({ trust: issuer.certificate, own: client.key + client.certificate })
+  const directory = temporaryDirectory({ trust: issuer.certificate, own: client.key + client.certificate })
   const tls = { key: own.key, cert: own.certificate, ca: issuer.certificate, requestCert: true }
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() }, tls)
   const jaas = (trust: string) => {
@@ -205,7 +207,7 @@ test("the ssl. options of the JAAS entry apply to the provider's keys and tokens
 })
 
 test('a key set without a usable key causes a warning', async t => {
-  const directory = t.testdir({ keys: JSON.stringify({ keys: [{ kty: 'rsa' }] }) })
+  const directory = temporaryDirectory({ keys: JSON.stringify({ keys: [{ kty: 'rsa' }] }) })
   const { world } = await withProvider(t, {
     'sasl.oauthbearer.jwks.endpoint.url': pathToFileURL(`${directory}/keys`).href
   })

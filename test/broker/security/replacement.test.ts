@@ -7,8 +7,9 @@ import { systemClock } from '../../../broker/runtime/clock.ts'
 import { ListenerTls } from '../../../broker/security/tls/listener-tls.ts'
 import { type Issued, issue } from '../../../clients/admin/secure/authority.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import {
   AUTHORITY,
   CLIENT_ONLY,
@@ -146,7 +147,7 @@ test('a single node may change its authority in one step, as long as it can conn
 })
 
 test('a refused file or request is logged and counted, and the broker and its console keep the old stores', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const save = (name: string, { key, certificate }: Issued): string => {
     writeFileSync(`${directory}/${name}`, key + certificate)
     return `${directory}/${name}`
@@ -180,7 +181,7 @@ test('a refused file or request is logged and counted, and the broker and its co
 })
 
 test('keys behind a config provider are read again, also if AlterConfigs has set the placeholder', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const save = (name: string, { key, certificate }: Issued) => writeFileSync(`${directory}/${name}`, key + certificate)
   const placeholder = (name: string): string => `$\{dir:${directory}:${name}}`
   const [first, second, third, fourth] = [nodeOf(root), nodeOf(root), nodeOf(root), nodeOf(root)]

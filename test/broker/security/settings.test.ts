@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { readServerSection } from '../../../broker/security/sasl/jaas-file.ts'
 import { format } from '../../../broker/startup/format.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { withSlashes } from '../../systems.ts'
 import {
@@ -71,7 +72,7 @@ test('a listener.name.* setting causes a warning if the listener name is unknown
 
 test("users come from the listener's section of the JAAS file that KAFKA_OPTS names", async t => {
   const text = `KafkaServer { ${PLAIN_MODULE} user_a="1"; };\nsecure.KafkaServer { ${SCRAM_MODULE}; ${PLAIN_MODULE} user_b="2"; };`
-  const path = `${t.testdir({ 'jaas.conf': text })}/jaas.conf`
+  const path = `${temporaryDirectory({ 'jaas.conf': text })}/jaas.conf`
   const { config } = loadConfig({ env: { KAFKA_OPTS: `-Xss1m -Djava.security.auth.login.config=${path} -Dx=y` } })
   t.equal(config.get('moldau.jaas.file'), path)
   const world = await secureWorld(t, 'SASL_PLAINTEXT', { 'sasl.enabled.mechanisms': 'PLAIN', 'moldau.jaas.file': path })
@@ -92,7 +93,7 @@ test('PLAIN users come from all entries of a section, and the first entry with a
         'sasl.enabled.mechanisms': 'PLAIN',
         'inter.broker.listener.name': 'SECURE',
         'sasl.mechanism.inter.broker.protocol': 'PLAIN',
-        'moldau.jaas.file': pathToFileURL(`${t.testdir({ 'jaas.conf': bytes })}/jaas.conf`).href
+        'moldau.jaas.file': pathToFileURL(`${temporaryDirectory({ 'jaas.conf': bytes })}/jaas.conf`).href
       })
       const logIn = ([name, password]: string) =>
         userOf(connectWith(world, passwordLogin('PLAIN', name!, password!))).catch(() => null)
@@ -123,7 +124,7 @@ test('PLAIN without users starts with a warning, and admits nobody', async t => 
 })
 
 test('config.providers take values from a file, a directory and the environment', async t => {
-  const directory = t.testdir({ 'all.properties': 'store=one\n', store: 'two\n' })
+  const directory = temporaryDirectory({ 'all.properties': 'store=one\n', store: 'two\n' })
   const providers = ['File', 'Directory', 'EnvVar'].map(
     name => `config.providers.${name}.class=${PROVIDER}.${name}ConfigProvider`
   )
@@ -142,7 +143,7 @@ test('config.providers take values from a file, a directory and the environment'
 })
 
 test('format --add-scram creates the first users, and moldau.first.users does not replace them', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const file = { path: 'server.properties', text: `node.id=1\nlog.dirs=${withSlashes(directory)}` }
   await format({
     file,

@@ -12,7 +12,7 @@ import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.t
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { worldOf } from '../broker-fixture.ts'
 import { textOf } from './model.ts'
 

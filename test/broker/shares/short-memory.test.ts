@@ -1,6 +1,6 @@
 // Share fetches while the memory for responses is used up.
 import { test } from 'tap'
-import { until } from '../broker-fixture.ts'
+import { until } from '../../harness/waiting.ts'
 import { LONG, queueOf } from './fixture.ts'
 
 test('a small share fetch is answered at once, and a large batch when there is memory for it', async t => {

@@ -7,9 +7,10 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
 import { CLEAN_SHUTDOWN } from '../../../storage/catalog/directory/checkpoints.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 
 test('a node that is stopped while it waits for its quorum does not count as crashed', async t => {
-  const nodes = await layOutAnywhere({ directory: t.testdir(), brokers: 3 })
+  const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers: 3 })
   const events: string[] = []
   const logger = createLogger({ level: 'warn', to: { write: line => events.push(JSON.parse(line).msg) } })
   const start = (node: NodeLayout, more: { cancelled?: Promise<void> } = {}): Promise<Broker> => {

@@ -16,12 +16,13 @@ import { metadataBatch } from '../../../replication/metadata/batches.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { topicId } from '../../storage/catalog/fixture.ts'
 import { withSlashes } from '../../systems.ts'
 
 async function formatted(t: Test) {
-  const home = t.testdir()
+  const home = temporaryDirectory()
   const text = `listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs=${withSlashes(`${home}/a,${home}/b`)}\n`
   const file = readSettingsFile('server.properties', Buffer.from(text))
   await format({ file, clusterId: 'cluster', ignoreFormatted: false, standalone: false })

@@ -11,6 +11,8 @@ import { probe } from '../../../broker/net/peers.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/world/layout.ts'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { listen } from '../../harness/ports.ts'
 
 test('a broker that waits for its quorum refuses clients, and accepts other controllers', async t => {
   const world = new SimulatedCluster({ seed: 1, brokers: 3 })
@@ -38,10 +40,10 @@ test('a broker that waits for its quorum refuses clients, and accepts other cont
 })
 
 test('a busy port is reported before the data directory is made', async t => {
-  const other = createServer().listen(0, '127.0.0.1')
-  await once(other, 'listening')
+  const other = createServer()
+  await listen(other)
   t.teardown(() => other.close())
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   const { port } = other.address() as AddressInfo
   const { config } = loadConfig({ set: [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${directory}`] })
   const starting = startBroker({ config, logger: createLogger({ level: 'silent' }), onFatal() {} })
@@ -50,9 +52,8 @@ test('a busy port is reported before the data directory is made', async t => {
 })
 
 test('the port for clients listens only once, so that the check at the start resets no connection', async t => {
-  const reserved = createServer().listen(0, '127.0.0.1')
-  await once(reserved, 'listening')
-  const { port } = reserved.address() as AddressInfo
+  const reserved = createServer()
+  const port = await listen(reserved)
   await once(reserved.close(), 'close')
   const ports: number[] = []
   const network: Network = {
@@ -62,7 +63,7 @@ test('the port for clients listens only once, so that the check at the start res
       return nodeNetwork.listen(options, ...listeners)
     }
   }
-  const set = [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${join(t.testdir(), 'data')}`]
+  const set = [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${join(temporaryDirectory(), 'data')}`]
   const { config } = loadConfig({ set })
   const broker = await startBroker({ config, network, logger: createLogger({ level: 'silent' }), onFatal() {} })
   await broker.stop()

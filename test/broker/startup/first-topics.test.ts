@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { parseFirstTopics } from '../../../broker/config/first-topics.ts'
 import { differencesOf } from '../../../broker/startup/first-topics.ts'
-import { startBroker } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 
 test('the list in moldau.topics is parsed into names, partitions, replicas and settings', t => {
   const parse = (text: string) =>
@@ -74,7 +75,7 @@ test('each element of the option topics is an entry of its own', async t => {
 })
 
 test('the topics in moldau.topics exist when the broker is ready, and a second start changes nothing', async t => {
-  const directory = t.testdir({ data: {}, 'topics.txt': 'payments:6:compact\norders:9\n' })
+  const directory = temporaryDirectory({ data: {}, 'topics.txt': 'payments:6:compact\norders:9\n' })
   const dataDirectory = join(directory, 'data')
   const settings = {
     'moldau.topics': 'orders:3:retention.ms=60000',

@@ -5,9 +5,10 @@ import { type Test, test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts'
 import { checkSecuredDirectory, SECURITY_FILE, securityText } from '../../../broker/startup/secured-directory.ts'
-import { startBroker } from '../../../clients/index.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { BrokerProcess, type ProcessOptions } from '../../harness/broker-process.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMoldau } from '../../harness/processes.ts'
 
 const SASL = {
@@ -30,7 +31,7 @@ async function outcomeOf(t: Test, options: ProcessOptions): Promise<string> {
 }
 
 test('only a start that loses all logins, or the only protection, is refused', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const tls = ['listeners=SSL://:1', 'security.inter.broker.protocol=SSL']
   const acls = [`authorizer.class.name=${STANDARD_AUTHORIZER}`]
   const sasl = [`listeners=${SASL.listeners}`]
@@ -60,7 +61,7 @@ test('only a start that loses all logins, or the only protection, is refused', a
 })
 
 test('after a start with logins, an open start needs moldau.allow.unsecured once', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   t.equal(await outcomeOf(t, { directory, set: SASL }), 'ready')
   t.ok(existsSync(join(directory, SECURITY_FILE)))
   t.match(await outcomeOf(t, { directory }), REFUSAL)
@@ -69,14 +70,14 @@ test('after a start with logins, an open start needs moldau.allow.unsecured once
 })
 
 test('without the file, the last registration shows that the directory had logins', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   await (await startBroker({ dataDirectory: directory, settings: SASL })).stop()
   t.notOk(existsSync(join(directory, SECURITY_FILE)))
   t.match(await outcomeOf(t, { directory }), REFUSAL)
 })
 
 test('moldau secure marks the directory that a start without a file would use', async t => {
-  const cwd = t.testdir()
+  const cwd = temporaryDirectory()
   t.equal((await startMoldau(['secure'], { cwd }).ended).code, 0)
   const directory = join(cwd, 'moldau-data')
   t.match(readFileSync(join(directory, SECURITY_FILE), 'utf8'), /^logins=true\nauthorizer=true\n/)

@@ -1,10 +1,5 @@
-// Transactions through the requests of a real broker, with both protocols.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'tap'
 import { connect } from '../../../clients/connection.ts'
-import { startBroker } from '../../../clients/index.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
@@ -12,7 +7,9 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { listTransactions } from '../../../protocol/messages/list-transactions.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
 
 for (const version of [0, 2] as const) {
@@ -150,9 +147,9 @@ test('no transaction marker is appended before the coordinator has synced its co
 })
 
 test('after a restart, an open transaction continues, and the records of an aborted one stay hidden', async t => {
-  const dataDirectory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
+  const dataDirectory = temporaryDirectory()
   let broker = await startBroker({ dataDirectory, topics: ['a:1'] })
-  t.teardown(() => broker.stop().then(() => rmSync(dataDirectory, { recursive: true })))
+  t.teardown(() => broker.stop())
   const open = () => connect('127.0.0.1', broker.port)
   const producer = await producerOn({ connect: open }, 'billing', 2, 600_000)
   await producer.write('a', 'aborted')

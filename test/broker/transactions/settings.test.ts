@@ -1,8 +1,8 @@
 // Tests the effect of each transaction setting and limit on a real broker.
 import { test } from 'tap'
-import { eventually } from '../../harness/eventually.ts'
 import { TestProducer } from '../../harness/producer.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
 
 test('the replication factor and minimum ISR of __transaction_state are lowered to fit the cluster', async t => {

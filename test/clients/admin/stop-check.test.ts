@@ -1,7 +1,7 @@
 // When nodes can be stopped, and the commands that go before a stop: `cluster can-stop` and `cluster shrink`.
 import { test } from 'tap'
 import { type StopFacts, stopObstacle } from '../../../clients/admin/stop-check.ts'
-import { startCluster } from '../../../clients/index.ts'
+import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 import { run } from '../commands/command-process.ts'
 

@@ -1,9 +1,11 @@
 // The commands for topics, settings, features and the state of a cluster. Each runs in a process of its own, as in a
 // script.
 
-import { execFile, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { type Test, test } from 'tap'
-import { startBroker, startCluster } from '../../../clients/index.ts'
+import { startBroker, startCluster } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { outputOf } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 import { needsUnix } from '../../systems.ts'
 import { type Result, run } from './command-process.ts'
@@ -114,7 +116,7 @@ test('a command with an unusable broker address prints a one-line error', async 
     code: 2,
     err: /^moldau: --bootstrap: .* web address.*\n$/
   })
-  const directory = t.testdir({
+  const directory = temporaryDirectory({
     'sasl.properties': 'bootstrap.servers=localhost:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n',
     'misspelled.properties': 'bootstrap.server=localhost:1\n'
   })
@@ -134,13 +136,10 @@ test('a command with an unusable broker address prints a one-line error', async 
 test('the completion script for bash offers commands and options', needsUnix('bash'), async t => {
   const moldau = runnerFor('localhost:1')
   const { out } = await moldau('completion', 'bash')
-  const complete = (...words: string[]): Promise<string> =>
-    new Promise((resolve, reject) => {
-      const line = `COMP_WORDS=(${words.map(each => `'${each}'`).join(' ')}); COMP_CWORD=${words.length - 1}; _moldau; echo "\${COMPREPLY[*]}"`
-      execFile('bash', ['-c', `${out}\n${line}`], (error, found) =>
-        error === null ? resolve(found.trim()) : reject(error)
-      )
-    })
+  const complete = async (...words: string[]): Promise<string> => {
+    const line = `COMP_WORDS=(${words.map(each => `'${each}'`).join(' ')}); COMP_CWORD=${words.length - 1}; _moldau; echo "\${COMPREPLY[*]}"`
+    return (await outputOf(['bash', '-c', `${out}\n${line}`])).trim()
+  }
   t.equal(await complete('moldau', 'to'), 'topic')
   t.equal(await complete('moldau', 'topic', 'de'), 'describe delete')
   t.equal(await complete('moldau', 'topic', 'create', 'orders', '--if'), '--if-not-exists')

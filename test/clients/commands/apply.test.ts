@@ -8,6 +8,7 @@ import { aclText, addAcls, listAcls } from '../../../clients/remote/acls.ts'
 import { alterSettings, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { listUsers, setPassword } from '../../../clients/remote/users.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 
@@ -18,7 +19,7 @@ const settings = {
 
 test('a cluster follows the file, and keeps what the file has never listed', async t => {
   const { broker, remote } = await brokerWith(t, { other: 1 }, { settings })
-  const file = `${t.testdir({ password: 'secret\r\n' })}/cluster.json`
+  const file = `${temporaryDirectory({ password: 'secret\r\n' })}/cluster.json`
   const apply = (wanted: object) => {
     writeFileSync(file, `\ufeff${JSON.stringify(wanted, null, 2).replaceAll('\n', '\r\n')}`)
     return run(broker, ['apply', file])

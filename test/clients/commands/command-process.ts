@@ -1,11 +1,12 @@
 // Runs the built `moldau` command in a process of its own, as a shell would.
 
 import type { Test } from 'tap'
-import { type RunningBroker, type StartBrokerOptions, startBroker } from '../../../clients/index.ts'
+import type { RunningBroker, StartBrokerOptions } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import type { Ended } from '../../../scripts/program.ts'
+import { startBroker } from '../../harness/brokers.ts'
 import { type NodeProgram, startMoldau } from '../../harness/processes.ts'
 
 export type Result = Omit<Ended, 'signal'>

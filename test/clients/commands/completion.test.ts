@@ -1,13 +1,15 @@
 // Completion of topics, groups and profiles. The scripts call `moldau`, which is a small script in the PATH here.
-import { execFile, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
-import { promisify } from 'node:util'
 import { Command } from 'commander'
 import { test } from 'tap'
 import { namesFor } from '../../../clients/commands/arguments/names.ts'
 import { addCommands } from '../../../clients/commands/index.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { listen } from '../../harness/ports.ts'
+import { outputOf } from '../../harness/processes.ts'
 import { needsUnix } from '../../systems.ts'
 import { brokerWith, run } from './command-process.ts'
 
@@ -33,7 +35,7 @@ test('the names come from the cluster that the typed flags name', async t => {
 
 test('completion ends without a word if the broker refuses, or never answers', async t => {
   const silent = createServer(socket => socket.on('error', () => {}).resume())
-  await new Promise<void>(resolve => silent.listen(0, '127.0.0.1', resolve))
+  await listen(silent)
   t.teardown(() => void silent.close())
   const ask = (port: number) =>
     run({ bootstrap: `127.0.0.1:${port}` }, ['completion', 'bash', '--names'], 'consume\n\n')
@@ -51,10 +53,12 @@ for (const [shell, call] of Object.entries(CALLS)) {
   const skip = needsUnix(shell).skip || (spawnSync(shell, ['--version']).status !== 0 && `${shell} is not installed`)
   test(`${shell} passes the typed words on, and offers a name without running it`, { skip }, async t => {
     const { out } = await run({ bootstrap: '127.0.0.1:1' }, ['completion', shell])
-    const cwd = t.testdir({ moldau: `#!/bin/sh\n[ "$(cat | xargs)" = "-b h group describe a" ] && echo '${GROUP}'\n` })
+    const cwd = temporaryDirectory({
+      moldau: `#!/bin/sh\n[ "$(cat | xargs)" = "-b h group describe a" ] && echo '${GROUP}'\n`
+    })
     chmodSync(join(cwd, 'moldau'), 0o755)
     const env = { PATH: `${cwd}${delimiter}${process.env.PATH}`, HOME: cwd }
-    const { stdout } = await promisify(execFile)(shell, ['-fc', `compdef() { :; }\n${out}\n${call}`], { cwd, env })
+    const stdout = await outputOf([shell, '-fc', `compdef() { :; }\n${out}\n${call}`], { cwd, env })
     t.strictSame([stdout, existsSync(join(cwd, 'ran'))], [GROUP, false])
   })
 }

@@ -3,8 +3,8 @@
 import { test } from 'tap'
 import { daysUntilFull } from '../../../clients/admin/checks/disks.ts'
 import { type Generation, groupFindings } from '../../../clients/admin/checks/groups.ts'
-import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { freePorts } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 

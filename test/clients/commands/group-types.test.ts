@@ -8,8 +8,8 @@ import type { Remote } from '../../../clients/remote/remote.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/frame/suite.ts'
-import { LIMIT_MS, numbers, QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
+import { until } from '../../harness/waiting.ts'
+import { numbers, QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
 import { brokerWith, run } from './command-process.ts'
 
 async function output(broker: { bootstrap: string }, line: string): Promise<string> {
@@ -23,12 +23,12 @@ async function join(remote: Remote, groupId: 'consumer' | 'streams'): Promise<vo
   const consumer = { ...member, subscribedTopicNames: ['orders'], topicPartitions: [] }
   const topology = { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: ['orders'] }] }
   const streams = { ...member, topology, processId: 'p', activeTasks: [], standbyTasks: [], warmupTasks: [] }
-  await until('an assignment', LIMIT_MS, async () => {
+  await until(async () => {
     if (groupId === 'consumer')
       await remote.toCoordinator(groupId, consumerGroupHeartbeat, consumer, each => each.errorCode)
     else await remote.toCoordinator(groupId, streamsGroupHeartbeat, streams, each => each.errorCode)
     return (await groupInfo(remote, groupId)).members[0]?.partitions[0]
-  })
+  }, 'an assignment')
 }
 
 test('moldau group describe, seek and list work on running consumer groups and streams groups', async t => {
@@ -75,7 +75,7 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
     t.match(await output(broker, 'seek orders --to 2'), 'moved orders in 1 partition')
     await deleteEach(stage.remote, ['dlq.orders'])
     t.strictSame(await stage.take(1, 'reject'), ['2#1'])
-    const finding = await until('the fault', LIMIT_MS, async () => (await checkQueues(stage.remote))[0])
+    const finding = await until(async () => (await checkQueues(stage.remote))[0], 'the fault')
     t.match(finding.text, /the dead letters of group orders cannot be written: .*dlq.orders/)
     t.equal(await output(broker, 'delete orders'), 'deleted orders\n')
   })

@@ -1,12 +1,10 @@
 // The commands for single partitions, each in a process of its own: trim, move, elect, disk and dump, and the first
 // and last offsets of a group.
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { partitionsIn } from '../../../clients/admin/partitions/choice.ts'
 import { directoriesOf } from '../../../clients/admin/partitions/directories.ts'
-import { startCluster } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { alterSettings, ofTopic } from '../../../clients/remote/configs.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
@@ -16,8 +14,10 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { longOnly } from '../../form.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { startCluster } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { needsUnix } from '../../systems.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
@@ -96,7 +96,7 @@ test('dump prints records, decodes the metadata log, and reports damage with its
     const { code, out, err } = await run(broker, ['dump', ...args])
     return { code, err, lines: out.split('\n').flatMap(line => (line === '' ? [] : JSON.parse(line))) }
   }
-  const copy = join(t.testdir(), 'orders-0')
+  const copy = join(temporaryDirectory(), 'orders-0')
   cpSync(join(broker.dataDirectory, 'orders-0'), copy, { recursive: true })
   const file = join(copy, `${'0'.repeat(20)}.log`)
   const [whole, batches, metadata, index] = await Promise.all([
@@ -123,9 +123,7 @@ test('dump prints records, decodes the metadata log, and reports damage with its
 test('disk move empties a directory, and Ctrl-C cancels a move', {
   skip: longOnly.skip || needsUnix('signals').skip
 }, async t => {
-  // Not t.testdir(), which is removed before the broker stops.
-  const root = mkdtempSync(join(tmpdir(), 'moldau-disks-'))
-  t.teardown(() => rmSync(root, { recursive: true }))
+  const root = temporaryDirectory()
   const [first, second] = [join(root, 'one'), join(root, 'two')]
   const { broker, remote } = await brokerWith(t, { orders: 2 }, { settings: { 'log.dirs': `${first},${second}` } })
   const moldau = (...args: string[]) => run(broker, args)

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { profilesDirectory } from '../../../clients/commands/base/profiles.ts'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 import { isPrivate } from '../../systems.ts'
@@ -27,7 +28,7 @@ test("profiles are kept in the system's directory for settings, and nowhere with
 
 test('a profile is private, works from any directory, and is shown without its secrets', async t => {
   const text = '\ufeffbootstrap.servers=127.0.0.1:1\r\nssl.truststore.location=ca.pem\r\nssl.key.password=s3cret\r\n'
-  const directory = t.testdir({ 'client.properties': Buffer.from(text, 'utf16le') })
+  const directory = temporaryDirectory({ 'client.properties': Buffer.from(text, 'utf16le') })
   const moldau = runnerIn(directory)
   shows(t, await moldau('profile add prod --config client.properties'), { code: 0 })
   const path = join(directory, 'profiles', 'prod.properties')
@@ -47,7 +48,7 @@ test('a profile is private, works from any directory, and is shown without its s
 
 test('flags come before variables, and variables before the default profile', longOnly, async t => {
   const [a, b] = await Promise.all([brokerWith(t, { 'in-a': 1 }), brokerWith(t, { 'in-b': 1 })])
-  const directory = t.testdir({ 'b.properties': `bootstrap.servers=${b.broker.bootstrap}` })
+  const directory = temporaryDirectory({ 'b.properties': `bootstrap.servers=${b.broker.bootstrap}` })
   const moldau = runnerIn(directory)
   await moldau(`profile add a -b ${a.broker.bootstrap} --use`)
   await moldau(`profile add b -b ${b.broker.bootstrap}`)

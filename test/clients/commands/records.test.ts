@@ -11,6 +11,7 @@ import type { Remote } from '../../../clients/remote/remote.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import type { RecordHeader } from '../../../protocol/records/records.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
@@ -87,7 +88,7 @@ test('moldau produce reads records from lines, with keys and headers, or from a 
   shows(t, wrong, { code: 1, err: "moldau: line 3: it has no '::' after the key; 2 records acknowledged\n" })
   t.equal((await run(broker, ['consume', 'keys', '--exit', '--format', '%k=%v'])).out, 'a=1\nb=2::3\n')
   const content = Buffer.from([0, 10, 255, 13, 10])
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   writeFileSync(`${directory}/binary`, content)
   shows(t, await run(broker, ['produce', 'file', '--file', `${directory}/binary`]), { code: 0 })
   const consumer = start(broker, ['consume', 'file', '--exit'])

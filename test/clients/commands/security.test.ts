@@ -1,12 +1,11 @@
 // Follows the steps of a new user, from `moldau secure` to a client with ACLs and a quota, and checks the messages of
 // each step.
 
-import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { promisify } from 'node:util'
 import { test } from 'tap'
-import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
-import { UNHOOKED } from '../../harness/processes.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts } from '../../harness/ports.ts'
+import { outputOf, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 import { isPrivate, withSlashes } from '../../systems.ts'
 import { brokerWith, run, start } from './command-process.ts'
@@ -14,7 +13,7 @@ import { brokerWith, run, start } from './command-process.ts'
 const NO_BROKER = { bootstrap: '' }
 
 test('commands work against a broker that was set up by moldau secure', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const [port, brokerPort] = await freePorts(2)
   const file = `${directory}/server.properties`
   const admin = `${directory}/moldau-secrets/admin.properties`
@@ -38,7 +37,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
       const admin = kafka.admin()
       await admin.createTopics({ topics: [{ topic: 'orders' }] })
       await admin.disconnect()`
-    await promisify(execFile)(UNHOOKED[0], [...UNHOOKED.slice(1), '--input-type=module', '-e', code])
+    await outputOf([...UNHOOKED, '--input-type=module', '-e', code])
     t.equal((await run(NO_BROKER, ['health', file])).out, 'broker 1 serves clients\n')
     t.match((await withLogin(admin, 'doctor')).out, /^warning the certificate CN=moldau-node of broker 1 expires in/)
   })

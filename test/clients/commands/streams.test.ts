@@ -8,9 +8,10 @@ import { commandLine } from '../../../clients/console/page/text/terminal.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { shellWord } from '../../../clients/shell-command.ts'
 import { longOnly } from '../../form.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { needsLinux, needsUnix } from '../../systems.ts'
 import { brokerWith, run, start } from './command-process.ts'
 import { startOnTerminal } from './terminal.ts'
@@ -61,7 +62,7 @@ test('a shell reads a quoted name back', needsUnix('bash'), async t => {
 
 test('a command whose reader has left finishes its changes without a word', async t => {
   const { broker, remote } = await brokerWith(t, {})
-  const directory = t.testdir({ 'a.json': JSON.stringify({ topics: [{ name: 'a' }, { name: 'b' }] }) })
+  const directory = temporaryDirectory({ 'a.json': JSON.stringify({ topics: [{ name: 'a' }, { name: 'b' }] }) })
   const { child, ended } = start(broker, ['apply', join(directory, 'a.json')])
   child.stdout.destroy()
   shows(t, await ended, { code: 0, err: '' })
@@ -72,7 +73,7 @@ test('a command whose reader has left finishes its changes without a word', asyn
 })
 
 test('output that does not fit is a failure with one line', needsLinux('/dev/full'), async t => {
-  const cwd = t.testdir()
+  const cwd = temporaryDirectory()
   const into = (shell: string, ...args: string[]) => startMoldau(args, { cwd, under: ['sh', '-c', shell, '-'] }).ended
   const [full, cut] = await Promise.all([into('"$@" >/dev/full', '--help'), into('ulimit -f 1; "$@" >out', 'config')])
   shows(t, full, { code: 1, err: 'moldau: the output is incomplete: no space left on device\n' })

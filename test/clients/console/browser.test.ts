@@ -1,11 +1,9 @@
-// Every page and action of the console in Chromium.
-import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { listen } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
 import { LONG_IN_CHROMIUM, openPage, WITHOUT_CHROMIUM } from './chromium.ts'
 import { startConsole } from './console-process.ts'
@@ -190,10 +188,8 @@ test(
     const elsewhere = createServer((_, response) => {
       response.setHeader('content-type', 'text/html').end(foreignPage(address))
     })
-    elsewhere.listen(0)
-    await once(elsewhere, 'listening')
+    const port = await listen(elsewhere)
     t.teardown(() => elsewhere.close())
-    const { port } = elsewhere.address() as AddressInfo
     for (const host of ['127.0.0.1', 'localhost']) {
       const page = await openPage(t, `http://${host}:${port}`)
       await page.getByText('["","","","",""]').waitFor()

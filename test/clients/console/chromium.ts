@@ -1,4 +1,5 @@
 // Opens pages in Chromium. Debian's package `chromium` is used, or the program that the variable CHROMIUM names.
+// Runs alone: the browser is closed when the last test of the process has ended.
 import { existsSync } from 'node:fs'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import tap, { type Test } from 'tap'

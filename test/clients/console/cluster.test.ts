@@ -13,8 +13,9 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { over } from '../../cluster/local.ts'
 import { longOnly } from '../../form.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
 import { send } from './secured-console.ts'
 
@@ -48,7 +49,7 @@ test('a run keeps to its preview, or says what has changed', t => {
 })
 
 async function threeNodes(t: Test) {
-  const nodes = await layOutAnywhere({ directory: t.testdir(), brokers: 3, withConsole: true })
+  const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers: 3, withConsole: true })
   const { cluster } = over(t, nodes)
   await cluster.start()
   const address = `http://localhost:${nodes[0]?.consolePort}`

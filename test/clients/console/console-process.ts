@@ -1,13 +1,11 @@
 // A broker process with its console.
 
 import type { ChildProcess } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import type { Test } from 'tap'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { setFlags } from '../../../scripts/program.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMoldau } from '../../harness/processes.ts'
 
 export interface ConsoleProcess {
@@ -40,7 +38,7 @@ export async function startProcess(
   settings: readonly string[],
   hasConsole = true
 ): Promise<Omit<ConsoleProcess, 'remote'>> {
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-console-'))
+  const directory = temporaryDirectory()
   const all = [
     'listeners=PLAINTEXT://localhost:0',
     `log.dirs=${directory}`,
@@ -50,7 +48,6 @@ export async function startProcess(
   const broker = startMoldau(['start', ...setFlags(all)])
   t.teardown(async () => {
     await broker.kill()
-    rmSync(directory, { recursive: true, force: true })
   })
   const [, bootstrap = ''] = await broker.prints(/ready on (\S+?),?\s/)
   const [, address = ''] = await broker.prints(hasConsole ? /console (https?:\S+)/ : /http {4}(http:\S+)\/readyz/)

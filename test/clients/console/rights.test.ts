@@ -8,8 +8,8 @@ import * as securityContract from '../../../clients/console/contract/security.ts
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
-import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { ADMIN, allow, startSecured } from './secured-console.ts'
 
 type Secured = Awaited<ReturnType<typeof startSecured>>

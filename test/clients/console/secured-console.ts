@@ -8,14 +8,15 @@ import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { createAuthority, issue } from '../../../clients/admin/secure/authority.ts'
 import type { Acl } from '../../../clients/console/contract/security.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { startProcess } from './console-process.ts'
 
 export const ADMIN = { auth: 'admin:admin-password' }
 
 /** The broker's certificate expires in ten days. The listener CLIENT has SASL, and the others have mutual TLS. */
-export async function securedSettings(t: Test) {
+export async function securedSettings() {
   const authority = await createAuthority('test authority')
-  const directory = t.testdir({ 'trust.pem': authority.certificate })
+  const directory = temporaryDirectory({ 'trust.pem': authority.certificate })
   const renew = async (days: number): Promise<void> => {
     const { key, certificate } = await issue(authority, {
       subject: 'CN=broker',
@@ -45,7 +46,7 @@ export async function securedSettings(t: Test) {
 }
 
 export async function startSecured(t: Test, more: readonly string[] = []) {
-  const { authority, renew, settings } = await securedSettings(t)
+  const { authority, renew, settings } = await securedSettings()
   const started = await startProcess(t, [...settings, ...more])
   /** `line` is a method and a path: `GET /api/topics`. */
   const ask = (caller: https.RequestOptions, line: string, body?: unknown): Promise<Response> =>

@@ -1,6 +1,7 @@
 // The consumer of `moldau/kafkajs`: where it begins to read, and what makes it join again.
+// Runs alone: its brokers stop when the last test of the process has ended.
 import tap, { test } from 'tap'
-import { startBroker } from '../../../clients/index.ts'
+import { startBroker } from '../../harness/brokers.ts'
 import { numbers, Stage, spread } from './stage.ts'
 
 const broker = await startBroker()

@@ -1,7 +1,8 @@
 // `moldau/kafkajs` on three brokers, of which one dies, freezes or hands a partition over.
+// Runs alone: its brokers stop when the last test of the process has ended.
 import tap, { test } from 'tap'
-import { startCluster } from '../../../clients/index.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { startCluster } from '../../harness/brokers.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { numbers, Stage, sorted, spread } from './stage.ts'
 
 const cluster = await startCluster({

@@ -1,8 +1,9 @@
 // The producer of `moldau/kafkajs`, with refused requests and lost responses.
+// Runs alone: its brokers stop when the last test of the process has ended.
 import plain from 'kafkajs'
 import tap, { test } from 'tap'
-import { startBroker } from '../../../clients/index.ts'
 import * as mended from '../../../clients/kafkajs/index.ts'
+import { startBroker } from '../../harness/brokers.ts'
 import { numbers, Stage, sorted, spread } from './stage.ts'
 
 const broker = await startBroker()

@@ -7,8 +7,7 @@ import { type Test, test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { connect } from '../../../clients/connection.ts'
 import { parseCommand } from '../../../clients/launch/dev/commands.ts'
-import { until } from '../../../clients/launch/processes/cluster.ts'
-import { freePorts, isFree } from '../../../clients/launch/processes/free-ports.ts'
+import { isFree } from '../../../clients/launch/processes/free-ports.ts'
 import {
   layOut,
   MOST_BROKERS,
@@ -18,8 +17,11 @@ import {
 } from '../../../clients/launch/processes/layout.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts, listen } from '../../harness/ports.ts'
 import { type NodeProgram, startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { needsUnix } from '../../systems.ts'
 import { run } from '../commands/command-process.ts'
 
@@ -60,11 +62,10 @@ test('moldau dev writes a valid settings file for each node, and all files have 
 })
 
 test('moldau dev keeps the broker count of an existing cluster, and reports a port that is in use', async t => {
-  const directory = t.testdir()
-  const server = createServer().listen(0, '127.0.0.1')
+  const directory = temporaryDirectory()
+  const server = createServer()
   t.teardown(() => server.close())
-  await new Promise(resolve => server.once('listening', resolve))
-  const { port } = server.address() as { port: number }
+  const port = await listen(server)
   await t.rejects(layOut({ directory, brokers: 3, port }), {
     code: 'ERR_CONFIG',
     message: new RegExp(`another process listens on port ${port}`)
@@ -140,21 +141,19 @@ async function partitionsOfNew(address: string): Promise<number | undefined> {
   return made.topics[0]?.numPartitions
 }
 
-/** Resolves with true when the process has ended, or with false after a time limit. */
-async function goes(pid: number): Promise<boolean> {
-  for (let i = 0; i < 1000; i++) {
+/** Resolves with true when the process has ended. */
+function goes(pid: number): Promise<boolean> {
+  return until(() => {
     try {
-      process.kill(pid, 0)
+      return !process.kill(pid, 0)
     } catch {
       return true
     }
-    await new Promise(resolve => setTimeout(resolve, 10))
-  }
-  return false
+  }, `the end of process ${pid}`)
 }
 
 test('moldau dev starts, kills and restarts nodes by command, stops cleanly, and keeps the data', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const first = await startDev(t, directory, '--brokers', '1', '--set', 'num.partitions=2')
   await first.outputs(/moldau is ready: 1 broker on 127\.0\.0\.1:\d+ after/)
   const cluster = (await first.outputs(/clusterId=(\S+)/))[1]
@@ -190,7 +189,7 @@ function typed(dev: NodeProgram, ...lines: string[]): (what: RegExp) => Promise<
 }
 
 test('a command of moldau dev does not wait for the effects of earlier commands', needsUnix('SIGSTOP'), async t => {
-  const dev = await startDev(t, t.testdir(), '--brokers', '3', '--set', 'moldau.http.listener=off')
+  const dev = await startDev(t, temporaryDirectory(), '--brokers', '3', '--set', 'moldau.http.listener=off')
   const port = Number((await dev.outputs(/3 brokers on 127\.0\.0\.1:(\d+)/))[1])
   const client = await connect('127.0.0.1', port)
   const topics = [{ name: 'orders', numPartitions: 6, replicationFactor: 3 }]
@@ -230,7 +229,7 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
 })
 
 test('moldau dev refuses the directory of a running cluster; its brokers exit when moldau dev exits', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const first = await startDev(t, directory, '--brokers', '1')
   await first.outputs(/moldau is ready/)
   const file = `${directory}/moldau-cluster/node-1.properties`
@@ -251,7 +250,7 @@ test('moldau dev refuses the directory of a running cluster; its brokers exit wh
 })
 
 test("moldau dev ends with the broker's error if a broker cannot start", async t => {
-  const directory = t.testdir({ 'moldau-cluster': { 'data-1': { 'orders-0': {} } } })
+  const directory = temporaryDirectory({ 'moldau-cluster': { 'data-1': { 'orders-0': {} } } })
   const dev = await startDev(t, directory, '--brokers', '1')
   t.equal((await dev.ended).code, 1)
   t.match(dev.output, /^moldau: node 1: log directory .*data-1: it holds orders-0 but no meta\.properties/m)
@@ -264,7 +263,7 @@ test(
   'moldau dev --secure runs three brokers; the administrator can log in to the brokers and console',
   longOnly,
   async t => {
-    const cwd = t.testdir()
+    const cwd = temporaryDirectory()
     const dev = await startDev(t, cwd, '--secure')
     const [, address] = await dev.outputs(/console (http:\S+)[\s\S]*Ctrl-C/)
     const admin = `${cwd}/moldau-cluster/secrets/admin`
@@ -275,7 +274,7 @@ test(
       (await fetch(`${address}/api/topics`, { headers })).status
     // A broker opens its HTTP port after it has begun to serve Kafka clients.
     const isOpen = async (): Promise<boolean> => (await fetch(`${address}/livez`).catch(() => null)) !== null
-    await until(isOpen, 60_000, 'the console')
+    await until(isOpen, 'the console')
     t.strictSame(
       [await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })],
       [401, 200]

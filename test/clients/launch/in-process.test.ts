@@ -6,7 +6,6 @@ import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
-import { startBroker, startCluster } from '../../../clients/index.ts'
 import { Disk } from '../../../clients/launch/in-process/files.ts'
 import { clockOf, Incarnation } from '../../../clients/launch/in-process/life.ts'
 import { Links } from '../../../clients/launch/in-process/links.ts'
@@ -15,7 +14,11 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { TestClock } from '../../harness/clock.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { listen } from '../../harness/ports.ts'
+import { eventually } from '../../harness/waiting.ts'
 
 /** A server on node 2 and a client on node 1. Each of them can be killed and paused, and the link between them can be
  *  cut. */
@@ -132,16 +135,15 @@ test('a new network partition replaces the previous partition, but individually 
 test('startBroker names an invalid setting in its error, and leaves no files', async t => {
   const variable = process.platform === 'win32' ? 'TEMP' : 'TMPDIR'
   const before = process.env[variable]
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   process.env[variable] = directory
   t.teardown(() => {
     if (before === undefined) delete process.env[variable]
     else process.env[variable] = before
   })
-  const server = createServer().listen(0, '127.0.0.1')
+  const server = createServer()
   t.teardown(() => server.close())
-  await new Promise(resolve => server.once('listening', resolve))
-  const { port } = server.address() as { port: number }
+  const port = await listen(server)
   const unknown = {
     message: /^settings: unknown setting numpartitions; did you mean num\.partitions\?$/
   }
@@ -229,7 +231,7 @@ test('after a broker is killed, its timers and file operations have no effect', 
   t.strictSame(ran, ['a', 'b'], 'the callbacks run in order after the pause, without cancelled ones')
 
   const disk = new Disk(incarnation, new NodeFiles(), openLevelStore)
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   const fd = disk.files.open(`${directory}/log`, 'create')
   disk.files.writev(fd, [Buffer.from('kept')], 0)
   let isHeard = false
@@ -250,7 +252,10 @@ test('after a broker is killed, its timers and file operations have no effect', 
   t.equal(readFileSync(`${directory}/log`, 'utf8'), 'kept', 'file operations after the end of the run have no effect')
   // `released` may resolve a little before the operating system has closed the file.
   const { ino } = statSync(`${directory}/log`)
-  while (fileOf(fd) === ino) await new Promise(resolve => setImmediate(resolve))
+  await eventually(
+    () => fileOf(fd),
+    each => each !== ino
+  )
   t.not(fileOf(fd), ino, 'the file is closed')
 })
 

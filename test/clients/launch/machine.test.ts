@@ -7,8 +7,9 @@ import { layoutOf } from '../../../clients/launch/machine/layout.ts'
 import { mergedMetrics } from '../../../clients/launch/machine/merged-metrics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { BrokerProcess } from '../../harness/broker-process.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/frame/suite.ts'
+import { until } from '../../harness/waiting.ts'
 import { batchFor, readAll, send } from '../../process/load.ts'
 import { isWindows, needsLinux } from '../../systems.ts'
 
@@ -69,7 +70,7 @@ test(
   "an additional broker's directory is on the same file system as the first broker's",
   needsLinux('/dev/shm as a mount point'),
   async t => {
-    const first = `${t.testdir({ data: {} })}/data`
+    const first = `${temporaryDirectory({ data: {} })}/data`
     t.equal(directoryOf(first, 1001), `${first}-1001`)
     t.equal(directoryOf('/dev/shm', 1001), '/dev/shm/moldau-broker.1001')
     mkdirSync(`${first}/moldau-broker.1001`)
@@ -97,7 +98,7 @@ const pidsOf = ({ err }: BrokerProcess, node: number): number[] =>
   [...err.matchAll(new RegExp(`"node":${node},"pid":(\\d+)`, 'g'))].map(match => Number(match[1]))
 
 test('a single-broker machine can be restarted with two brokers, and each comes back after kill -9', async t => {
-  const directory = `${t.testdir()}/data`
+  const directory = `${temporaryDirectory()}/data`
   const single = spawnMachine(t, directory, { 'moldau.topics': 'old:1' })
   await single.ready()
   await send(await single.connect(), { topic: 'old', partition: 0, records: batchFor('kept', 0, 1) })
@@ -132,8 +133,8 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
   }
   for (const node of [1001, 1]) {
     process.kill(pidsOf(machine, node)[0]!, 'SIGKILL')
-    await until('a new process', 30_000, () => pidsOf(machine, node)[1])
-    await until('readiness', 30_000, async () => (await get('/readyz')) === '{"status":"ready"}' || undefined)
+    await until(() => pidsOf(machine, node)[1], 'a new process')
+    await until(async () => (await get('/readyz')) === '{"status":"ready"}' || undefined, 'readiness')
   }
   t.strictSame([...(await readAll(await machine.connect(), 'old', 0)).values()], ['kept:0'])
 

@@ -3,8 +3,9 @@
 import { once } from 'node:events'
 import { type Test, test } from 'tap'
 import { byMessages } from '../../../clients/launch/processes/process-control.ts'
-import { Program, setFlags } from '../../../scripts/program.ts'
-import { CLI, UNHOOKED } from '../../harness/processes.ts'
+import { type Program, setFlags } from '../../../scripts/program.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { CLI, TestProgram, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 
 const MODULE = new URL('../../../clients/launch/processes/process-control.js', import.meta.url).href
@@ -17,7 +18,7 @@ process.on('message', ({ control }) => writeSync(1, 'after ' + control + '\\n'))
 process.on('SIGTERM', () => setImmediate(() => process.exit(0)))`
 
 function started(t: Test, ...args: string[]): Program {
-  const child = new Program([...UNHOOKED, ...args], { stdio: ['pipe', 'pipe', 'pipe', 'ipc'] })
+  const child = new TestProgram([...UNHOOKED, ...args], { stdio: ['pipe', 'pipe', 'pipe', 'ipc'] })
   t.teardown(() => child.kill())
   return child
 }
@@ -46,7 +47,7 @@ test('a paused process continues and ends when its parent has ended', async t =>
 })
 
 test('a broker stops cleanly at the message, also if the message comes before its start', async t => {
-  const set = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${t.testdir()}`, 'moldau.http.listener=off']
+  const set = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${temporaryDirectory()}`, 'moldau.http.listener=off']
   const start = () => started(t, CLI, 'start', '--with-parent', ...setFlags(set))
   const early = start()
   byMessages.stop(early.child)

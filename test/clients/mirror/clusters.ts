@@ -4,7 +4,7 @@ import { mirrorCluster, surveyMirrors } from '../../../clients/admin/mirror/requ
 import { type MirrorStatus, statusOf } from '../../../clients/admin/mirror/status.ts'
 import { applyTrim } from '../../../clients/admin/partitions/trim.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { brokerWith, type Result, run } from '../commands/command-process.ts'
 
 export const QUICK = { 'moldau.mirror.refresh.interval.ms': 100, 'offsets.topic.num.partitions': 1 }

@@ -1,15 +1,14 @@
-// Mirrors between secured clusters, and sources that cannot be used.
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { startBroker } from '../../../clients/index.ts'
-import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { longOnly } from '../../form.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts, listen } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { withSlashes } from '../../systems.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
 import { commandFor, twoBrokers } from './clusters.ts'
@@ -18,7 +17,7 @@ const PASSWORD = 'secret-of-the-source'
 
 test('each cluster gets its own login, and nothing shows the password of the source', longOnly, async t => {
   const target = await startSecured(t, ['moldau.mirror.refresh.interval.ms=100'])
-  const directory = t.testdirName
+  const directory = temporaryDirectory()
   const settings = Object.fromEntries(target.settings.map(each => each.split(/=(.*)/s, 2)))
   const source = await startBroker({
     settings: { ...settings, 'moldau.first.users': `SCRAM-SHA-512=[name=admin,password=${PASSWORD}]` },
@@ -78,9 +77,9 @@ test(
   longOnly,
   async t => {
     const { target, create, moldau } = await twoBrokers(t)
-    const web = createServer().listen(0, '127.0.0.1')
+    const web = createServer()
     t.teardown(() => web.close())
-    await once(web, 'listening')
+    await listen(web)
     const from = (address: string) => moldau(`mirror create old --topics * --from ${address}`)
     const results = await Promise.all([
       from(`127.0.0.1:${(await freePorts(1))[0]}`),

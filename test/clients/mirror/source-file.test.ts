@@ -1,10 +1,11 @@
 // The client files that people have from hosted services and from their programs, and what the brokers get of them.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Test, test } from 'tap'
+import { test } from 'tap'
 import { parseJaasModules } from '../../../broker/security/sasl/jaas.ts'
 import { readSourceFile } from '../../../clients/commands/mirror/source-file.ts'
 import { testFile } from '../../broker/security/certificates/test-stores.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 
 const text = (name: string): string => testFile(name).toString()
@@ -17,8 +18,11 @@ const ownKey = (...chain: string[]) => ({
   'ssl.keystore.certificate.chain': chain.map(text).join('')
 })
 
-function readerIn(t: Test) {
-  const path = join(t.testdir(Object.fromEntries(STORES.map(name => [name, testFile(name)]))), 'client.properties')
+function readerIn() {
+  const path = join(
+    temporaryDirectory(Object.fromEntries(STORES.map(name => [name, testFile(name)]))),
+    'client.properties'
+  )
   return (content: string | Buffer) => {
     writeFileSync(path, content)
     return readSourceFile(path)
@@ -26,7 +30,7 @@ function readerIn(t: Test) {
 }
 
 test('only TLS and SASL are sent, in every encoding', async t => {
-  const read = readerIn(t)
+  const read = readerIn()
   const file = `# Required connection configs
 bootstrap.servers=pkc-1.example.test:9092
 security.protocol=SASL_SSL
@@ -45,7 +49,7 @@ schema.registry.ssl.truststore.location=/missing.jks
 })
 
 test('stores of Java and files of librdkafka become inline PEM, without their passwords', async t => {
-  const read = readerIn(t)
+  const read = readerIn()
   const chained = ownKey('ec.pem', 'middle.pem', 'root.pem')
   const inline = (name: string): string => text(name).replaceAll('\n', '\\n')
   for (const [lines, expected] of [
@@ -66,7 +70,7 @@ test('stores of Java and files of librdkafka become inline PEM, without their pa
 })
 
 test("librdkafka's logins are understood, and a backslash in its password stays", async t => {
-  const read = readerIn(t)
+  const read = readerIn()
   const start = 'metadata.broker.list=a:1\nsecurity.protocol=sasl_plaintext\n'
   shows(t, await read(`${start}sasl.mechanisms=SCRAM-SHA-256\nsasl.password=p\\u\\\nsasl.username=u`), {
     servers: 'a:1',
@@ -88,7 +92,7 @@ sasl.jaas.config=Module required ssl.truststore.location="root.pem";`)
 })
 
 test('a file that cannot be used gets a message with the cause, and without a secret', async t => {
-  const read = readerIn(t)
+  const read = readerIn()
   const [sasl, ssl] = ['security.protocol=SASL_SSL|sasl.mechanism=', 'security.protocol=SSL|']
   for (const [lines, message] of [
     [`${sasl}AWS_MSK_IAM`, /AWS IAM is not supported; use MSK's listener for SASL\/SCRAM/],

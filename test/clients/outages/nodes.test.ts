@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { RoleNodes } from '../../cluster/role-nodes.ts'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { needsUnix } from '../../systems.ts'
 import { run } from '../commands/command-process.ts'
@@ -89,7 +90,7 @@ test('a node is cut off from the others, but not from clients', longOnly, async 
 })
 
 test('separate controllers die while the broker runs', longOnly, async t => {
-  const nodes = await RoleNodes.in(t.testdir())
+  const nodes = await RoleNodes.in(temporaryDirectory())
   t.teardown(() => nodes.killAll())
   const voters = `controller.quorum.voters=${[1, 2, 3].map(id => `${id}@${nodes.address(id, 'controller')}`)}`
   for (const id of [1, 2, 3]) nodes.configure(id, 'controller', [], voters)

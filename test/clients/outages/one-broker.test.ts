@@ -25,7 +25,7 @@ test('a disk is full', longOnly, async t => {
 })
 
 test('a certificate has expired', longOnly, async t => {
-  const { authority, renew, settings } = await securedSettings(t)
+  const { authority, renew, settings } = await securedSettings()
   await renew(-1)
   const { bootstrap, address } = await startProcess(t, settings)
   const trust = settings.find(each => each.startsWith('ssl.truststore.location=')) as string

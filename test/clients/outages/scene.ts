@@ -10,8 +10,10 @@ import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { LinkProxy } from '../../../scripts/soak/link-proxy.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { keepLog } from '../../harness/logs.ts'
 import { CLI, UNHOOKED } from '../../harness/processes.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { run } from '../commands/command-process.ts'
 import { send } from '../console/secured-console.ts'
 
@@ -36,11 +38,16 @@ export async function threeNodes(t: Test, set: readonly string[] = []) {
   // tap runs the teardowns before it removes the directory only if the first of them is older than the directory.
   let end = async (): Promise<void> => {}
   t.teardown(() => end())
-  const nodes = await layOutAnywhere({ directory: t.testdir(), brokers: 3, withConsole: true, set })
+  const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers: 3, withConsole: true, set })
   const links = new LinkProxy(nodes)
   await links.start()
   const command = [...UNHOOKED, '--import', LINK_HOOK, CLI]
-  const cluster = new LocalCluster({ nodes, command, env: id => links.environmentOf(id) })
+  const cluster = new LocalCluster({
+    nodes,
+    command,
+    env: id => links.environmentOf(id),
+    onLine: (id, line) => keepLog(`node ${id}`, line)
+  })
   end = async () => {
     await cluster.kill()
     links.stop()

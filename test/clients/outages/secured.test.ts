@@ -7,13 +7,14 @@ import { issue } from '../../../clients/admin/secure/authority.ts'
 import { authority, HOSTS, PLAIN_MODULE } from '../../broker/security/login-fixture.ts'
 import { RoleNodes } from '../../cluster/role-nodes.ts'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { withSlashes } from '../../systems.ts'
 import { allBeginWith, type Viewpoint } from './scene.ts'
 
 const IDS = [1, 2, 3]
 
 test('a node returns with an expired certificate, and then the majority dies', longOnly, async t => {
-  const nodes = await RoleNodes.in(t.testdir({ 'ca.pem': authority.certificate }))
+  const nodes = await RoleNodes.in(temporaryDirectory({ 'ca.pem': authority.certificate }))
   t.teardown(() => nodes.killAll())
   const fileOf = (name: string): string => withSlashes(join(nodes.home, name))
   const trust = ['ssl.truststore.type=PEM', `ssl.truststore.location=${fileOf('ca.pem')}`]

@@ -1,12 +1,12 @@
 // What doctor, cluster, topic describe and the console say while the directory of the store is not mounted.
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import type { Topic } from '../../../clients/console/contract/contract.ts'
 import { longOnly } from '../../form.ts'
-import { eventually } from '../../harness/eventually.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { run } from '../commands/command-process.ts'
 import { startProcess } from '../console/console-process.ts'
 import { allBeginWith } from './scene.ts'
@@ -14,8 +14,7 @@ import { allBeginWith } from './scene.ts'
 const options = process.platform === 'win32' ? { skip: 'a link cannot be replaced in one step' } : longOnly
 
 test('the store is not mounted', options, async t => {
-  const home = mkdtempSync(join(tmpdir(), 'moldau-store-'))
-  t.teardown(() => rmSync(home, { recursive: true, maxRetries: 5 }))
+  const home = temporaryDirectory()
   const mount = (name: string): void => {
     mkdirSync(join(home, name), { recursive: true })
     symlinkSync(join(home, name), join(home, 'next'))

@@ -1,8 +1,6 @@
-// The queue example in the documentation prints exactly the output that the documentation shows.
-import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { text } from 'node:stream/consumers'
 import { test } from 'tap'
+import { TestProgram } from '../../harness/processes.ts'
 import { brokerWith, run } from '../commands/command-process.ts'
 import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
 
@@ -15,11 +13,9 @@ test('the documentation shows the actual output of its queue example', async t =
   const { program = '', input = '', output } = PARTS.exec(blocks[0] ?? '')?.groups ?? {}
   const { broker } = await brokerWith(t, { jobs: 1 }, { settings: QUEUE_SETTINGS })
   await run(broker, ['produce', 'jobs'], input.replaceAll('\\n', '\n'))
-  const worker = spawn(process.execPath, ['--input-type=module', '-e', program], {
-    env: { MOLDAU_BOOTSTRAP: broker.bootstrap },
-    stdio: ['ignore', 'pipe', 'inherit']
+  const worker = new TestProgram([process.execPath, '--input-type=module', '-e', program], {
+    env: { MOLDAU_BOOTSTRAP: broker.bootstrap }
   })
-  const printed = text(worker.stdout)
-  await broker.caughtUp('kitchen', { timeoutMs: LIMIT_MS }).finally(() => worker.kill())
-  t.equal(await printed, output)
+  await broker.caughtUp('kitchen', { timeoutMs: LIMIT_MS })
+  t.equal((await worker.stop()).out, output)
 })

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { test } from 'tap'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
-import { type Job, queue, startBroker, startCluster } from '../../../clients/index.ts'
+import { type Job, queue } from '../../../clients/index.ts'
 import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
 import { Session } from '../../../clients/queue/session.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
@@ -12,8 +12,9 @@ import { groupInfo } from '../../../clients/remote/groups.ts'
 import { END, listedOffsets } from '../../../clients/remote/topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { longOnly } from '../../form.ts'
+import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/frame/suite.ts'
+import { until } from '../../harness/waiting.ts'
 import { SCENARIOS, surviveFaults } from './scenarios.ts'
 import { LIMIT_MS, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
 
@@ -38,11 +39,11 @@ test('a job keeps its lock beyond the lock duration only if the lock is renewed'
     const renewed = (await jobs.next()).value as Job
     await broker.advance('20s')
     clock.advance(20_000)
-    await until('the renewal', LIMIT_MS, async () => {
+    await until(async () => {
       const query = { topic: 'orders', partition: 0, timestamp: END }
       const [listed] = await listedOffsets(stage.remote, [query], { shareGroupId: 'orders' })
       return listed?.sharePartitions[0]?.ranges.find(each => each.lockLeftMs > 10_000)
-    })
+    }, 'the renewal')
     await broker.advance('11s')
     await t.resolves(renewed.accept())
     const expired = (await jobs.next()).value as Job
@@ -67,10 +68,10 @@ test('a worker continues after share session errors and group membership errors'
     await (await next()).accept()
     await broker.caughtUp('orders')
     await broker.advance('60s')
-    await until('a second join', LIMIT_MS, async () => {
+    await until(async () => {
       const { members, history } = await groupInfo(stage.remote, 'orders')
       return history.some(each => each.state === 'Empty') ? members[0] : undefined
-    })
+    }, 'a second join')
     await stage.write(['b'])
     t.equal((await next()).text, 'b')
   })
@@ -95,9 +96,7 @@ test('a worker warns if its topic is deleted and created again', async t => {
     await (await stage.worker()()).accept()
     await stage.remote.any(deleteTopics, { topicNames: ['orders'], timeoutMs: LIMIT_MS }, { upTo: 5 })
     await stage.fill([])
-    await t.resolves(
-      until('a warning', LIMIT_MS, async () => stage.warnings.find(each => /recreated/.test(each.message)))
-    )
+    await t.resolves(until(async () => stage.warnings.find(each => /recreated/.test(each.message)), 'a warning'))
   })
 })
 

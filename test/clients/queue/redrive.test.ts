@@ -3,10 +3,11 @@
 import { type Test, test } from 'tap'
 import { configureGroup } from '../../../clients/admin/group-changes.ts'
 import { redrive, STEP_RECORDS } from '../../../clients/admin/redrive.ts'
-import { type RunningBroker, startBroker } from '../../../clients/index.ts'
+import type { RunningBroker } from '../../../clients/index.ts'
 import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { startBroker } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
 

@@ -1,11 +1,10 @@
 // What queue() must do on moldau and on Apache Kafka. queue.test.ts runs these scenarios on moldau, and the
 // interoperability suite on Apache Kafka.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import kafkajs from 'kafkajs'
 import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
-import { until } from '../../interop/frame/suite.ts'
+import { outputOf } from '../../harness/processes.ts'
+import { until } from '../../harness/waiting.ts'
 import { LIMIT_MS, numbers, type Stage, titleOf } from './stage.ts'
 
 /** Runs a `for await` loop over queue() with this body in a child process. Resolves when that process has exited by
@@ -20,7 +19,7 @@ async function runLoop({ name, bootstrap }: Stage, body: string): Promise<void> 
       if (error !== 'expected') throw error
     }`
   const options = { env: { MOLDAU_BOOTSTRAP: bootstrap }, timeout: LIMIT_MS }
-  await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options)
+  await outputOf([process.execPath, '--input-type=module', '-e', program], options)
 }
 
 export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
@@ -44,9 +43,9 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
   async "from: 'end' skips earlier records, but only for a new group"(stage) {
     await stage.fill(['old'])
     const first = stage.worker({ from: 'end' })()
-    await until('the start offset', LIMIT_MS, async () => {
+    await until(async () => {
       return (await shareOffsets(stage.remote, stage.name)).find(each => each.offset === 1)
-    })
+    }, 'the start offset')
     await stage.write(['new', 'newer'])
     assert.equal((await first).text, 'new')
     assert.equal((await stage.worker({ from: 'end' })()).text, 'newer')

@@ -4,9 +4,9 @@ import { Value } from 'typebox/value'
 import { Group } from '../../../clients/console/contract/groups.ts'
 import { queue } from '../../../clients/index.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/frame/suite.ts'
+import { until } from '../../harness/waiting.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
-import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
+import { QUEUE_SETTINGS } from './stage.ts'
 
 test('a worker needs Read on its topic and group; a redrive with a missing right sends no records', async t => {
   const { ask, addUser, addAcls, bootstrap, authority } = await startSecured(
@@ -40,7 +40,7 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
 
   const view = async (caller: typeof bob): Promise<Group> =>
     JSON.parse((await ask(caller, 'GET /api/groups/billing')).text)
-  await until('the dead letter', LIMIT_MS, async () => (await view(ADMIN)).queue?.deadLetters?.pending || undefined)
+  await until(async () => (await view(ADMIN)).queue?.deadLetters?.pending || undefined, 'the dead letter')
   t.ok(Value.Check(Group, await view(ADMIN)))
   shows(t, await view(bob), {
     type: 'share',

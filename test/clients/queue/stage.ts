@@ -8,9 +8,9 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import type { Codec } from '../../../protocol/records/batch.ts'
-import { until } from '../../interop/frame/suite.ts'
+import { until } from '../../harness/waiting.ts'
 
-export const LIMIT_MS = 60_000
+export { LIMIT_MS } from '../../harness/waiting.ts'
 /** Broker settings that speed up the creation of groups and their assignments. */
 export const QUEUE_SETTINGS = {
   'offsets.topic.num.partitions': '1',
@@ -68,9 +68,9 @@ export class Stage {
 
   async set(name: string, value: string): Promise<void> {
     await alterSettings(this.remote, ofGroup(this.name), [{ name, value }], [])
-    await until(name, LIMIT_MS, async () => {
+    await until(async () => {
       return (await settingsOf(this.remote, [ofGroup(this.name)], [name]))[0]?.find(each => each.value === value)
-    })
+    }, name)
   }
 
   options(more: Partial<QueueOptions> = {}): QueueOptions {
@@ -101,10 +101,10 @@ export class Stage {
 
   /** Resolves when the group has finished all but `left` records of each partition. */
   async finished(left = 0): Promise<void> {
-    await until(`a lag of ${left}`, LIMIT_MS, async () => {
+    await until(async () => {
       const offsets = await shareOffsets(this.remote, this.name)
       return (offsets.length > 0 && offsets.every(each => each.lag === left)) || undefined
-    })
+    }, `a lag of ${left}`)
   }
 }
 

@@ -1,6 +1,5 @@
 // Tests the client that the commands use, with a real broker. Everything that is written is read back unchanged.
 import { type Test, test } from 'tap'
-import { startBroker } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { readSpans } from '../../../clients/remote/reader.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
@@ -9,6 +8,7 @@ import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
+import { startBroker } from '../../harness/brokers.ts'
 
 async function remoteFor(t: Test, settings: Record<string, string | number> = {}): Promise<Remote> {
   const broker = await startBroker({ settings })

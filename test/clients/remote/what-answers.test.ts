@@ -4,9 +4,10 @@ import http from 'node:http'
 import net from 'node:net'
 import tls from 'node:tls'
 import { type Test, test } from 'tap'
-import { startBroker } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { type Listener, listenerProblem, whatAnswers } from '../../../clients/remote/what-answers.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { listen } from '../../harness/ports.ts'
 
 async function listening(t: Test, server: net.Server): Promise<number> {
   const open = new Set<net.Socket>()
@@ -14,7 +15,7 @@ async function listening(t: Test, server: net.Server): Promise<number> {
     open.add(socket)
     socket.on('error', () => {})
   })
-  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  await listen(server)
   t.teardown(() => {
     for (const socket of open) socket.destroy()
     server.close()

@@ -1,5 +1,3 @@
-// The client of a registry outside of the broker, against small HTTP servers.
-import { once } from 'node:events'
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -9,11 +7,13 @@ import { createAuthority, issue } from '../../../clients/admin/secure/authority.
 import { registryAt } from '../../../clients/schemas/by-url.ts'
 import { RegistryClient } from '../../../clients/schemas/client.ts'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { listen } from '../../harness/ports.ts'
 
 async function serve(t: Test, listener: RequestListener): Promise<{ host: string; seen: IncomingMessage[] }> {
   const seen: IncomingMessage[] = []
   const server = createServer(listener).on('request', request => seen.push(request))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   t.teardown(() => server.close().closeAllConnections())
   return { host: `127.0.0.1:${(server.address() as AddressInfo).port}`, seen }
 }
@@ -94,10 +94,10 @@ test('a registry with an authority of its own is trusted only with its trust sto
   const authority = await createAuthority('test authority')
   const { key, certificate } = await issue(authority, { subject: 'CN=registry', hosts: ['127.0.0.1'], days: 1 })
   const server = createTlsServer({ key, cert: certificate }, answering(200, '["a"]'))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   t.teardown(() => server.close().closeAllConnections())
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const path = join(t.testdir({ 'ca.pem': authority.certificate }), 'ca.pem')
+  const path = join(temporaryDirectory({ 'ca.pem': authority.certificate }), 'ca.pem')
   t.strictSame(await (await clientAt(url, { 'schema.registry.ssl.truststore.location': path })).subjects(), ['a'])
   t.match(await messageOf((await clientAt(url)).subjects()), /schema.registry.ssl.truststore.location must contain/)
   t.match(await messageOf((await clientAt(url.replace('https', 'http'))).subjects()), /check the port, and https/)

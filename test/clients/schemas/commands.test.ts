@@ -1,11 +1,11 @@
-// `moldau schema`, and `produce`, `consume` and `replay` with schemas, in processes of their own.
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { listen } from '../../harness/ports.ts'
 import { startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 import { run } from '../commands/command-process.ts'
@@ -14,7 +14,7 @@ import { avro, LARGE, ORDER, ORDER_FILES, record, startRegistry } from './sample
 
 test('produce encodes JSON, and consume decodes it into a pipe only with --decode', async t => {
   const { broker } = await startRegistry(t, { orders: 1 })
-  const file = join(t.testdir(ORDER_FILES), 'order.avsc')
+  const file = join(temporaryDirectory(ORDER_FILES), 'order.avsc')
   const produced = await run(broker, ['produce', 'orders', '--schema', file], `${ORDER}\r\n\n{"id":2,"customer":{}}\n`)
   shows(t, produced, { code: 1, err: /line 3: the value does not fit orders-value version 1: .*name.*; 1 record ack/ })
   t.strictSame(await run(broker, ['consume', 'orders', '--exit', '--decode']), { code: 0, out: `${ORDER}\n`, err: '' })
@@ -49,7 +49,7 @@ test(
 )
 
 test('check has an exit code for each outcome, and needs no broker for two files', longOnly, async t => {
-  const cwd = t.testdir({
+  const cwd = temporaryDirectory({
     'a.avsc': record('A', { x: 'int' }),
     'b.avsc': record('A', { x: 'int', y: 'int' }),
     'c.avsc': '{'
@@ -66,7 +66,7 @@ test('check has an exit code for each outcome, and needs no broker for two files
 
 test('schemas are registered, shown, compared, configured, copied and deleted', longOnly, async t => {
   const [{ broker, client }, other] = [await startRegistry(t), await startRegistry(t)]
-  const file = join(t.testdir({ 'a.avsc': record('A', { x: 'int' }) }), 'a.avsc')
+  const file = join(temporaryDirectory({ 'a.avsc': record('A', { x: 'int' }) }), 'a.avsc')
   const schema = async (...args: string[]): Promise<string> => {
     const { code, out, err } = await run(broker, ['schema', ...args])
     return code === 0 ? out : `${code} ${err}`
@@ -115,10 +115,10 @@ test('a login goes only to the registry with which it was saved', longOnly, asyn
     seen.push(`${url} ${atob(headers.authorization?.slice('Basic '.length) ?? '')}`)
     response.end('[]')
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   t.teardown(() => server.close().closeAllConnections())
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const directory = t.testdir({
+  const directory = temporaryDirectory({
     'prod.properties': `schema.registry.url=${url}/prod\r\nbasic.auth.user.info=prod:1\r\n`
   })
   const env = {

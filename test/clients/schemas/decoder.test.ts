@@ -14,6 +14,7 @@ import { MISS_MS, MISSES_MAX, PROBLEM_MS, SCHEMAS_MAX } from '../../../clients/s
 import { registerAll } from '../../../clients/schemas/registration.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { avro, LARGE, ORDER, ORDER_FILES, startRegistry } from './samples.ts'
 
@@ -27,7 +28,7 @@ async function decodingsOf(decoder: RecordDecoder, record: LogRecord, topic = 'o
 
 test('each type is encoded and decoded with its references, in any context, by id and by guid', async t => {
   const { client } = await startRegistry(t)
-  const directory = t.testdir(ORDER_FILES)
+  const directory = temporaryDirectory(ORDER_FILES)
   const decoder = new RecordDecoder(client)
   for (const [topic, context, path, message] of [
     ['a', '', 'order.avsc'],

@@ -8,6 +8,7 @@ import { declaredNames, typeOf } from '../../../clients/schemas/declarations.ts'
 import { type FileOptions, inImportOrder, readSchemaFile, schemaOfText } from '../../../clients/schemas/files.ts'
 import { registerAll } from '../../../clients/schemas/registration.ts'
 import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { ORDER_FILES, record, startRegistry } from './samples.ts'
 
@@ -33,7 +34,7 @@ test('the type comes from the name of the file, or else from the text', async t 
 })
 
 test('imports are found around the file, and get their subjects', async t => {
-  const directory = t.testdir({
+  const directory = temporaryDirectory({
     ...ORDER_FILES,
     'broken.avsc': '{',
     far: { 'invoice.avsc': record('Invoice', { order: 'shop.Order' }) },
@@ -62,7 +63,7 @@ test(
   longOnly,
   async t => {
     const { client } = await startRegistry(t)
-    const directory = t.testdir(ORDER_FILES)
+    const directory = temporaryDirectory(ORDER_FILES)
     const order = () => readSchemaFile(join(directory, 'order.avsc'), 'orders-value')
     const saveCustomer = (text: string | Buffer): void => writeFileSync(join(directory, 'buyer.avsc'), text)
     const register = async () =>

@@ -2,14 +2,15 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
-import { startBroker, startCluster } from '../../../clients/index.ts'
 import { encoderFor } from '../../../clients/schemas/encoder.ts'
 import { longOnly } from '../../form.ts'
+import { startBroker, startCluster } from '../../harness/brokers.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { LARGE, ORDER, ORDER_FILES, record, startRegistry } from './samples.ts'
 
 test('schemas are files, texts or objects, and records have decoded values beside their bytes', longOnly, async t => {
-  const directory = t.testdir(ORDER_FILES)
+  const directory = temporaryDirectory(ORDER_FILES)
   const schemas = {
     'orders-value': join(directory, 'order.avsc'),
     url: pathToFileURL(join(directory, 'order.json')),

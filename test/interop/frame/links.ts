@@ -1,8 +1,5 @@
-// Proxies on loopback in front of listeners, which can delay responses or cut one node off. A cut holds the bytes back
-// and closes nothing, as a network does that drops packets. Clients still reach every node, and a node that is cut off
-// reaches itself. The proxy of scripts/soak does not do here, because it needs a module in each node's process.
-import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { listen } from '../../harness/ports.ts'
 
 /** The position of the client id in a request: after the size, the API key, the version and the correlation id. */
 const CLIENT_ID_AT = 12
@@ -30,7 +27,7 @@ export class Links {
       near.once('data', first => this.#join(near.pause(), first, nodeId, port))
     })
     this.#servers.push(server)
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await listen(server)
     return (server.address() as AddressInfo).port
   }
 

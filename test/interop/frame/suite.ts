@@ -1,6 +1,7 @@
 // The interface of a suite, and the report of its checks. Each check has a time limit of its own. If a tool is missing,
 // the check counts as skipped. After a failed check, the next one still runs.
 import type { Tools } from '../../../scripts/kafka/tools.ts'
+import { eventually } from '../../harness/waiting.ts'
 
 /** One process of the broker or cluster that is tested. */
 export interface Node {
@@ -110,11 +111,5 @@ export async function until<T>(
   limitMs: number,
   ask: () => Promise<T | undefined> | T | undefined
 ): Promise<T> {
-  const end = performance.now() + limitMs
-  for (;;) {
-    const answer = await ask()
-    if (answer !== undefined) return answer
-    if (performance.now() > end) throw new Error(`${what}: not seen within ${limitMs} ms`)
-    await new Promise(resolve => setTimeout(resolve, 100))
-  }
+  return (await eventually(ask, answer => answer !== undefined, { what, limitMs, pauseMs: 100 })) as T
 }

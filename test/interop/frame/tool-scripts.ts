@@ -1,12 +1,10 @@
-// Scripts with the names of Kafka's own, for tests that call them. Each hands its arguments to the shared JVM of
-// `Tools`. A JVM for each call takes more than ten seconds on a busy machine, which counts towards the caller's timeout.
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import type { ToolName, Tools } from '../../../scripts/kafka/tools.ts'
+import { listen } from '../../harness/ports.ts'
 
 const CALLER = join(import.meta.dirname, 'tool-call.js')
 
@@ -18,7 +16,7 @@ export async function serveToolScripts(tools: Tools, folder: string, names: read
     const [name, ...args] = (await json(request)) as [ToolName, ...string[]]
     response.end(JSON.stringify(await tools.call(name, args)))
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await listen(server)
   const { port } = server.address() as AddressInfo
   mkdirSync(folder, { recursive: true })
   for (const name of names) {

@@ -5,6 +5,7 @@ import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault, FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
 import { FEATURES } from '../../../clients/simulate/world/layout.ts'
 import { longOnly } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { plant, search, verdictOf } from './plants.ts'
@@ -61,7 +62,7 @@ const FIRST_SEEDS = { 'two majorities': 1, 'still votes': 1, 'survives its trunc
 for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
   const planted = CHANGE_PLANTS.find(({ name }) => name.includes(words)) as Plant
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree)
     const faults = faultsOf(Array.from({ length: 15 }, () => planted.kinds ?? []).flat(), 1000)
     const { holds, line } = verdictOf(

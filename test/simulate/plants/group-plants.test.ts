@@ -2,6 +2,7 @@
 // of one broker find them.
 import { test } from 'tap'
 import { variant } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
@@ -11,7 +12,7 @@ const SEARCH: SearchOptions = { firstSeed: 1, seeds: 20, ms: 15_000, brokers: 1,
 for (const [index, words] of QUICK.entries()) {
   const planted = ALL_PLANTS.find(({ name }) => name.includes(words)) as Plant
   test(`the simulator finds a planted bug: ${planted.name}`, variant(index, QUICK.length), async t => {
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree)
     const caught = await search(planted, tree, SEARCH)
     const { holds, line } = verdictOf(planted, caught)

@@ -5,6 +5,7 @@ import { optionsFrom } from '../../../clients/simulate/command.ts'
 import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
 import { plant, search, verdictOf } from './plants.ts'
 
@@ -37,7 +38,7 @@ const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 3, '
 for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
   const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes(words))!
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree)
     const { holds, line } = verdictOf(planted, await search(planted, tree, { firstSeed, seeds: 60, ms: 12_000 }))
     t.ok(holds, line)

@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault, FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
 import { MIRROR_PLANTS } from './planted-mirror.ts'
 import { plant, search, verdictOf } from './plants.ts'
@@ -51,7 +52,7 @@ test('a run with a mirror is determined by its seed', async t => {
 for (const words of ['are passed over', 'commits the open transactions']) {
   const planted = MIRROR_PLANTS.find(({ name }) => name.includes(words)) as Plant
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree)
     const faults = [fault(3000, 'cut', 0, 12_000)]
     const { holds, line } = verdictOf(

@@ -4,6 +4,7 @@
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import { variant } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, controlsOf, placeOf, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
@@ -27,7 +28,7 @@ for (const [index, name] of QUICK.entries()) {
   test(`the simulator finds a planted bug: ${name}`, variant(index, QUICK.length), async t => {
     const planted = PLANTS.find(each => each.name === name)
     if (planted === undefined) throw new Error(`no plant has the name ${name}`)
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree, BUILD)
     const { seeds, invariant } = await search(planted, tree, SEARCH)
     t.not(seeds, null, 'a checker finds the bug')
@@ -82,6 +83,6 @@ test('planting a bug fails if the code to be replaced is missing', t => {
     expected: [],
     changes: [{ file: 'replication/leader.js', find: 'no such line', replace: '' }]
   }
-  t.throws(() => plant(gone, t.testdir(), BUILD), /found 0 times in replication\/leader\.js/)
+  t.throws(() => plant(gone, directoryInProject(), BUILD), /found 0 times in replication\/leader\.js/)
   t.end()
 })

@@ -1,5 +1,6 @@
 // Tests that the simulator finds a bug of planted-schemas.ts. A race needs no fault, so a short run finds it.
 import { test } from 'tap'
+import { directoryInProject } from '../../harness/directories.ts'
 import { SCHEMA_PLANTS } from './planted-schemas.ts'
 import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
@@ -7,7 +8,7 @@ const SEARCH: SearchOptions = { firstSeed: 1, seeds: 20, ms: 15_000, brokers: 3,
 const planted = SCHEMA_PLANTS[0]!
 
 test(`the simulator finds a planted bug: ${planted.name}`, async t => {
-  const tree = t.testdir()
+  const tree = directoryInProject()
   plant(planted, tree)
   const caught = await search(planted, tree, SEARCH)
   const { holds, line } = verdictOf(planted, caught)

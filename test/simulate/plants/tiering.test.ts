@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { simulate } from '../../../clients/simulate/run.ts'
 import { type Fault, type FaultKind, kindsWith } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
 import { TIERING_PLANTS } from './planted-tiering.ts'
 import { plant, search, verdictOf } from './plants.ts'
@@ -35,7 +36,7 @@ test('a run with an object store is determined by its seed', async t => {
 for (const words of ['wait for the upload', 'first local segment', 'its own history']) {
   const planted = TIERING_PLANTS.find(({ name }) => name.includes(words)) as Plant
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree)
     const faults = faultsOf(Array.from({ length: 4 }, () => planted.kinds?.slice(0, 1) ?? []).flat(), 12_000)
     const { holds, line } = verdictOf(

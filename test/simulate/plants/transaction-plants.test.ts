@@ -3,6 +3,7 @@
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly, variant } from '../../form.ts'
+import { directoryInProject } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
@@ -17,7 +18,7 @@ const SEARCH: SearchOptions = { firstSeed: 1, seeds: 10, ms: 12_000, faults: FAU
 for (const [index, words] of QUICK.entries()) {
   const planted = TRANSACTION_PLANTS.find(({ name }) => name.includes(words)) as Plant
   test(`the simulator finds a planted bug: ${planted.name}`, variant(index, QUICK.length), async t => {
-    const tree = t.testdir()
+    const tree = directoryInProject()
     plant(planted, tree)
     const { holds, line } = verdictOf(planted, await search(planted, tree, SEARCH))
     t.ok(holds, line)

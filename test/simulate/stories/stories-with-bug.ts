@@ -3,11 +3,12 @@ import { cpSync } from 'node:fs'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
+import { directoryInProject } from '../../harness/directories.ts'
 import type { Plant } from '../plants/planted.ts'
 import { BUILD, plant } from '../plants/plants.ts'
 
 export async function storiesWithBug<Scenes>(t: Test, name: string, changes: Plant['changes']): Promise<Scenes> {
-  const tree = t.testdir()
+  const tree = directoryInProject()
   const fileOf = (each: string): string => `test/simulate/stories/${each}.js`
   plant({ name: t.name, expected: [], changes }, tree)
   // Every file of scenes imports stories.js.

@@ -15,14 +15,16 @@ import {
 import { join } from 'node:path'
 import { test } from 'tap'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { batchOf, config } from '../log/fixture.ts'
-import { append, Life, orders, settle, topicId, until } from './fixture.ts'
+import { append, Life, orders, settle, topicId } from './fixture.ts'
 
 const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
 test('after a clean shutdown, logs open with their offsets and high watermarks without reading a batch', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   t.equal(catalog.isNew, true)
   t.equal(catalog.cleanShutdown, null)
@@ -55,7 +57,7 @@ test('after a clean shutdown, logs open with their offsets and high watermarks w
 })
 
 test('after a kill, all synced records exist, and no checkpointed offset is beyond the log end', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   await append(log, 3)
@@ -87,7 +89,7 @@ test('after a kill, all synced records exist, and no checkpointed offset is beyo
 })
 
 test('a shutdown counts as clean only if every log of the directory was opened', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   for (const partition of [0, 1]) await append(await catalog.getOrCreate(orders(partition), topicId(1), config), 4)
   await life.kill(catalog)
@@ -101,7 +103,7 @@ test('a shutdown counts as clean only if every log of the directory was opened',
 })
 
 test('a log that ends before its checkpointed synced offset is refused, and no file is changed', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   for (const partition of [0, 1]) {
     const log = await catalog.getOrCreate(orders(partition), topicId(1), config)
@@ -139,7 +141,7 @@ test('a log that ends before its checkpointed synced offset is refused, and no f
 })
 
 test('a deleted topic disappears at once, its files are removed later, and a recreated topic is empty', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   await append(log, 100)
@@ -178,7 +180,7 @@ test('a deleted topic disappears at once, its files are removed later, and a rec
 })
 
 test('a log is renamed and kept if its topic is unknown, or was replaced by a topic of the same name', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   for (const partition of [0, 1]) await append(await catalog.getOrCreate(orders(partition), topicId(1), config))
   await catalog.close({ brokerEpoch: 1 })
@@ -194,7 +196,7 @@ test('a log is renamed and kept if its topic is unknown, or was replaced by a to
 })
 
 test('a failed write takes the log directory offline once, and the next shutdown counts as unclean', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   const other = await catalog.getOrCreate(orders(1), topicId(1), config)
@@ -215,8 +217,8 @@ test('a failed write takes the log directory offline once, and the next shutdown
 })
 
 test('after a failed sync, the next start rewrites the unsynced data of the log to a new file', async t => {
-  const elsewhere = join(t.testdirName, 'elsewhere')
-  const life = new Life(t, { markPlaces: [elsewhere], journalBytes: 0 })
+  const elsewhere = join(temporaryDirectory(), 'elsewhere')
+  const life = new Life({ markPlaces: [elsewhere], journalBytes: 0 })
   mkdirSync(elsewhere)
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -258,7 +260,7 @@ test('after a failed sync, the next start rewrites the unsynced data of the log 
 })
 
 test('if a sync fails during shutdown, the log is marked as suspect before the process ends', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   await append(log)
@@ -271,7 +273,7 @@ test('if a sync fails during shutdown, the log is marked as suspect before the p
 
 test('if a sync fails while a log is opened, the log is marked as suspect before it is reported offline', async t => {
   const metadata = { topic: '__cluster_metadata', partition: 0 }
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   await append(await catalog.getOrCreate(metadata, topicId(1), config))
   await life.kill(catalog)
@@ -286,7 +288,7 @@ test('if a sync fails while a log is opened, the log is marked as suspect before
 })
 
 test('if opening a log fails because of a bug, the log is not replaced by an empty one', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   const { directory } = log.state
@@ -311,7 +313,7 @@ test('if opening a log fails because of a bug, the log is not replaced by an emp
 })
 
 test('if checkpoint files are damaged or missing, recovery takes longer, but no record is lost', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   await append(await catalog.getOrCreate(orders(0), topicId(1), config), 7)
   await catalog.close({ brokerEpoch: 1 })
@@ -332,7 +334,7 @@ test('if checkpoint files are damaged or missing, recovery takes longer, but no 
 })
 
 test('a missing partition.metadata file is created (older Kafka versions did not write this file)', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   await append(await catalog.getOrCreate(orders(0), topicId(1), config), 7)
   await catalog.close({ brokerEpoch: 1 })
@@ -344,7 +346,7 @@ test('a missing partition.metadata file is created (older Kafka versions did not
 })
 
 test('after a kill, the next start removes bytes beyond the end of a log', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   await append(await catalog.getOrCreate(orders(0), topicId(1), config), 7)
   await life.kill(catalog)
@@ -358,7 +360,7 @@ test('after a kill, the next start removes bytes beyond the end of a log', async
 
 test('the catalog also manages the metadata log, and never treats it as a stray log', async t => {
   const metadata = { topic: '__cluster_metadata', partition: 0 }
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(metadata, topicId(1), config)
   await append(log, 3)
@@ -376,7 +378,7 @@ test('the catalog also manages the metadata log, and never treats it as a stray 
 })
 
 test('a failed start releases the lock of the log directory', async t => {
-  const life = new Life(t)
+  const life = new Life()
   await (await life.begin()).close({ brokerEpoch: 1 })
   life.files.fault = (operation, path) =>
     operation === 'readFile' && path.endsWith('.kafka_cleanshutdown') ? 'EIO' : null
@@ -388,7 +390,7 @@ test('a failed start releases the lock of the log directory', async t => {
 })
 
 test('a start reads the topic id of a log once, and forgets it with the log', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const first = await life.begin()
   for (const index of [0, 1]) await append(await first.getOrCreate(orders(index), topicId(1), config))
   await first.close({ brokerEpoch: 1 })

@@ -16,6 +16,7 @@ import {
 } from '../../../storage/catalog/directory/checkpoints.ts'
 import { fateName, parseDirectoryName, partitionName } from '../../../storage/catalog/directory/partition-names.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 
 interface Golden {
@@ -77,7 +78,7 @@ test('an incomplete offset checkpoint counts as empty, and a damaged one is refu
 
 test('offset checkpoints that were written to a disk can be read back', async t => {
   const files = new NodeFiles()
-  const file = `${t.testdir()}/recovery-point-offset-checkpoint`
+  const file = `${temporaryDirectory()}/recovery-point-offset-checkpoint`
   t.strictSame(await readOffsets(files, file), [], 'no file, no offsets')
   const entries = [
     { topic: 'orders', partition: 0, offset: 7 },

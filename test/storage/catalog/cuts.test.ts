@@ -4,13 +4,14 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { config } from '../log/fixture.ts'
-import { append, Life, orders, settle, topicId, until } from './fixture.ts'
+import { append, Life, orders, settle, topicId } from './fixture.ts'
 
 const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
 test('the checkpointed log end is correct after a log is truncated and grows back to its old end', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   for (let offset = 0; offset < 6; offset++) await append(log)
@@ -24,7 +25,7 @@ test('the checkpointed log end is correct after a log is truncated and grows bac
 })
 
 test('the offsets in the checkpoint files are lowered before a log is truncated', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   for (let count = 0; count < 6; count++) await append(log)
@@ -53,7 +54,7 @@ test('the offsets in the checkpoint files are lowered before a log is truncated'
 })
 
 test('a truncation also lowers the log start offset and the high watermark in the checkpoint files', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   for (let count = 0; count < 6; count++) await append(log)
@@ -82,7 +83,7 @@ test('a truncation also lowers the log start offset and the high watermark in th
 })
 
 test('a shutdown waits for the end of a truncation', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
   for (let count = 0; count < 6; count++) await append(log)
@@ -97,7 +98,7 @@ test('a shutdown waits for the end of a truncation', async t => {
 })
 
 test('a log that is removed during its first checkpoint leaves no stale offsets for a recreated log', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const held: (() => void)[] = []
   let isHolding = true
   const files = new Proxy(life.files, {

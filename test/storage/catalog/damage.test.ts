@@ -27,7 +27,7 @@ async function fiveSegments(life: Life): Promise<string> {
 const nameOf = (offset: number) => `${String(offset).padStart(20, '0')}.log`
 
 test('an emptied segment is reported as corruption, not accepted as a gap', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const directory = await fiveSegments(life)
   truncateSync(join(directory, nameOf(2)), 0)
   const catalog = await life.begin()
@@ -40,7 +40,7 @@ test('an emptied segment is reported as corruption, not accepted as a gap', asyn
 })
 
 test('a batch whose offsets lie outside its segment causes an error, but later records can still be read', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const directory = await fiveSegments(life)
   const bytes = readFileSync(join(directory, nameOf(2)))
   bytes.writeUInt8(1, 3)
@@ -55,7 +55,7 @@ test('a batch whose offsets lie outside its segment causes an error, but later r
 test('a log with a damaged topic id is not replaced by an empty log', async t => {
   const metadata = { topic: '__cluster_metadata', partition: 0 }
   for (const hasSyncedEnds of [true, false]) {
-    const life = new Life(t)
+    const life = new Life()
     let catalog = await life.begin()
     const directories: string[] = []
     for (const each of [orders(0), metadata]) {
@@ -81,7 +81,7 @@ test('a log with a damaged topic id is not replaced by an empty log', async t =>
 
 test('if the last segment was modified after a clean shutdown, the log goes through crash recovery', async t => {
   for (const garbage of [Buffer.alloc(4096), Buffer.from('garbage'.repeat(20))]) {
-    const life = new Life(t)
+    const life = new Life()
     const directory = await fiveSegments(life)
     appendFileSync(join(directory, nameOf(4)), garbage)
     let catalog = await life.begin()
@@ -95,7 +95,7 @@ test('if the last segment was modified after a clean shutdown, the log goes thro
     shows(t, await log.read(5, all), { endOffset: 6 })
     await catalog.close({ brokerEpoch: 1 })
   }
-  const life = new Life(t)
+  const life = new Life()
   const directory = await fiveSegments(life)
   // Deletes the last segment. The segment before it has the same size, so the size of the last segment does not show
   // the loss.
@@ -106,7 +106,7 @@ test('if the last segment was modified after a clean shutdown, the log goes thro
 })
 
 test('all records can still be read after a bit in an offset index has flipped', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const dense = { ...config, indexIntervalBytes: 1 }
   let catalog = await life.begin()
   const first = await catalog.getOrCreate(orders(0), topicId(1), dense)
@@ -135,7 +135,7 @@ test('all records can still be read after a bit in an offset index has flipped',
 })
 
 test('a flipped bit in a time index does not let retention delete new records', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const kept = { ...config, retentionMs: 3_600_000 }
   const nowMs = 1_700_000_000_000
   let catalog = await life.begin()

@@ -1,6 +1,3 @@
-// Shared by the tests of the catalog: a catalog on real files with a clock that the test controls, and a file system
-// that fails on request.
-import type { Test } from 'tap'
 import type { Offset } from '../../../protocol/types.ts'
 import { Catalog, type CatalogOptions, type CatalogSettings } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
@@ -10,6 +7,7 @@ import { withUnixRules } from '../../../storage/files/files-windows.ts'
 import { discard } from '../../../storage/log/close.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { batchOf } from '../log/fixture.ts'
 
 type Operation = keyof Files
@@ -90,8 +88,8 @@ export class Life {
   readonly #other: Partial<CatalogOptions>
   #uuids = 0
 
-  constructor(t: Test, other: Partial<CatalogOptions> = {}) {
-    this.directory = `${t.testdir()}/data`
+  constructor(other: Partial<CatalogOptions> = {}) {
+    this.directory = `${temporaryDirectory()}/data`
     this.#other = other
   }
 
@@ -146,15 +144,6 @@ export async function append(log: Log, count = 1, valueBytes = 20): Promise<Offs
   if (result.kind !== 'appended') throw new Error(JSON.stringify(result))
   await log.flush()
   return log.logEndOffset
-}
-
-/** Lets the event loop run until `done` returns true. */
-export async function until(done: () => boolean): Promise<void> {
-  const limit = Date.now() + 20_000
-  while (!done()) {
-    if (Date.now() > limit) throw new Error(`timed out waiting for ${done}`)
-    await new Promise<void>(resolve => setImmediate(resolve))
-  }
 }
 
 /** Lets the event loop run until the disk has been idle for a while. */

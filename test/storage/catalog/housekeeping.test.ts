@@ -4,14 +4,15 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { Machine } from '../journal/fixture.ts'
 import { batchOf, config } from '../log/fixture.ts'
-import { append, Life, orders, settings, settle, topicId, until } from './fixture.ts'
+import { append, Life, orders, settings, settle, topicId } from './fixture.ts'
 
 const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
 test('an idle partition needs no timer, and an idle broker writes nothing to the disk', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const catalog = await life.begin()
   await catalog.getOrCreate(orders(0), topicId(1), config)
   const timers = life.clock.timerCount
@@ -59,7 +60,7 @@ test('a periodic checkpoint takes all logs with many new bytes, and the others i
 })
 
 test('soon after a segment roll, the checkpoint file contains the new recovery point', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), { ...config, segmentBytes: 200 })
   for (let count = 0; count < 4; count++) await append(log)
@@ -71,7 +72,7 @@ test('soon after a segment roll, the checkpoint file contains the new recovery p
 })
 
 test('one task runs retention for all logs, and another task expires the producers of all logs', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let producerIdExpirationMs = 86_400_000
   const dynamic = {
     ...settings,
@@ -105,7 +106,7 @@ test('one task runs retention for all logs, and another task expires the produce
 })
 
 test('one task compacts all logs, and the checkpoint file records how far each log is compacted', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const compacted = { ...config, deletes: false, compacts: true, segmentBytes: 300 }
   const log = await catalog.getOrCreate(orders(0), topicId(1), compacted)
@@ -134,7 +135,7 @@ test('one task compacts all logs, and the checkpoint file records how far each l
 })
 
 test('client appends are refused while the free space is below the disk reserve', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let free = 5_000
   const catalog = await life.begin({ settings: { ...settings, diskReserveBytes: 1_000 } })
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -161,7 +162,7 @@ test('client appends are refused while the free space is below the disk reserve'
 })
 
 test('heavy writes between two free-space checks are refused before they use up the disk reserve', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let free = 100_000_000
   let asked = 0
   life.files.diskUsage = async () => {

@@ -1,7 +1,6 @@
 // A directory is formatted once, belongs to one node of one cluster, and is used by one process at a time. Uses real
 // files, locks and processes.
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync, spawnSync } from 'node:child_process'
 import {
   chmodSync,
   existsSync,
@@ -25,6 +24,8 @@ import {
 } from '../../../storage/catalog/directory/log-directory.ts'
 import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { NodeFiles, shortPathTo } from '../../../storage/files/files-node.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { TestProgram } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 import { isWindows, needsUnix } from '../../systems.ts'
 
@@ -52,7 +53,7 @@ async function openAndClose(o: LogDirectoryOptions) {
 }
 
 test('an empty or missing log directory is formatted once', async t => {
-  const directory = join(t.testdir(), 'made', 'by', 'us')
+  const directory = join(temporaryDirectory(), 'made', 'by', 'us')
   const first = await openAndClose(options(directory))
   t.equal(first.isNew, true)
   t.equal(readFileSync(join(directory, BOOTSTRAP_SNAPSHOT), 'utf8'), 'first records')
@@ -66,12 +67,12 @@ test('an empty or missing log directory is formatted once', async t => {
   t.equal(second.isNew, false)
   t.strictSame(second.meta, first.meta)
   t.equal(second.directoryId, first.directoryId)
-  const told = await openAndClose(options(join(t.testdirName, 'told'), { clusterId: 'my-cluster' }))
+  const told = await openAndClose(options(join(temporaryDirectory(), 'told'), { clusterId: 'my-cluster' }))
   t.equal(told.meta?.clusterId, 'my-cluster')
 })
 
 test('a log directory from Kafka before 3.7 gets a directory id, and keeps its other properties', async t => {
-  const directory = t.testdir({
+  const directory = temporaryDirectory({
     'meta.properties': '#\n#x\nnode.id=1\nversion=1\ncluster.id=c\nplug.in=y\n',
     'orders-0': {}
   })
@@ -83,7 +84,11 @@ test('a log directory from Kafka before 3.7 gets a directory id, and keeps its o
 
 test('the log directory of another node or cluster is refused with a one-line error, and left unchanged', async t => {
   const owned = '#\n#x\nnode.id=7\nversion=1\ncluster.id=theirs\ndirectory.id=ISIjJCUmJygxMjM0NTY3OA\n'
-  const directory = t.testdir({ other: { 'meta.properties': owned }, ownerless: { 'orders-0': {} }, file: 'x' })
+  const directory = temporaryDirectory({
+    other: { 'meta.properties': owned },
+    ownerless: { 'orders-0': {} },
+    file: 'x'
+  })
   const cases: [string, Partial<LogDirectoryOptions>, string, RegExp][] = [
     ['other', { nodeId: 1 }, 'ERR_WRONG_DIRECTORY', /belongs to node 7, this is node 1 \(node\.id\)$/],
     [
@@ -112,7 +117,7 @@ test('the log directory of another node or cluster is refused with a one-line er
 })
 
 test('formatting is completed for a log directory that was only partly formatted', async t => {
-  const directory = t.testdir({
+  const directory = temporaryDirectory({
     'lost+found': {},
     '__cluster_metadata-0': { 'moldau-state': {}, [basename(BOOTSTRAP_SNAPSHOT)]: 'to' }
   })
@@ -121,7 +126,7 @@ test('formatting is completed for a log directory that was only partly formatted
 })
 
 test("only one process can lock a log directory; it uses Kafka's lock file, and kill -9 frees the lock", async t => {
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   const opened = await openLogDirectory(options(directory))
   const second = await openLogDirectory(options(directory)).catch(error => error)
   shows(t, second, { code: 'ERR_LOCKED', message: /\.lock is held by another process/ })
@@ -133,18 +138,15 @@ test("only one process can lock a log directory; it uses Kafka's lock file, and 
   await opened.store.close()
   t.equal(fcntlLock(directory, true), true)
 
-  const child = spawn(process.execPath, ['--input-type=module', '-e', holder(directory)], {
-    stdio: ['ignore', 'pipe', 'inherit']
-  })
-  await once(child.stdout, 'data')
+  const holding = new TestProgram([process.execPath, '--input-type=module', '-e', holder(directory)])
+  await holding.prints(/./)
   shows(
     t,
     await openLogDirectory(options(directory)).catch(error => error),
     { code: 'ERR_LOCKED' },
     'another process holds the lock'
   )
-  child.kill('SIGKILL')
-  await once(child, 'exit')
+  await holding.kill()
   shows(t, await openAndClose(options(directory)), { isNew: false }, 'kill -9 releases it')
 
   rmSync(join(directory, STATE_DIRECTORY), { recursive: true })
@@ -157,7 +159,7 @@ test(
   'a log directory that the broker may not access is refused with a one-line error',
   needsUnix('file modes'),
   async t => {
-    const directory = t.testdir({ closed: {} })
+    const directory = temporaryDirectory({ closed: {} })
     chmodSync(join(directory, 'closed'), 0o555)
     // Root has all permissions, so the attempt runs as an unprivileged user.
     const asRoot = process.getuid?.() === 0
@@ -177,7 +179,7 @@ test(
 )
 
 test('a directory that this process has open is refused under another name too', async t => {
-  const folder = t.testdir({ data: {} })
+  const folder = temporaryDirectory({ data: {} })
   symlinkSync(join(folder, 'data'), join(folder, 'alias'), 'junction')
   const first = await openLogDirectory(options(join(folder, 'data')))
   await t.rejects(openLogDirectory(options(join(folder, 'alias'))), { code: 'ERR_LOCKED' })
@@ -186,7 +188,7 @@ test('a directory that this process has open is refused under another name too',
 })
 
 test('a directory with a long path is reached through a link, whose removal keeps the directory', async t => {
-  const directory = t.testdir({ file: 'kept' })
+  const directory = temporaryDirectory({ file: 'kept' })
   t.equal(shortPathTo(directory, directory.length).path, directory)
   const short = shortPathTo(directory, directory.length - 1)
   t.not(short.path, directory)
@@ -196,7 +198,7 @@ test('a directory with a long path is reached through a link, whose removal keep
 })
 
 test('the clean-shutdown file is removed when the use of the directory begins', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   t.equal(await readCleanShutdown(files, directory), null)
   await markCleanShutdown(files, directory, 42)
   t.strictSame(await readCleanShutdown(files, directory), { brokerEpoch: 42 })
@@ -241,14 +243,14 @@ function world(directory: string): boolean {
 }
 
 test('a log directory path that points to a regular file is refused with an error', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   mkdirSync(join(directory, 'a'))
   writeFileSync(join(directory, 'a', '__cluster_metadata-0'), 'a file where a directory must be')
   shows(t, await openLogDirectory(options(join(directory, 'a'))).catch(error => error), { code: 'ERR_STORAGE' })
 })
 
 test('a node that starts without a cluster id learns the id from the cluster, and stores the id once', async t => {
-  const directory = join(t.testdir(), 'data')
+  const directory = join(temporaryDirectory(), 'data')
   const several = (o: Partial<LogDirectoryOptions> = {}) => options(directory, { isOneOfSeveral: true, ...o })
   const first = await openAndClose(several())
   shows(t, first, { isNew: true, meta: null })
@@ -270,7 +272,9 @@ test('a node that starts without a cluster id learns the id from the cluster, an
 })
 
 test('a node with a configured cluster id does not adopt a different cluster id', async t => {
-  const told = await openAndClose(options(join(t.testdir(), 'data'), { isOneOfSeveral: true, clusterId: 'mine' }))
+  const told = await openAndClose(
+    options(join(temporaryDirectory(), 'data'), { isOneOfSeveral: true, clusterId: 'mine' })
+  )
   t.equal(told.meta, null, 'a new directory does not show whether the cluster is new')
   await t.rejects(told.adopt('theirs'), { code: 'ERR_WRONG_DIRECTORY', message: /belongs to cluster mine/ })
   t.equal(told.meta, null)
@@ -279,6 +283,6 @@ test('a node with a configured cluster id does not adopt a different cluster id'
 })
 
 test('a cluster node refuses a log directory that contains partitions but no meta.properties', async t => {
-  const directory = t.testdir({ 'orders-0': {}, '__cluster_metadata-0': { 'quorum-state': '{}' } })
+  const directory = temporaryDirectory({ 'orders-0': {}, '__cluster_metadata-0': { 'quorum-state': '{}' } })
   await t.rejects(openLogDirectory(options(directory, { isOneOfSeveral: true })), { code: 'ERR_WRONG_DIRECTORY' })
 })

@@ -2,11 +2,12 @@
 import { readdirSync } from 'node:fs'
 import { test } from 'tap'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { config } from '../log/fixture.ts'
-import { append, Life, orders, settle, topicId, until } from './fixture.ts'
+import { append, Life, orders, settle, topicId } from './fixture.ts'
 
 test('if many partitions of a topic are deleted or renamed, one event is logged', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   const partitions = Array.from({ length: 20 }, (_, partition) => ({ topic: 'wide', partition }))
   for (const each of [...partitions, orders(0)]) await append(await catalog.getOrCreate(each, topicId(1), config))

@@ -9,6 +9,7 @@ import {
   openLevelStore,
   SnapshotCache
 } from '../../../storage/catalog/directory/snapshot-cache.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 
 const endOfTurn = (fn: () => void) => void setImmediate(fn)
 
@@ -55,7 +56,7 @@ test('the snapshot cache with the in-memory store returns stored values', async 
   await suite(t, new MemoryKeyStores().open, '/nowhere'))
 
 test('the snapshot cache with LevelDB returns stored values', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   mkdirSync(join(directory, 'state'))
   await suite(t, openLevelStore, directory)
 })
@@ -76,7 +77,7 @@ test('the in-memory store of the snapshot cache loses its last batches in a cras
 })
 
 test('the snapshot cache is empty and usable after its files were deleted', async t => {
-  const directory = t.testdir({ state: {} })
+  const directory = temporaryDirectory({ state: {} })
   let cache = await openCache(openLevelStore, directory)
   cache.put('x', value)
   await cache.close()
@@ -90,7 +91,7 @@ test('the snapshot cache is empty and usable after its files were deleted', asyn
 })
 
 test('a snapshot cache with a damaged file never returns a wrong value', async t => {
-  const directory = t.testdir({ state: {} })
+  const directory = temporaryDirectory({ state: {} })
   let cache = await openCache(openLevelStore, directory)
   const put = async () => {
     cache.put('x', value)

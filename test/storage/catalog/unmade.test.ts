@@ -9,8 +9,9 @@ import type { Log } from '../../../storage/log/log.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { batchOf, config } from '../log/fixture.ts'
-import { append, Life, orders, settle, topicId, until } from './fixture.ts'
+import { append, Life, orders, settle, topicId } from './fixture.ts'
 
 const small = { ...config, segmentBytes: 1000, indexIntervalBytes: 100 }
 
@@ -29,7 +30,7 @@ function steps(life: Life, from: number, name: string): string[] {
 }
 
 test('a new log has no files until its first batch, and writes that batch once the directory is durable', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   for (let index = 0; index < 3; index++) await catalog.getOrCreate(orders(index), topicId(1), config)
   const begun = catalog.begin(orders(3), topicId(1), config) as Log
@@ -70,7 +71,7 @@ test('a new log has no files until its first batch, and writes that batch once t
 })
 
 test('a shutdown waits until the first batches of many new logs are on the disk', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let catalog = await life.begin()
   for (let index = 0; index < 40; index++) {
     const log = catalog.begin(orders(index), topicId(1), small) as Log
@@ -88,7 +89,7 @@ test('a shutdown waits until the first batches of many new logs are on the disk'
 })
 
 test('reads, truncations, checkpoints and rolls work while the directory of a log is being created', async t => {
-  const life = new Life(t, { tailCacheBytes: 1 })
+  const life = new Life({ tailCacheBytes: 1 })
   const catalog = await life.begin()
   const log = catalog.begin(orders(0), topicId(1), small) as Log
   t.equal(await checkpoint(log.state), 0)
@@ -121,7 +122,7 @@ test('reads, truncations, checkpoints and rolls work while the directory of a lo
 })
 
 test('removing a log while its directory is being created does not affect a new log of the same name', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let release: (() => void) | null = null
   const files: Files = new Proxy(life.files, {
     get: (target, key) => {
@@ -156,7 +157,7 @@ test('removing a log while its directory is being created does not affect a new 
 })
 
 test('if the partition directory of a new log cannot be created, the whole log directory goes offline', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const catalog = await life.begin()
   const log = catalog.begin(orders(0), topicId(1), config) as Log
   life.files.fault = (operation, path) =>

@@ -7,6 +7,7 @@ import { isComplete, withoutNewCompaction } from '../../../storage/cleaner/holds
 import { Log } from '../../../storage/log/log.ts'
 import type { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { compacted, contents, DIRECTORY, fill, filled, model, START, settle } from './fixture.ts'
 
 const settings: CleanerSettings = {
@@ -86,7 +87,7 @@ test('the cleaner runs periodically, and starts with the log that has the highes
   cleaner.start()
   t.equal(clock.timerCount, 1)
   clock.advance(15000)
-  while (events.length === 0) await new Promise(resolve => setImmediate(resolve))
+  await until(() => events.length > 0)
   await cleaner.stop()
   t.strictSame(events[0], ['log-cleaned', 'b-0'], 'the highest dirty ratio first')
   const again = cleanerOver(clock, { 'accounts-0': log, 'b-0': smaller })

@@ -8,6 +8,7 @@ import { type OpenFile, OpenFiles } from '../../../storage/files/open-files.ts'
 import { openFilesLimit } from '../../../storage/files/spare-descriptors.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { needsLinux } from '../../systems.ts'
 import { batchOf, config, logFixture } from '../log/fixture.ts'
@@ -124,7 +125,7 @@ test('a shortage of file descriptors lowers the limit on open files only tempora
 test('NodeFiles closes idle files before it reports a shortage of file descriptors', async t => {
   const { NodeFiles } = await import('../../../storage/files/files-node.ts')
   const files = new NodeFiles()
-  const path = `${t.testdir({ file: 'text' })}/file`
+  const path = `${temporaryDirectory({ file: 'text' })}/file`
   const held = [files.open(path, 'read'), files.open(path, 'read')]
   files.onShortage(() => {
     const fd = held.pop()

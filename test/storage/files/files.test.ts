@@ -7,6 +7,7 @@ import type { Files } from '../../../storage/files/files.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { WindowsFiles, withUnixRules } from '../../../storage/files/files-windows.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { seededRandom } from '../../harness/random.ts'
 import { shows } from '../../harness/shows.ts'
 
@@ -110,7 +111,7 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
 }
 
 test('the real disk has the behaviour that logs need', async t =>
-  conforms(t, withUnixRules(new NodeFiles(), systemClock), t.testdir()))
+  conforms(t, withUnixRules(new NodeFiles(), systemClock), temporaryDirectory()))
 
 test('behind WindowsFiles, a disk with the rules of Windows has that behaviour', async t => {
   const files = new WindowsFiles(new MemoryFiles({ system: 'windows' }), systemClock)
@@ -126,7 +127,7 @@ test('the in-memory disk has the behaviour that logs need', async t => {
 
 test('an error from the real disk includes its cause', async t => {
   const files = new NodeFiles()
-  const root = t.testdir({ file: 'x' })
+  const root = temporaryDirectory({ file: 'x' })
   t.throws(() => files.open(path.join(root, 'file', 'below'), 'create'), {
     code: 'ERR_STORAGE',
     message: /ENOTDIR|ENOENT/

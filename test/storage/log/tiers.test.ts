@@ -110,7 +110,7 @@ test('a truncation to the local start keeps the producers, and one below it empt
 })
 
 test('the log start survives restarts, also if the settings and the remote log become known late', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const open = async (config: LogConfig) => {
     const catalog = await life.begin()
     return { catalog, log: await catalog.getOrCreate(orders(0), topicId(1), config) }

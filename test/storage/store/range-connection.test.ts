@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { LOOPBACK, makeCertificate } from '../../broker/security/certificates/make-certificate.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { refuse, startMockS3 } from '../../harness/mock-s3.ts'
 import { opened } from './open.ts'
 
@@ -39,7 +40,7 @@ async function served(t: Test, options: Parameters<typeof startMockS3>[0] = {}, 
 test('ranges arrive in the given memory over one connection, also with TLS', async t => {
   const own = makeCertificate('localhost', { extensions: [LOOPBACK] })
   const tls = { key: own.key, cert: own.certificate }
-  const file = join(t.testdir(), 'ca.pem')
+  const file = join(temporaryDirectory(), 'ca.pem')
   writeFileSync(file, own.certificate)
   for (const { get, sockets } of [
     await served(t),

@@ -10,6 +10,7 @@ import { RenewedCredentials } from '../../../storage/store/s3/credentials.ts'
 import { locationOf, withVariables } from '../../../storage/store/s3/location.ts'
 import { LOOPBACK, makeCertificate } from '../../broker/security/certificates/make-certificate.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { type MockS3, refuse, type SeenRequest, startMockS3, TEST_KEYS } from '../../harness/mock-s3.ts'
 import { listed } from './contract.ts'
 import { opened } from './open.ts'
@@ -155,7 +156,7 @@ test('an own authority is trusted only if it is named, and its file is read agai
   const own = makeCertificate('localhost', { extensions: [LOOPBACK] })
   const s3 = await served(t, { tls: { key: own.key, cert: own.certificate } })
   await t.rejects((await opened(t, s3.settings())).get('a'), /unknown authority; see .*truststore\.location/)
-  const file = join(t.testdir(), 'ca.pem')
+  const file = join(temporaryDirectory(), 'ca.pem')
   const store = await opened(t, { ...s3.settings(), 'moldau.remote.store.ssl.truststore.location': file })
   await t.rejects(store.get('a'), /ca\.pem does not exist/)
   writeFileSync(file, `\ufeff${own.certificate.replaceAll('\n', '\r\n')}`, 'utf16le')
@@ -190,7 +191,7 @@ test('wrong and missing keys are named with their source, and never shown', asyn
   t.match(await failure({ ...env, AWS_SESSION_TOKEN: 'a\nb' }), /with such characters$/)
   next(s3, (r, { headers }) => refuse(r, 400, 'Odd', `<Message>${headers['x-amz-security-token']}</Message>`))
   t.match(await failure({ ...env, AWS_SESSION_TOKEN: 'THE-TOKEN' }), /400 Odd: \[hidden\]$/)
-  const HOME = t.testdir({
+  const HOME = temporaryDirectory({
     '.aws': {
       credentials:
         '\ufeff[other]\r\naws_access_key_id=x\r\n[default]\r\naws_access_key_id = testkey # ours\r\naws_secret_access_key=testsecret123'
@@ -202,7 +203,7 @@ test('wrong and missing keys are named with their source, and never shown', asyn
 
 test('temporary credentials come from web identity, the container and the instance, and anew when they have expired', async t => {
   const s3 = await served(t)
-  const file = join(t.testdir(), 'token')
+  const file = join(temporaryDirectory(), 'token')
   const fields = (token: unknown) => ({
     AccessKeyId: 'testkey',
     SecretAccessKey: 'testsecret123',

@@ -6,6 +6,7 @@ import { type Test, test } from 'tap'
 import type { OpenOptions } from '../../../broker/tiering/access/open-store.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
 import { RealTurnsClock, SimulatedClock } from '../../harness/clock.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMockS3 } from '../../harness/mock-s3.ts'
 import { seededRandom } from '../../harness/random.ts'
 import { checkContract, listed } from './contract.ts'
@@ -19,7 +20,7 @@ test('the store in memory keeps the contract', t =>
   t.resolves(checkContract(new MemoryStore({ clock: new SimulatedClock(), random: seededRandom(), pageSize: 4 }), 12)))
 
 test('the store in a directory keeps the contract, and leaves no empty folder', async t => {
-  const directory = t.testdir()
+  const directory = temporaryDirectory()
   await checkContract(await inDirectory(t, directory), 5)
   const left = fs.readdirSync(directory, { recursive: true }).sort()
   t.strictSame(left, ['.moldau-temporary', 'a', join('a', 'b'), join('a', 'b', 'big.0-_')])
@@ -57,7 +58,7 @@ test('the faults of the store in memory', async t => {
 })
 
 test('a directory that is missing or not mounted is no empty store, and is not written to', async t => {
-  const home = t.testdir({ bare: {}, file: 'x' })
+  const home = temporaryDirectory({ bare: {}, file: 'x' })
   const cases = { missing: /does not exist/, bare: /lacks the cluster's folder owners; is it mounted/, file: /a file/ }
   for (const [name, message] of Object.entries(cases)) {
     const store = await inDirectory(t, join(home, name), { knownFolder: () => 'owners' })
@@ -73,7 +74,10 @@ test('a directory that is missing or not mounted is no empty store, and is not w
 })
 
 test('a key cannot leave the directory, and no temporary file stays', async t => {
-  const home = t.testdir({ store: { '.moldau-temporary': { old: 'x', fresh: 'x' }, taken: { x: 'x' } }, beside: 'x' })
+  const home = temporaryDirectory({
+    store: { '.moldau-temporary': { old: 'x', fresh: 'x' }, taken: { x: 'x' } },
+    beside: 'x'
+  })
   const temporary = join(home, 'store', '.moldau-temporary')
   fs.utimesSync(join(temporary, 'old'), 1, 1)
   const store = await inDirectory(t, join(home, 'store'))
@@ -86,7 +90,7 @@ test('a key cannot leave the directory, and no temporary file stays', async t =>
 test('calls on a hanging mount end in time and leave threads for others', {
   skip: process.platform === 'win32' && 'needs a named pipe in a directory'
 }, async t => {
-  const home = t.testdir({ hangs: {}, works: {} })
+  const home = temporaryDirectory({ hangs: {}, works: {} })
   const pipe = join(home, 'hangs', 'pipe')
   execFileSync('mkfifo', [pipe])
   const clock = new RealTurnsClock()

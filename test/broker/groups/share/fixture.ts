@@ -10,7 +10,8 @@ import { findCoordinator } from '../../../../protocol/messages/find-coordinator.
 import { shareGroupDescribe } from '../../../../protocol/messages/share-group-describe.ts'
 import { shareGroupHeartbeat } from '../../../../protocol/messages/share-group-heartbeat.ts'
 import type { RequestDraft } from '../../../../protocol/schema.ts'
-import { until, worldOf } from '../../broker-fixture.ts'
+import { until } from '../../../harness/waiting.ts'
+import { worldOf } from '../../broker-fixture.ts'
 import { errorsIn } from '../../rights/users.ts'
 
 const groupId = 'g'
@@ -45,8 +46,8 @@ export class RawShareGroup {
   }
 
   /** Sends heartbeats until the member gets these partitions. */
-  untilAssigned(memberId: string, partitions: string): Promise<void> {
-    return until(async () => (await this.beat(memberId)) === partitions, `${memberId} gets ${partitions}`)
+  async untilAssigned(memberId: string, partitions: string): Promise<void> {
+    await until(async () => (await this.beat(memberId)) === partitions, `${memberId} gets ${partitions}`)
   }
 
   async describe() {

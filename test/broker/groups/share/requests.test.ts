@@ -9,7 +9,7 @@ import { createPartitions } from '../../../../protocol/messages/create-partition
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
 import { updateFeatures } from '../../../../protocol/messages/update-features.ts'
 import { shows } from '../../../harness/shows.ts'
-import { until } from '../../broker-fixture.ts'
+import { until } from '../../../harness/waiting.ts'
 import { ACKNOWLEDGED, batch, writeOf } from '../../shares/state/fixture.ts'
 import { RawShareGroup, shareGroupOn } from './fixture.ts'
 

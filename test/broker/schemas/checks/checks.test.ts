@@ -6,15 +6,15 @@ import { LOOK_UP_MS, LOOK_UPS_MAX } from '../../../../broker/schemas/checks/acce
 import { NAMED_MAX } from '../../../../broker/schemas/checks/named-schemas.ts'
 import { ID_HEADERS, withId } from '../../../../broker/schemas/formats/base/wire.ts'
 import type { CallRegistry } from '../../../../broker/schemas/registry/calls.ts'
-import { startCluster } from '../../../../clients/index.ts'
 import { LATEST } from '../../../../protocol/constants.ts'
 import { errorName } from '../../../../protocol/errors.ts'
 import { describeConfigs } from '../../../../protocol/messages/describe-configs.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch, type RecordDraft } from '../../../../protocol/records/builder.ts'
 import { longOnly } from '../../../form.ts'
-import { eventually } from '../../../harness/eventually.ts'
+import { startCluster } from '../../../harness/brokers.ts'
 import { TestProducer } from '../../../harness/producer.ts'
+import { eventually } from '../../../harness/waiting.ts'
 import { worldOf } from '../../broker-fixture.ts'
 
 const TOPIC = 2

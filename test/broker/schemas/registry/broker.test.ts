@@ -2,8 +2,7 @@
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { connect } from '../../../../clients/connection.ts'
-import { type RunningBroker, startBroker } from '../../../../clients/index.ts'
-import { until } from '../../../../clients/launch/processes/cluster.ts'
+import type { RunningBroker } from '../../../../clients/index.ts'
 import { registryOf } from '../../../../clients/schemas/through-broker.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
@@ -11,12 +10,13 @@ import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
 import { startConsole } from '../../../clients/console/console-process.ts'
 import { ADMIN, allow, send, startSecured } from '../../../clients/console/secured-console.ts'
 import { longOnly } from '../../../form.ts'
-import { eventually } from '../../../harness/eventually.ts'
+import { startBroker } from '../../../harness/brokers.ts'
+import { listen } from '../../../harness/ports.ts'
 import { shows } from '../../../harness/shows.ts'
+import { eventually, until } from '../../../harness/waiting.ts'
 import type { Json } from './memory-registry.ts'
 
 const AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
-const WAIT_MS = 60_000
 
 async function started(t: Test, options: Parameters<typeof startBroker>[0] = {}) {
   const broker = await startBroker(options)
@@ -158,14 +158,12 @@ test(
   'a broker process prints the URL, shares it with the console, and starts although its own port is busy',
   longOnly,
   async t => {
-    const busy = createServer().listen(0, '127.0.0.1')
-    await new Promise(resolve => busy.once('listening', resolve))
+    const busy = createServer()
+    const port = await listen(busy)
     t.teardown(() => busy.close())
-    const { port } = busy.address() as { port: number }
     const { address, output, remote } = await startConsole(t, [`moldau.schema.registry.listener=127.0.0.1:${port}`])
     await until(
       async () => output().includes(`schemas ${address}\n`) && output().includes('the port is in use'),
-      WAIT_MS,
       'the output'
     )
     t.equal((await send(address, {}, 'POST /subjects/one/versions', { schema: '"int"' })).status, 200)
@@ -186,7 +184,7 @@ test("the registry's own port has the broker's TLS, logins and ACLs", longOnly, 
   const more = ['moldau.schema.registry.listener=127.0.0.1:0', 'moldau.http.tls.listener=CLIENT']
   const { authority, output, addUser, addAcls } = await startSecured(t, more)
   const printedUrl = (): string => /schemas (https:\S+)\n/.exec(output())?.[1] ?? ''
-  await until(async () => printedUrl() !== '', WAIT_MS, 'the URL')
+  await until(async () => printedUrl() !== '', 'the URL')
   const url = printedUrl()
   const register = (caller: object) =>
     send(url, { ca: authority.certificate, ...caller }, 'POST /subjects/orders-value/versions', { schema: '"int"' })
@@ -195,7 +193,7 @@ test("the registry's own port has the broker's TLS, logins and ACLs", longOnly, 
   shows(t, [anonymous.status, JSON.parse(anonymous.text).error_code], [401, 401])
   t.equal((await register({ auth: 'admin:wrong' })).status, 401)
   t.equal((await register(shop)).status, 403)
-  await until(async () => /"api":"SchemaRegistry".*access-denied/.test(output()), WAIT_MS, 'the output')
+  await until(async () => /"api":"SchemaRegistry".*access-denied/.test(output()), 'the output')
   await addAcls(allow('shop', 'WRITE', 'TOPIC', 'orders'))
   t.strictSame([(await register(shop)).status, (await register(ADMIN)).status], [200, 200])
 })

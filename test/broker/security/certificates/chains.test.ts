@@ -9,6 +9,7 @@ import { Https } from '../../../../broker/http/https.ts'
 import { readKeyStore } from '../../../../broker/security/certificates/stores.ts'
 import type { Issued } from '../../../../clients/admin/secure/authority.ts'
 import { Connection } from '../../../../clients/connection.ts'
+import { listen } from '../../../harness/ports.ts'
 import { connectWith, keyStoreOf, networkOf, secureWorld, userOf } from '../login-fixture.ts'
 import {
   AUTHORITY,
@@ -115,7 +116,7 @@ test('a client with authorities of one name sends nothing to a server that it re
           socket.end()
         })
     )
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await listen(server)
     const stream = network.connect('127.0.0.1', (server.address() as AddressInfo).port)
     stream.write('secret')
     stream.resume()
@@ -133,9 +134,8 @@ test('the HTTP server accepts the clients of all authorities of one name', async
   const world = await secureWorld(t, 'SSL', { ...keyStoreOf(serverOf(first)), ...TRUST, 'ssl.client.auth': 'required' })
   const https = new Https(world.broker.services.security.tlsOf('SECURE')!)
   const server = https.createServer((request, response) => response.end(https.userOf(request)?.principal ?? 'nobody'))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const port = await listen(server)
   t.teardown(() => server.close().closeAllConnections())
-  const { port } = server.address() as AddressInfo
   const users = [first, second, stranger].map(async issuer => {
     const socket = slowClient(port, shopOf(issuer))
     socket.write('GET / HTTP/1.0\r\n\r\n')

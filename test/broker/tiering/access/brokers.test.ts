@@ -6,6 +6,7 @@ import { onCreateTopics } from '../../../../broker/handlers/topics/changes.ts'
 import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
+import { temporaryDirectory } from '../../../harness/directories.ts'
 import { refuse, startMockS3 } from '../../../harness/mock-s3.ts'
 import { shows } from '../../../harness/shows.ts'
 import { type TestBroker, worldOf } from '../../broker-fixture.ts'
@@ -73,7 +74,7 @@ test('a broker starts with a wrong key, says so once, and tiers no topic until i
 })
 
 test('a broker without its store, or with tiered storage turned off, does not start while a topic is tiered', async t => {
-  const store = `moldau.remote.store=file:${t.testdir()}`
+  const store = `moldau.remote.store=file:${temporaryDirectory()}`
   const world = await worldOf(t, store)
   t.equal((await world.create('cold', TIERED)).errorCode, ErrorCode.NONE)
   await world.broker.stop()

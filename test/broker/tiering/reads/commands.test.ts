@@ -1,6 +1,5 @@
 // The commands and the console on records that are only in the store: first while it is away, then when it is back.
-import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
@@ -13,7 +12,8 @@ import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { run, start } from '../../../clients/commands/command-process.ts'
 import { startConsole } from '../../../clients/console/console-process.ts'
 import { longOnly } from '../../../form.ts'
-import { eventually } from '../../../harness/eventually.ts'
+import { temporaryDirectory } from '../../../harness/directories.ts'
+import { eventually } from '../../../harness/waiting.ts'
 import { TIERED } from './fixture.ts'
 
 const HOUR_MS = 3_600_000
@@ -27,8 +27,7 @@ const SETTINGS = [
 ]
 
 test('consume, replay, group seek and the console read old records, and say when they cannot', longOnly, async t => {
-  const folder = mkdtempSync(join(tmpdir(), 'moldau-store-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
+  const folder = temporaryDirectory()
   const store = join(folder, 'store')
   mkdirSync(store)
   const broker = await startConsole(t, [`moldau.remote.store=${pathToFileURL(store)}`, ...SETTINGS])

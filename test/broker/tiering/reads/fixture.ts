@@ -9,7 +9,7 @@ import { batchesOf } from '../../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../../protocol/records/records.ts'
 import type { RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import { MemoryStore } from '../../../../storage/store/memory-store.ts'
-import { eventually } from '../../../harness/eventually.ts'
+import { eventually } from '../../../harness/waiting.ts'
 import { worldWith } from '../../broker-fixture.ts'
 
 export const TIERED = { 'remote.storage.enable': 'true', 'local.retention.bytes': '0', 'retention.ms': '-1' }

@@ -13,7 +13,6 @@ import {
   stopRun
 } from '../../../../clients/admin/balance/run-state.ts'
 import { measureLoads, pause } from '../../../../clients/admin/balance/survey.ts'
-import { startCluster } from '../../../../clients/index.ts'
 import { parseAddresses } from '../../../../clients/remote/addresses.ts'
 import { ALL_BROKERS, alterSettings, ofTopic, settingsOf } from '../../../../clients/remote/configs.ts'
 import { reassign, reassignmentsOf } from '../../../../clients/remote/reassignments.ts'
@@ -22,8 +21,9 @@ import { topicsOf } from '../../../../clients/remote/topics.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
-import { eventually } from '../../../harness/eventually.ts'
+import { startCluster } from '../../../harness/brokers.ts'
 import { shows } from '../../../harness/shows.ts'
+import { eventually } from '../../../harness/waiting.ts'
 import { run } from '../../commands/command-process.ts'
 
 const THROTTLED = { name: 'leader.replication.throttled.replicas', value: '0:1' }

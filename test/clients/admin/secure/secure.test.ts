@@ -1,23 +1,14 @@
 // What `moldau secure` does to settings files and to the directory of secrets, at a first and at later runs.
+// Runs alone: it changes the working directory.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import {
-  lstatSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync
-} from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { lstatSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { type Test, test } from 'tap'
 import { readProperties } from '../../../../broker/config/sources/properties.ts'
 import { editProperties } from '../../../../clients/admin/secure/properties-edit.ts'
 import { makeCertificates, secure } from '../../../../clients/admin/secure/secure.ts'
+import { temporaryDirectory } from '../../../harness/directories.ts'
 import { shows } from '../../../harness/shows.ts'
 import { isPrivate, needsUnix } from '../../../systems.ts'
 
@@ -28,11 +19,10 @@ const certificate = (name: string): X509Certificate => new X509Certificate(read(
 /** Creates a temporary directory with these files, and changes the working directory to it. */
 function enter(t: Test, files: Readonly<Record<string, string>> = {}): void {
   const before = process.cwd()
-  const directory = mkdtempSync(join(tmpdir(), 'moldau-secure-'))
+  const directory = temporaryDirectory()
   process.chdir(directory)
   t.teardown(() => {
     process.chdir(before)
-    rmSync(directory, { recursive: true })
   })
   for (const [name, text] of Object.entries(files)) writeFileSync(name, text)
 }

@@ -7,7 +7,8 @@ import { Log } from '../../../../storage/log/log.ts'
 import { offsetForTimestamp } from '../../../../storage/log/read/reader.ts'
 import { deleteOldSegments } from '../../../../storage/log/retention.ts'
 import { shows } from '../../../harness/shows.ts'
-import { append, Life, orders, topicId, until } from '../../catalog/fixture.ts'
+import { until } from '../../../harness/waiting.ts'
+import { append, Life, orders, topicId } from '../../catalog/fixture.ts'
 import { sampleConfig } from '../../sample-config.ts'
 import { batchOf, config, type LogFixture, logFixture } from '../fixture.ts'
 
@@ -58,7 +59,7 @@ test('a lookup by timestamp continues in the remaining segments if retention del
 })
 
 test('a clean shutdown trims a preallocated segment file, even if all records are already checkpointed', async t => {
-  const life = new Life(t)
+  const life = new Life()
   const preallocated = sampleConfig({ preallocate: true, segmentBytes: 4096 })
   let catalog = await life.begin()
   let log = await catalog.getOrCreate(orders(0), topicId(1), preallocated)
@@ -75,7 +76,7 @@ test('a clean shutdown trims a preallocated segment file, even if all records ar
 })
 
 test('a checkpoint that outlives its removed log writes nothing into a new log with the same name', async t => {
-  const life = new Life(t)
+  const life = new Life()
   let hold = (_: string): Promise<void> | null => null
   const files: Files = new Proxy(life.files, {
     get: (target, key) => {

@@ -1,4 +1,5 @@
 // The tail cache keeps no more memory in use than it reports. It releases the memory of evicted and truncated batches.
+// Runs alone: it changes flags of V8, and measures memory.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { test } from 'tap'

@@ -1,0 +1,65 @@
+// Finds the built test files, and decides which of them share a process.
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { dirname, join, relative, resolve, sep } from 'node:path'
+import { PROJECT } from '../harness/directories.ts'
+import { withSlashes } from '../systems.ts'
+
+const BUILD = join(PROJECT, 'build')
+/** Loading tap and the broker takes 1.5 s of processor time, and the code runs slowly at first. More files in one
+ *  process would leave cores unused at the end of a run. */
+const FILES_IN_ONE_PROCESS = 32
+const RUNS_ALONE = /^\/\/ Runs alone: /m
+
+/** Returns the built test files for a path of the sources or of the build. */
+export function filesOf(given: string): string[] {
+  const path = resolve(given)
+  const isSource = `${path}${sep}`.startsWith(join(PROJECT, 'test', sep))
+  const built = isSource ? join(BUILD, relative(PROJECT, path)).replace(/\.ts$/, '.js') : path
+  if (!existsSync(built)) throw new Error(`${given} has no tests`)
+  const all = statSync(built).isFile()
+    ? [built]
+    : readdirSync(built, { recursive: true, encoding: 'utf8' }).map(name => join(built, name))
+  const files = all.filter(file => file.endsWith('.test.js')).sort()
+  if (files.length === 0) throw new Error(`${given} has no tests`)
+  return files
+}
+
+/** The path of the source, from the root of the project. */
+export function nameOf(file: string): string {
+  return withSlashes(file.startsWith(BUILD + sep) ? relative(BUILD, file).replace(/\.js$/, '.ts') : file)
+}
+
+/** The groups depend only on the list of files, so a failure that needs the files before it can be repeated. */
+export function groupsOf(files: readonly string[]): string[][] {
+  const alone = files.filter(file => mentions(file, RUNS_ALONE))
+  const shared = files.filter(file => !alone.includes(file))
+  const groups: string[][] = []
+  while (shared.length > 0) groups.push(shared.splice(0, FILES_IN_ONE_PROCESS))
+  return [...groups, ...alone.map(file => [file])]
+}
+
+export function usesFastCheck(file: string): boolean {
+  return mentions(file, /from ['"]fast-check['"]/)
+}
+
+/** Whether the long form of the file differs from its short form. */
+export function hasLongForm(file: string): boolean {
+  return mentions(file, /from ['"][./]+\/form\.js['"]/)
+}
+
+const texts = new Map<string, string>()
+
+/** Searches the file, and the modules of test/ that it imports, directly or through others. */
+function mentions(file: string, pattern: RegExp): boolean {
+  const modules = new Set([file])
+  for (const module of modules) {
+    const text = texts.get(module) ?? readFileSync(module, 'utf8')
+    texts.set(module, text)
+    if (pattern.test(text)) return true
+    for (const [, specifier] of text.matchAll(/^(?:import|export) [^'"\n]*['"](\.[^'"\n]+\.js)['"]/gm)) {
+      const imported = resolve(dirname(module), specifier!)
+      if (imported.startsWith(join(BUILD, 'test', sep)) && existsSync(imported)) modules.add(imported)
+    }
+  }
+  return false
+}
