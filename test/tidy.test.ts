@@ -1,9 +1,6 @@
-// Rules of this project that the compiler does not check: which folders may import each other, which packages a folder
-// may use, the names and sizes of files, and what a folder must contain. Each rule is a function of all files and their
-// text. So each rule can also be tested with files that violate it.
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
+import { projectFiles } from './harness/project.ts'
 
 type Tree = ReadonlyMap<string, string>
 type Rule = (tree: Tree) => string[]
@@ -367,17 +364,8 @@ const OFFENCES: Record<string, [string, string]> = {
 }
 
 function readTree(): Tree {
-  const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], { encoding: 'utf8' })
-  const paths = listed.split('\0').filter(path => /\.([cm]?ts|tsx|[cm]js|md)$/.test(path))
-  const tree = new Map<string, string>()
-  for (const path of paths) {
-    try {
-      tree.set(path, readFileSync(path, 'utf8'))
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error // Deleted, but still in git's index.
-    }
-  }
-  return tree
+  const paths = projectFiles().filter(path => /\.([cm]?ts|tsx|[cm]js|md)$/.test(path))
+  return new Map(paths.map(path => [path, readFileSync(path, 'utf8')]))
 }
 
 const tree = readTree()

@@ -18,7 +18,7 @@ import { type BatchDraft, buildBatch } from '../../protocol/records/builder.ts'
 import { testLogger } from '../harness/brokers.ts'
 import { RealTurnsClock } from '../harness/clock.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
-import { until } from '../harness/waiting.ts'
+import { stepUntil, until } from '../harness/waiting.ts'
 import type { FaultyFiles } from '../storage/catalog/fixture.ts'
 import { FaultyFiles as Recorder } from '../storage/catalog/fixture.ts'
 
@@ -139,11 +139,20 @@ export class TestBroker {
     const done = work.finally(() => {
       isDone = true
     })
-    await until(() => {
+    await stepUntil(() => {
       if (!isDone) this.clock.advance(stepMs)
       return isDone
     }, 'an answer')
     return done
+  }
+
+  /** The clock stands still while the disk works, so the time that passes on it does not depend on the machine. */
+  async advanceUntil(holds: () => unknown, stepMs: number, what: string): Promise<void> {
+    await stepUntil(async () => {
+      await until(() => this.files.atWork === 0, 'an idle disk')
+      this.clock.advance(stepMs)
+      return await holds()
+    }, what)
   }
 
   async stop(): Promise<void> {

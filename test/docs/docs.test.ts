@@ -1,11 +1,8 @@
-// Compares tables in the documentation with the code: APIs, rights, metrics and log events. `UPDATE=1` regenerates the
-// tables of APIs and rights. The tables of metrics and log events are written by hand. If a name is missing or outdated
-// there, it has to be added or deleted by hand.
-import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
 import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
+import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
 import { eventsIn } from './log-events.ts'
@@ -30,8 +27,7 @@ function checkGenerated(t: Test, path: string, mark: string, table: string): voi
 }
 
 function sources(...folders: string[]): string[] {
-  const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', ...folders], { encoding: 'utf8' })
-  return listed.split('\n').filter(path => path.endsWith('.ts'))
+  return folders.flatMap(folder => projectFiles(folder)).filter(path => path.endsWith('.ts'))
 }
 
 test('the documented table of APIs equals the list in the ApiVersions response', t => {

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type { AddressInfo, Server } from 'node:net'
 
 /** For brokers, whose ports must be known before they start. No other test process gets these ports. */
-export { freePorts } from '../../clients/launch/processes/free-ports.ts'
+export { freePort, freePorts } from '../../clients/launch/processes/free-ports.ts'
 
 /** Opens the server, by default on a port that the system chooses. Returns the port. */
 export async function listen(server: Server, port = 0, host = '127.0.0.1'): Promise<number> {

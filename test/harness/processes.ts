@@ -1,7 +1,6 @@
 // Starts the programs of tests, and ends those that a test leaves behind. Node.js runs without hooks, and so that it can
 // be sent signals on every system.
 
-import assert from 'node:assert/strict'
 import type {
   ChildProcessWithoutNullStreams,
   SpawnOptions,
@@ -43,8 +42,8 @@ export class TestProgram extends Program {
 export async function outputOf(command: readonly string[], options: SpawnOptions = {}): Promise<string> {
   const program = new TestProgram(command, options)
   const { code, signal, out } = await program.ended
-  assert.equal(code, 0, `${command[0]} has ended with ${signal ?? code}: ${program.output}`)
-  return out
+  if (code === 0) return out
+  throw Object.assign(new Error(`${command[0]} has ended with ${signal ?? code}: ${program.output}`), { code, signal })
 }
 
 /** Does not wait for the end of their output, which a process that they have started may keep open. */

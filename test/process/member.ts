@@ -2,6 +2,7 @@
 // It reports how long the slowest answer took, without the time in which the broker or this thread waited for a
 // processor.
 
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { type Connection, connect } from '../../clients/connection.ts'
@@ -84,7 +85,7 @@ async function beat({ port, pid }: Place): Promise<void> {
     }
   } catch (error) {
     beats.failure = String(error)
-    while (!isOver) await new Promise(resolve => setTimeout(resolve, EVERY_MS))
+    if (!isOver) await once(parentPort!, 'message')
   }
   parentPort?.postMessage(beats)
 }

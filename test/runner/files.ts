@@ -42,6 +42,10 @@ export function usesFastCheck(file: string): boolean {
   return mentions(file, /from ['"]fast-check['"]/)
 }
 
+export function usesSeed(file: string): boolean {
+  return usesFastCheck(file) || mentions(file, /env\.TEST_SEED/)
+}
+
 /** Whether the long form of the file differs from its short form. */
 export function hasLongForm(file: string): boolean {
   return mentions(file, /from ['"][./]+\/form\.js['"]/)

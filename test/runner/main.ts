@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util'
 import { PROJECT } from '../harness/directories.ts'
 import { isSetName, type SetName, setsOf } from '../sets.ts'
 import { cpuSeconds } from './cpu.ts'
-import { filesOf, groupsOf, hasLongForm, nameOf } from './files.ts'
+import { filesOf, groupsOf, hasLongForm, nameOf, usesSeed } from './files.ts'
 import { outcomeOf } from './outcome.ts'
 import {
   printDearest,
@@ -23,6 +23,7 @@ const USAGE = `npm test -- [options] [FILE or FOLDER ...]
   FILE, FOLDER       all their tests, for example test/storage or test/storage/log/log.test.ts; without any, the short set
   --long             the long form: more seeds, and the tests that take long by nature. Without a file, all files
   --set NAME         short; ci, which is what .ci/run adds to the short set; or full, which is --long --apart
+  --seeded           only the files whose tests depend on --seed
   --apart            a process for each file
   --jobs COUNT       processes that run at the same time; one more than there are cores, and 8 at most
   --seed NUMBER      the seed of fast-check; 1
@@ -42,6 +43,7 @@ function parseOptions(): Options {
     options: {
       long: { type: 'boolean', default: false },
       set: { type: 'string' },
+      seeded: { type: 'boolean', default: false },
       apart: { type: 'boolean', default: false },
       // Many tests wait for timers and other processes, and leave their core unused.
       jobs: { type: 'string', default: String(Math.min(availableParallelism() + 1, 8)) },
@@ -63,8 +65,8 @@ function parseOptions(): Options {
   if (set !== undefined && !isSetName(set)) throw new Error('--set must be short, ci or full')
   const paths = positionals.length > 0 ? positionals : [join(PROJECT, 'test')]
   const all = [...new Set(paths.flatMap(filesOf))]
-  const files = all.filter(file => set === undefined || isIn(set, file))
-  if (files.length === 0) throw new Error(`the set ${set} has none of these files`)
+  const files = all.filter(file => (set === undefined || isIn(set, file)) && (!values.seeded || usesSeed(file)))
+  if (files.length === 0) throw new Error('the options leave out all these files')
   const time = new Date().toISOString().slice(0, 19).replaceAll(':', '-')
   return {
     groups: values.apart || set === 'full' ? files.map(file => [file]) : groupsOf(files),

@@ -1,12 +1,14 @@
 // The runner of `npm test`, with test files that pass, fail, crash and hang.
 import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { directoryInProject } from '../harness/directories.ts'
+import { directoryInProject, temporaryDirectory } from '../harness/directories.ts'
 import { outcomeOf } from './outcome.ts'
 
 const RUNNER = join(import.meta.dirname, 'main.js')
 const FORM = new URL('../form.js', import.meta.url).href
+const HARNESS = new URL('../harness/', import.meta.url).href
 const PASSES = "test('passes', async t => { t.ok(1); t.ok(2); await t.test('inner', async t => t.ok(3)) })\n"
 
 /** The files lie inside of the project, so they can import tap. */
@@ -15,7 +17,11 @@ function run(files: Record<string, string>, ...options: string[]) {
   const folder = directoryInProject(
     Object.fromEntries(Object.entries(files).map(([name, text]) => [`${name}.test.js`, text && head + text]))
   )
-  const { status, stdout, stderr } = spawnSync(process.execPath, [RUNNER, ...options, folder], { encoding: 'utf8' })
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    [RUNNER, '--results', temporaryDirectory(), ...options, folder],
+    { encoding: 'utf8' }
+  )
   const lines = stdout.trimEnd().split(/\r?\n/)
   const failedFiles = lines.flatMap(line => /^FAILED .*\/(\w+)\.test\.js$/.exec(line)?.[1] ?? [])
   return { status, stdout, stderr, lastLine: lines.at(-1), failedFiles }
@@ -40,7 +46,7 @@ test('a file fails if an assertion fails, if an error is not caught, or if it en
       "test('rejects', async () => { Promise.reject(new Error('not handled')); await new Promise(setImmediate) })",
     unfinished: "test('waits', () => new Promise(() => {}))"
   }
-  const { status, stdout, lastLine, failedFiles } = run(files)
+  const { status, stdout, lastLine, failedFiles } = run(files, '--apart')
   t.equal(status, 1)
   t.strictSame(failedFiles, Object.keys(files))
   t.match(lastLine, /^\d passed, 6 failed$/)
@@ -77,4 +83,39 @@ test('output that is cut short fails, and the details of a failure are bounded',
   })
   t.ok(details.join('\n').length < 30_000)
   t.equal(details.at(-1), 'not ok 1 - hidden')
+})
+
+test('files share a process, but not with one that runs alone or after one that has failed', async t => {
+  const counts = (expected: number) =>
+    `test('counts', async t => t.equal(globalThis.n = (globalThis.n ?? 0) + 1, ${expected}))\n`
+  const files = { a: counts(1), b: counts(2), c: counts(0), d: counts(1), e: `// Runs alone: it counts.\n${counts(1)}` }
+  const shared = run(files)
+  t.strictSame([shared.failedFiles, shared.lastLine], [['c'], '4 passed, 1 failed'])
+  t.match(shared.stdout, /again: npm test -- --seed 1 \S+a\.test\.js \S+b\.test\.js \S+c\.test\.js$/m)
+  t.strictSame(run({ a: counts(1), b: counts(1) }, '--apart').lastLine, '2 passed, 0 failed')
+})
+
+test('a failure shows the logs of its own test, and its directory outlasts its teardown', async t => {
+  const file = `import { existsSync } from 'node:fs'
+    import { temporaryDirectory } from '${HARNESS}directories.js'
+    import { keepLog } from '${HARNESS}logs.js'
+    test('before', async () => keepLog('broker', 'an earlier event'))
+    test('fails', async t => {
+      const directory = temporaryDirectory()
+      t.teardown(() => keepLog('broker', \`exists: \${existsSync(directory)} \${directory}\`))
+      t.fail('planted')
+    })
+    test('after', async () => keepLog('broker', 'a later event'))`
+  const { stdout } = run({ file })
+  const [, exists, directory = ''] = /broker: exists: (\w+) (.*)$/m.exec(stdout) ?? []
+  t.strictSame([exists, existsSync(directory)], ['true', false])
+  t.notMatch(stdout, /broker: an? (earlier|later) event/)
+  t.match(readFileSync(/all output: (.*)$/m.exec(stdout)![1]!, 'utf8'), 'broker: an earlier event')
+})
+
+test('the programs that a file leaves behind have ended before the next file begins', async t => {
+  const a = `import { TestProgram } from '${HARNESS}processes.js'
+    test('starts', async () => { globalThis.left = new TestProgram([process.execPath, '-e', 'process.stdin.resume()']) })`
+  const b = "test('looks', async t => t.equal(globalThis.left.isRunning, false))"
+  t.equal(run({ a, b }).lastLine, '2 passed, 0 failed')
 })

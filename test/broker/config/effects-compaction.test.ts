@@ -5,7 +5,7 @@ import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, lastOffset } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { until } from '../../harness/waiting.ts'
+import { stepUntil, until } from '../../harness/waiting.ts'
 import { rollSegment } from '../../storage/log/state-access.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
@@ -39,9 +39,10 @@ async function fill(world: TestBroker, topic: string): Promise<void> {
 async function cleanedTo(world: TestBroker, topic: string, wanted: number[]): Promise<number> {
   const began = world.clock.nowMs()
   const { cleaner } = world.broker.services.catalog.ofMetadata
-  await until(async () => {
+  await stepUntil(async () => {
     // The clock does not advance while the cleaner works, because the setting only affects the pauses between two runs.
-    if (![...cleaner.status()].some(each => each.state === 'cleaning')) world.clock.advance(1000)
+    const isCleaning = [...cleaner.status()].some(each => each.state === 'cleaning')
+    if (!isCleaning && world.files.atWork === 0) world.clock.advance(5000)
     return (await offsets(world, topic)).join() === wanted.join()
   }, `${topic} is cleaned to ${wanted}`)
   return (world.clock.nowMs() - began) / MINUTE_MS

@@ -195,10 +195,11 @@ test('broker.heartbeat.interval.ms, broker.session.timeout.ms: a broker without 
     )
     const end = world.clock.nowMs() + 10_000
     const isExpired = () => world.lines.some(each => each.msg === 'broker-session-expired')
-    await until(() => {
-      world.clock.advance(50)
-      return expired ? isExpired() : world.clock.nowMs() >= end
-    }, 'ten seconds, or the end of the session')
+    await world.advanceUntil(
+      () => (expired ? isExpired() : world.clock.nowMs() >= end),
+      50,
+      'ten seconds, or the end of the session'
+    )
     t.equal(isExpired(), expired, `heartbeat ${heartbeatMs}, session ${sessionMs}`)
   }
   await within(500, 2000, false)

@@ -112,10 +112,7 @@ test('offsets.retention.minutes, offsets.retention.check.interval.ms: committed 
   t.equal(await commit(world, 7), 0)
   world.clock.advance(9 * MINUTE_MS)
   for (let n = 0; n < 20; n++) t.equal(await committed(world), 7, 'the offset is there after 9 minutes')
-  await until(async () => {
-    world.clock.advance(10_000)
-    return (await committed(world)) === -1
-  }, 'expired')
+  await world.advanceUntil(async () => (await committed(world)) === -1, 10_000, 'expired')
   const ageMs = world.clock.nowMs() - 1_700_000_000_000
   t.ok(ageMs >= 10 * MINUTE_MS && ageMs < 13 * MINUTE_MS, `expired after ${ageMs / MINUTE_MS} minutes`)
 })
@@ -165,9 +162,6 @@ test('producer.id.expiration.ms, producer.id.expiration.check.interval.ms: an in
   }
   world.clock.advance(110_000)
   t.equal(await known(), 1)
-  await until(async () => {
-    world.clock.advance(5000)
-    return (await known()) === 0
-  }, 'forgotten')
+  await world.advanceUntil(async () => (await known()) === 0, 5000, 'forgotten')
   t.ok(world.clock.nowMs() - 1_700_000_000_000 < 10 * MINUTE_MS)
 })

@@ -188,10 +188,7 @@ test('retention.ms, log.retention.hours, .minutes, .ms delete old segments; file
   for (const topic of ['a', 'b']) await world.produce(topic, [{ value: 'new' }])
   t.equal(await world.offset('a', EARLIEST), 0)
   world.clock.advance(25 * MINUTE_MS)
-  await until(async () => {
-    world.clock.advance(10_000)
-    return (await world.offset('a', EARLIEST)) === 1
-  }, 'the old segment is gone')
+  await world.advanceUntil(async () => (await world.offset('a', EARLIEST)) === 1, 10_000, 'the old segment is gone')
   const age = world.clock.nowMs() - start
   t.ok(age > 120 * MINUTE_MS && age < 130 * MINUTE_MS, `deleted after ${age / MINUTE_MS} minutes`)
   t.equal(await world.offset('b', EARLIEST), 0)
@@ -298,10 +295,7 @@ test('log.flush.start.offset.checkpoint.interval.ms: log start offsets are store
     return existsSync(path) && /^a 0 2$/m.test(readFileSync(path, 'utf8'))
   }
   t.notOk(written())
-  await until(() => {
-    world.clock.advance(1000)
-    return written()
-  }, 'the log start offset is written down')
+  await world.advanceUntil(() => written(), 1000, 'the log start offset is written down')
 })
 
 test('a snapshot is written at metadata.log.max.record.bytes.between.snapshots or metadata.log.max.snapshot.interval.ms', async t => {
@@ -311,19 +305,13 @@ test('a snapshot is written at metadata.log.max.record.bytes.between.snapshots o
   const bySize = await worldOf(t, 'metadata.log.max.record.bytes.between.snapshots=1500')
   const before = snapshots(bySize)
   for (let n = 0; n < 10; n++) await bySize.create(`topic-${n}`, { 'retention.ms': '1000' })
-  await until(() => {
-    bySize.clock.advance(10)
-    return snapshots(bySize) > before
-  }, 'a snapshot after 1500 bytes')
+  await bySize.advanceUntil(() => snapshots(bySize) > before, 10, 'a snapshot after 1500 bytes')
 
   const byTime = await worldOf(t, 'metadata.log.max.snapshot.interval.ms=60000')
   await byTime.create('a')
   byTime.clock.advance(30_000)
   t.equal(snapshots(byTime), 0)
-  await until(() => {
-    byTime.clock.advance(1000)
-    return snapshots(byTime) > 0
-  }, 'a snapshot after a minute')
+  await byTime.advanceUntil(() => snapshots(byTime) > 0, 1000, 'a snapshot after a minute')
   t.ok(byTime.clock.nowMs() - 1_700_000_000_000 >= 60_000)
 })
 

@@ -142,10 +142,7 @@ test('a connection with an incomplete frame is closed by the idle timeout withou
     world.clock.advance(100)
   }
   t.ok((await answer).length > 0, 'a request that arrives byte by byte is answered')
-  await until(() => {
-    world.clock.advance(100)
-    return isClosed
-  }, 'the idle connection is closed')
+  await world.advanceUntil(() => isClosed, 100, 'the idle connection is closed')
   t.equal(ends(world).length, 0)
   slow.destroy()
 })

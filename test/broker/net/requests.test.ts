@@ -17,7 +17,7 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../harness/waiting.ts'
+import { stepUntil, until } from '../../harness/waiting.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const batchOf = (bytes: number): Buffer =>
@@ -105,7 +105,7 @@ async function taken(world: TestBroker, client: Connection, count: number, bytes
   const answers = Array.from({ length: count }, () => client.send(produce, 9, append(bytes)))
   let before = -1
   let quiet = 0
-  await until(() => {
+  await stepUntil(() => {
     quiet = endOf(world) === before ? quiet + 1 : 0
     before = endOf(world)
     return quiet > 500

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { connect } from '../../../clients/connection.ts'
-import { LocalCluster, until } from '../../../clients/launch/processes/cluster.ts'
+import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
 import { Dice } from '../../../clients/simulate/world/random.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
@@ -13,6 +13,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
 import { CLI } from '../../harness/processes.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { ONLY_IN_FULL_RUN, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
@@ -145,7 +146,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
     for (const each of producers) each.stop()
     await producing
     const isRead = async (): Promise<boolean> => (await groupLag(current, PARTITIONS).catch(() => 1)) === 0
-    await until(isRead, HEAL_LIMIT_MS, 'the group to finish')
+    await eventually(isRead, Boolean, { what: 'the group to finish', limitMs: HEAL_LIMIT_MS, pauseMs: 20 })
     for (const each of consumers) await each.stop()
     const wrong = [...notes.wrong]
     for (let partition = 0; partition < PARTITIONS; partition++) {
@@ -162,7 +163,11 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
 
 async function everyPartitionWorks(silences: Silences): Promise<void> {
   const sinceMs = performance.now()
-  await until(async () => silences.haveEndedSince(sinceMs), HEAL_LIMIT_MS, 'an acknowledgement in every partition')
+  await eventually(async () => silences.haveEndedSince(sinceMs), Boolean, {
+    what: 'an acknowledgement in every partition',
+    limitMs: HEAL_LIMIT_MS,
+    pauseMs: 20
+  })
 }
 
 async function createTopic({ host, port }: NodeLayout): Promise<void> {
@@ -179,7 +184,7 @@ async function inSync(cluster: LocalCluster): Promise<void> {
     if (view === null || view.brokers.length < NODE_IDS.length) return false
     return view.partitions.every(each => each.leaderId >= 0 && each.isr.length === each.replicas.length)
   }
-  await until(isSo, HEAL_LIMIT_MS, 'all copies to be in sync')
+  await eventually(isSo, Boolean, { what: 'all copies to be in sync', limitMs: HEAL_LIMIT_MS, pauseMs: 20 })
 }
 
 interface Levels {

@@ -4,13 +4,13 @@
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { cache, downloadProgram, JAVA_PROGRAM_NAMES } from '../../../scripts/kafka/downloads.ts'
+import { cache, downloadProgram, JAVA_PROGRAM_NAMES, type JavaProgram } from '../../../scripts/kafka/downloads.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 
 export { cache }
 
 const { NODE_EXTRA_CA_CERTS } = process.env
-/** The environment of npm, whose registry may need the certificates that main.ts takes from all other processes. */
+/** The environment of npm, whose registry may need the certificates that suite-process.ts takes from all other processes. */
 export const FOR_DOWNLOADS: Record<string, string> = NODE_EXTRA_CA_CERTS === undefined ? {} : { NODE_EXTRA_CA_CERTS }
 
 /** The tests of librdkafka. The npm package of its JavaScript client contains them. */
@@ -75,8 +75,8 @@ const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each))
 
 /** These run one after the other, because node-rdkafka uses the librdkafka of the first. They need g++, make, python3 and
  *  the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
-const nativeSteps: Step[] = [
-  {
+const NATIVE_STEPS = {
+  librdkafka: {
     done: join(librdkafkaTests, 'test-runner'),
     folder: join(cache, 'rdk'),
     // The tests need librdkafka itself, but not its Node binding.
@@ -85,7 +85,7 @@ const nativeSteps: Step[] = [
       ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED}` +
       ' && make -j2 libs && make -j2 -C tests build'
   },
-  {
+  'node-rdkafka': {
     done: join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'),
     folder: join(cache, 'nrd'),
     command:
@@ -94,7 +94,7 @@ const nativeSteps: Step[] = [
       // The headers of the running Node.js, which node-gyp would download otherwise.
       ` npm_config_nodedir='${resolve(process.execPath, '../..')}' BUILD_LIBRDKAFKA=0 CXXFLAGS=-O0 npm rebuild node-rdkafka`
   }
-]
+} satisfies Record<string, Step>
 
 /** Two thirds of the packages of a release come with these. */
 const NOT_FOR_BUILDS = ['tap', '@biomejs/biome', 'fast-check', 'playwright-core']
@@ -109,47 +109,50 @@ const releaseStep = (commit: string): Step => ({
     ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
 })
 
-const steps: Step[] = [
-  {
+const STEPS = {
+  '0.1.0': releaseStep(RELEASES['0.1.0']),
+  '0.2.0': releaseStep(RELEASES['0.2.0']),
+  '0.3.0': releaseStep(RELEASES['0.3.0']),
+  'schemas-npm': {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),
     command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${SCHEMA_CLIENTS.npm} && touch installed`
   },
-  {
+  'schemas-pip': {
     done: schemaClients.pip,
     folder: dirname(schemaClients.pip),
     command: `python3 -m venv . && bin/pip install -q --no-compile '${SCHEMA_CLIENTS.pip}' && touch installed`
   },
-  {
+  'schemas-go': {
     done: schemaClients.go,
     folder: dirname(schemaClients.go),
     command:
       `rm -f go.mod && cp '${goSource}' . && go mod init schemas && go get ${SCHEMA_CLIENTS.go}` +
       " && go build -mod=mod -gcflags='all=-N -l -dwarf=false' -o schemas"
   },
-  {
+  'test-runners': {
     done: join(testRunners, 'node_modules/.package-lock.json'),
     folder: testRunners,
     command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${Object.entries(TEST_RUNNERS)
       .map(each => each.join('@'))
       .join(' ')}`
   }
-]
+} satisfies Record<string, Step>
 
-/** Builds what is missing. If a step fails, the reason is printed here, and the suite that needs the result is
- *  skipped. */
-export async function buildSuites(isFast = true): Promise<void> {
-  const releases = Object.entries(RELEASES).flatMap(([release, commit]) =>
-    isFast && release === ONLY_IN_FULL_RUN ? [] : [releaseStep(commit)]
-  )
-  const inTurn = async (some: readonly Step[]): Promise<void> => {
-    for (const step of some) await build(step)
+export type Build = keyof typeof NATIVE_STEPS | keyof typeof STEPS | JavaProgram
+
+/** If a step fails, the reason is printed here, and the suite that needs the result is skipped. */
+export async function buildMissing(builds: readonly Build[]): Promise<void> {
+  const wanted = (steps: Record<string, Step>): Step[] =>
+    Object.entries(steps).flatMap(([name, step]) => (builds.includes(name as Build) ? step : []))
+  const native = async (): Promise<void> => {
+    for (const step of wanted(NATIVE_STEPS)) await build(step)
   }
   // One after the other, because they share Maven's local repository.
   const withMaven = async (): Promise<void> => {
-    for (const name of JAVA_PROGRAM_NAMES) await downloadProgram(name)
+    for (const name of JAVA_PROGRAM_NAMES) if (builds.includes(name)) await downloadProgram(name)
   }
-  await Promise.all([withMaven(), inTurn(nativeSteps), ...[...releases, ...steps].map(build)])
+  await Promise.all([withMaven(), native(), ...wanted(STEPS).map(build)])
 }
 
 async function build({ done, folder, command }: Step): Promise<void> {

@@ -37,7 +37,7 @@ export async function checkInstallation(scratch: string, checks: Checks): Promis
   await checks.check(
     'a project installs the packed file, with the pages that its README links to',
     async () => {
-      await shell('moldau', `cp '${await packedFile(scratch)}' .`)
+      await shell('moldau', `cp '${await packedFile()}' .`)
       await install('from-file', fromFile)
     },
     LONG

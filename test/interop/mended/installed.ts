@@ -22,7 +22,7 @@ export const installedPackage: Suite = {
     const folder = join(scratch, 'shop')
     mkdirSync(folder)
     for (const [name, text] of Object.entries(APPLICATION)) writeFileSync(join(folder, name), text)
-    await succeed(folder, 'npm', [...INSTALL, await packedFile(scratch), ...(fast ? [] : FOR_FULL_RUN)])
+    await succeed(folder, 'npm', [...INSTALL, await packedFile(), ...(fast ? [] : FOR_FULL_RUN)])
     const check = (name: string, body: () => Promise<unknown>) => checks.check(name, body, LIMIT)
     const node = (...args: string[]) => succeed(folder, process.execPath, args)
     let topics = 0

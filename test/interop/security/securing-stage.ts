@@ -9,13 +9,14 @@ import { readProperties } from '../../../broker/config/sources/properties.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { javaSettings } from '../../../clients/admin/secure/client-settings.ts'
 import { type Changes, editProperties } from '../../../clients/admin/secure/properties-edit.ts'
-import { LocalCluster, until } from '../../../clients/launch/processes/cluster.ts'
+import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { type Place, Watch } from '../../../clients/launch/processes/watch.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import { Notes } from '../../../scripts/soak/load.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { Silences } from '../frame/silences.ts'
 import type { SecuringNode } from './securing-settings.ts'
 
@@ -118,7 +119,11 @@ export class Stage {
         const view = await watch.view(place)
         return view?.brokers.length === NODES && view.partitions.every(each => each.isr.length === NODES)
       }
-      await until(isInSync, WAIT_LIMIT_MS, `node ${place.nodeId} to report all replicas in sync`)
+      await eventually(isInSync, Boolean, {
+        what: `node ${place.nodeId} to report all replicas in sync`,
+        limitMs: WAIT_LIMIT_MS,
+        pauseMs: 20
+      })
     }
   }
 
@@ -126,11 +131,11 @@ export class Stage {
   async everyPartitionWorks(): Promise<void> {
     const { notes, silences } = this
     const sinceMs = performance.now()
-    await until(
-      async () => silences.haveEndedSince(sinceMs),
-      WAIT_LIMIT_MS,
-      'an acknowledgement in every partition'
-    ).catch(error => {
+    await eventually(async () => silences.haveEndedSince(sinceMs), Boolean, {
+      what: 'an acknowledgement in every partition',
+      limitMs: WAIT_LIMIT_MS,
+      pauseMs: 20
+    }).catch(error => {
       const counts = { acknowledged: notes.acked.map(each => each.length), errors: [...notes.errors] }
       throw new Error(`${error.message}: ${JSON.stringify(counts)}`)
     })
@@ -139,7 +144,7 @@ export class Stage {
       assert.deepEqual(notes.wrong, [])
       return offsets.every((offset, partition) => notes.consumed[partition]?.has(offset))
     }
-    await until(isRead, WAIT_LIMIT_MS, 'the group to read new records')
+    await eventually(isRead, Boolean, { what: 'the group to read new records', limitMs: WAIT_LIMIT_MS, pauseMs: 20 })
   }
 
   async controller(): Promise<number> {

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { Partitioners } from 'kafkajs'
-import { until } from '../../../clients/launch/processes/cluster.ts'
 import { isFree } from '../../../clients/launch/processes/free-ports.ts'
 import { checkCopies, checkPartition } from '../../../scripts/soak/check.ts'
 import { GROUP, TOPIC } from '../../../scripts/soak/load.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { read } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { Application } from './securing-load.ts'
@@ -115,7 +115,11 @@ async function expectAllRecords(stage: Stage, application: Application): Promise
   await admin.connect()
   const ends = await admin.fetchTopicOffsets(TOPIC).finally(() => admin.disconnect())
   const stored = ends.reduce((sum, each) => sum + Number(each.high), 0)
-  await until(async () => notes.consumedRecords >= stored, WAIT_LIMIT_MS, 'the group to finish')
+  await eventually(async () => notes.consumedRecords >= stored, Boolean, {
+    what: 'the group to finish',
+    limitMs: WAIT_LIMIT_MS,
+    pauseMs: 20
+  })
   await application.stop()
   const records = await read(kafka, TOPIC, stored)
   await Promise.all(stage.cluster.processes.map(each => each.stop()))

@@ -28,7 +28,7 @@ async function makeProject(folder: string): Promise<void> {
   const modules = join(folder, 'node_modules')
   mkdirSync(join(modules, 'moldau'), { recursive: true })
   const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
-  await succeed(folder, 'tar', ['-xzf', await packedFile(folder), '--strip-components=1', '-C', 'node_modules/moldau'])
+  await succeed(folder, 'tar', ['-xzf', await packedFile(), '--strip-components=1', '-C', 'node_modules/moldau'])
   const link = (from: string, name: string): void => {
     mkdirSync(dirname(join(modules, name)), { recursive: true })
     symlinkSync(join(from, 'node_modules', name), join(modules, name))

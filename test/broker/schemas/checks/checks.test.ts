@@ -14,7 +14,7 @@ import { type BatchDraft, buildBatch, type RecordDraft } from '../../../../proto
 import { longOnly } from '../../../form.ts'
 import { startCluster } from '../../../harness/brokers.ts'
 import { TestProducer } from '../../../harness/producer.ts'
-import { eventually } from '../../../harness/waiting.ts'
+import { eventually, until } from '../../../harness/waiting.ts'
 import { worldOf } from '../../broker-fixture.ts'
 
 const TOPIC = 2
@@ -242,10 +242,7 @@ test('a broker', async t => {
     const partitionData = unknown(3 * LOOK_UPS_MAX).map((value, index) => ({ index, records: batchOf([value]) }))
     const request = { acks: 1, timeoutMs: 60_000, topicData: [{ name: 'flood', partitionData }] }
     const response = (await world.client()).send(produce, 9, request)
-    await eventually(
-      () => new Promise(resolve => setImmediate(resolve)),
-      () => held.length > 0
-    )
+    await until(() => held.length > 0)
     world.clock.advance(LOOK_UP_MS)
     const codes = (await response).responses[0]!.partitionResponses.map(each => errorName(each.errorCode))
     t.strictSame([[...new Set(codes)], held.length], [['NOT_ENOUGH_REPLICAS'], LOOK_UPS_MAX])

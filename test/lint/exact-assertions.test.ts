@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { test } from 'tap'
-import { directoryInProject } from './directories.ts'
+import { directoryInProject } from '../harness/directories.ts'
 
 const REFUSED = [
   't.same(a, 0)',

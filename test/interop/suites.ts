@@ -1,0 +1,183 @@
+// All suites, which of them run beside each other, and what must be built for them.
+
+import { chart } from './chart/chart.ts'
+import { commands } from './clients/commands.ts'
+import { compression } from './clients/compression.ts'
+import { kafkajs } from './clients/kafkajs.ts'
+import { kcat } from './clients/kcat.ts'
+import {
+  librdkafka,
+  librdkafkaAcls,
+  librdkafkaConsumer,
+  librdkafkaConsumerAcls,
+  librdkafkaNoAutoCreate,
+  librdkafkaProducerAcls,
+  librdkafkaShare,
+  librdkafkaThree,
+  librdkafkaThreeNoAutoCreate
+} from './clients/librdkafka.ts'
+import { nodeRdkafka } from './clients/node-rdkafka.ts'
+import { python } from './clients/python.ts'
+import { replicas } from './cluster/replicas.ts'
+import { upgrade, upgradeFromFirst, upgradeFromSecond } from './cluster/upgrade.ts'
+import { voters } from './cluster/voters.ts'
+import { connect } from './connect/connect.ts'
+import { mirrorMaker } from './connect/mirror-maker.ts'
+import { alerts } from './container/alerts.ts'
+import { container } from './container/container.ts'
+import { differential } from './differential/differential.ts'
+import { differentialRights } from './differential/rights.ts'
+import type { Build } from './frame/cache.ts'
+import type { Suite } from './frame/suite.ts'
+import { groupProtocols, groupProtocolsThree } from './groups/group-protocols.ts'
+import { queueClient } from './groups/queue.ts'
+import { runningGroups } from './groups/running-groups.ts'
+import { streams } from './groups/streams.ts'
+import { javaCluster } from './java/cluster.ts'
+import { javaFiles } from './java/files.ts'
+import { javaGroups } from './java/groups.ts'
+import { javaTools } from './java/tools.ts'
+import { manual } from './manual/manual.ts'
+import { installedPackage } from './mended/installed.ts'
+import { kafkajsOwnTests } from './mended/own-tests.ts'
+import { mirror } from './mirror/mirror.ts'
+import { mixed } from './move/mixed/mixed.ts'
+import { move } from './move/move.ts'
+import { moveIn } from './move/move-in.ts'
+import { avroJava } from './schemas/avro-java.ts'
+import { schemas } from './schemas/clients.ts'
+import { protoc } from './schemas/protoc.ts'
+import { securing } from './security/securing.ts'
+import { security } from './security/security.ts'
+import { wine } from './systems/wine.ts'
+import { testKit } from './test-kit/test-kit.ts'
+import { tiering } from './tiering/tiering.ts'
+import { javaTransactions } from './transactions/java-transactions.ts'
+import { transactions } from './transactions/transactions.ts'
+
+export const SUITES: readonly Suite[] = [
+  kafkajs,
+  commands,
+  testKit,
+  installedPackage,
+  kafkajsOwnTests,
+  kcat,
+  python,
+  javaTools,
+  javaGroups,
+  javaFiles,
+  javaCluster,
+  replicas,
+  voters,
+  runningGroups,
+  groupProtocols,
+  groupProtocolsThree,
+  queueClient,
+  compression,
+  transactions,
+  javaTransactions,
+  tiering,
+  security,
+  streams,
+  connect,
+  mirrorMaker,
+  mirror,
+  schemas,
+  avroJava,
+  protoc,
+  differential,
+  differentialRights,
+  move,
+  moveIn,
+  mixed,
+  upgrade,
+  upgradeFromSecond,
+  upgradeFromFirst,
+  securing,
+  manual,
+  container,
+  chart,
+  alerts,
+  wine,
+  librdkafka,
+  librdkafkaNoAutoCreate,
+  librdkafkaThree,
+  librdkafkaThreeNoAutoCreate,
+  librdkafkaConsumer,
+  librdkafkaShare,
+  librdkafkaAcls,
+  librdkafkaConsumerAcls,
+  librdkafkaProducerAcls,
+  nodeRdkafka
+]
+
+/** Suites that run `atOnce` at a time and in this order: the longest first. */
+export interface Queue {
+  atOnce: number
+  suites: Suite[]
+}
+
+/** The stages of the fast run, each with the queues that run beside each other. All other suites run alone, because they
+ *  keep two cores busy or compare what happens within a time. */
+export const OVERLAPPING: readonly (readonly Queue[])[] = [
+  [
+    // These leave one of two cores unused for much of their time, and the fast run asserts none of their times.
+    {
+      atOnce: 2,
+      suites: [
+        ...[manual, chart, wine, streams, testKit, move, tiering, moveIn, container, securing, javaGroups, upgrade],
+        ...[upgradeFromFirst, schemas, commands, groupProtocolsThree, transactions, javaTools, security],
+        ...[runningGroups, groupProtocols, mirrorMaker, javaCluster, connect, avroJava, compression, alerts, protoc],
+        ...[installedPackage, python, replicas, voters, javaFiles, javaTransactions]
+      ]
+    },
+    // These sleep for minutes, and need almost no processor time.
+    {
+      atOnce: 1,
+      suites: [
+        librdkafkaAcls,
+        librdkafkaConsumerAcls,
+        librdkafkaThreeNoAutoCreate,
+        librdkafkaNoAutoCreate,
+        librdkafkaProducerAcls
+      ]
+    }
+  ],
+  // These mostly wait for the timers of their clients.
+  [
+    {
+      atOnce: 5,
+      suites: [
+        librdkafka,
+        librdkafkaConsumer,
+        nodeRdkafka,
+        librdkafkaShare,
+        queueClient,
+        kafkajs,
+        librdkafkaThree,
+        kcat
+      ]
+    }
+  ]
+]
+
+/** What `--build` makes for a suite. */
+export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
+  if (name.startsWith('librdkafka')) return ['librdkafka']
+  const builds: Record<string, readonly Build[]> = {
+    'node-rdkafka': ['librdkafka', 'node-rdkafka'],
+    'test-kit': ['test-runners'],
+    installed: ['test-runners'],
+    manual: ['schemas-npm'],
+    schemas: ['schemas-npm', 'schemas-pip', 'schemas-go'],
+    'avro-java': ['avro'],
+    streams: ['streams'],
+    connect: ['connect'],
+    'mirror-maker': ['connect'],
+    mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
+    upgrade: ['0.3.0'],
+    'upgrade-0.2.0': isFast ? [] : ['0.2.0'],
+    'upgrade-0.1.0': ['0.1.0']
+  }
+  return builds[name] ?? []
+}
