@@ -1,3 +1,6 @@
+// Rules of this project that the compiler does not check: which folders may import each other, which packages a folder
+// may use, the names and sizes of files, and what a folder must contain. Each rule is a function of all files and their
+// text. So each rule can also be tested with files that violate it.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { projectFiles } from './harness/project.ts'

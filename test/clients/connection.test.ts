@@ -1,3 +1,5 @@
+// The requests of one connection are answered in order, and each one gets its own response. An invalid response closes
+// the connection.
 import net, { type AddressInfo } from 'node:net'
 import { test } from 'tap'
 import { FrameReader } from '../../broker/net/frames.ts'

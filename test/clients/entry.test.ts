@@ -1,3 +1,4 @@
+// The package's entry point exports the functions of clients/index.ts, with and without the V8 code cache.
 import { test } from 'tap'
 import * as library from '../../clients/index.ts'
 import { outputOf } from '../harness/processes.ts'

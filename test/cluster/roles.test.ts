@@ -1,3 +1,4 @@
+// Real processes that are only brokers or only controllers, and `moldau quorum` on them.
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { longOnly } from '../form.ts'

@@ -1,3 +1,6 @@
+// Compares tables in the documentation with the code: APIs, rights, metrics and log events. `UPDATE=1` regenerates the
+// tables of APIs and rights. The tables of metrics and log events are written by hand. If a name is missing or outdated
+// there, it has to be added or deleted by hand.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'

@@ -26,7 +26,8 @@ const ACCEPTED = [
   "import { spawnSync } from 'node:child_process'",
   "import { isFree } from '../clients/launch/processes/free-ports.ts'",
   "network.listen({ host: 'a', port: 1 })",
-  "while (!isDone) await once(changes, 'change')"
+  "while (!isDone) await once(changes, 'change')",
+  'while (!isDone) await pause(simulatedClock, 20)'
 ]
 
 test('the lint reports each way around the harness, and nothing else', async t => {

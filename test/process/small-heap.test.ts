@@ -1,3 +1,4 @@
+// A real broker with a small heap refuses what does not fit, goes on, and starts again on what it has accepted.
 import { test } from 'tap'
 import { connect } from '../../clients/connection.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

@@ -1,3 +1,5 @@
+// Runs every test of logs, journal, cleaner and catalog that uses the in-memory disk again, under the rules of Windows
+// (as-on-windows.ts).
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,3 +1,5 @@
+// A node that is older than this one closes the connection when it gets a version that it does not know. So a link asks
+// for the versions on each connection, and a voter without pre-votes never gets one as a real vote.
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
 import { apiVersionsOf } from '../../../broker/handlers/api-versions.ts'

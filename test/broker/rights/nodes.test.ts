@@ -1,3 +1,5 @@
+// Tests the authorization of requests between nodes: enabling the authorizer, restarting, and losing a right. Without
+// logins, all nodes and clients are User:ANONYMOUS.
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { systemClock } from '../../../broker/runtime/clock.ts'

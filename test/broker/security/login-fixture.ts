@@ -1,3 +1,4 @@
+// Settings for brokers and clients with TLS and SASL, and an identity provider on a local port.
 import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import type { AddressInfo } from 'node:net'

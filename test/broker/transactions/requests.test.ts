@@ -1,3 +1,4 @@
+// Transactions through the requests of a real broker, with both protocols.
 import { test } from 'tap'
 import { connect } from '../../../clients/connection.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

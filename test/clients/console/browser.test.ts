@@ -1,3 +1,4 @@
+// Every page and action of the console in Chromium.
 import { createServer } from 'node:http'
 import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'

@@ -42,11 +42,11 @@ export async function securedSettings() {
     'connection.failed.authentication.delay.ms=1',
     'moldau.http.listener=127.0.0.1:0'
   ]
-  return { authority, renew, settings }
+  return { authority, renew, settings, trustFile: join(directory, 'trust.pem') }
 }
 
 export async function startSecured(t: Test, more: readonly string[] = []) {
-  const { authority, renew, settings } = await securedSettings()
+  const { authority, renew, settings, trustFile } = await securedSettings()
   const started = await startProcess(t, [...settings, ...more])
   /** `line` is a method and a path: `GET /api/topics`. */
   const ask = (caller: https.RequestOptions, line: string, body?: unknown): Promise<Response> =>
@@ -60,7 +60,7 @@ export async function startSecured(t: Test, more: readonly string[] = []) {
     const response = await ask(ADMIN, 'POST /api/acls', { acls })
     assert.equal(response.status, 200, response.text)
   }
-  return { ...started, settings, authority, renew, ask, addUser, addAcls }
+  return { ...started, settings, authority, trustFile, renew, ask, addUser, addAcls }
 }
 
 export function allow(

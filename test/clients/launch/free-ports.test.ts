@@ -1,3 +1,4 @@
+// Processes that look for free ports at the same time get different ones.
 import { createServer } from 'node:net'
 import { test } from 'tap'
 import { freePort, isFree } from '../../../clients/launch/processes/free-ports.ts'

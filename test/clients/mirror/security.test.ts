@@ -1,3 +1,4 @@
+// Mirrors between secured clusters, and sources that cannot be used.
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -29,7 +30,7 @@ test('each cluster gets its own login, and nothing shows the password of the sou
     const [user, password] = login.split(':')
     const lines = [`bootstrap.servers=${servers}`, 'security.protocol=SASL_SSL', 'sasl.mechanism=SCRAM-SHA-512']
     lines.push(`sasl.username=${user}`, `sasl.password=${password}`)
-    lines.push(`ssl.truststore.location=${withSlashes(join(directory, 'trust.pem'))}`)
+    lines.push(`ssl.truststore.location=${withSlashes(target.trustFile)}`)
     writeFileSync(join(directory, name), lines.join('\n'))
     return join(directory, name)
   }

@@ -1,3 +1,4 @@
+// The queue example in the documentation prints exactly the output that the documentation shows.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { TestProgram } from '../../harness/processes.ts'

@@ -1,3 +1,4 @@
+// The client of a registry outside of the broker, against small HTTP servers.
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'

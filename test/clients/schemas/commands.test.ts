@@ -1,3 +1,4 @@
+// `moldau schema`, and `produce`, `consume` and `replay` with schemas, in processes of their own.
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

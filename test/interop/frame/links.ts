@@ -1,3 +1,6 @@
+// Proxies on loopback in front of listeners, which can delay responses or cut one node off. A cut holds the bytes back
+// and closes nothing, as a network does that drops packets. Clients still reach every node, and a node that is cut off
+// reaches itself. The proxy of scripts/soak does not do here, because it needs a module in each node's process.
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { listen } from '../../harness/ports.ts'
 

@@ -1,3 +1,5 @@
+// Scripts with the names of Kafka's own, for tests that call them. Each hands its arguments to the shared JVM of
+// `Tools`. A JVM for each call takes more than ten seconds on a busy machine, which counts towards the caller's timeout.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -1,3 +1,5 @@
+// Shared by the tests of the catalog: a catalog on real files with a clock that the test controls, and a file system
+// that fails on request.
 import type { Offset } from '../../../protocol/types.ts'
 import { Catalog, type CatalogOptions, type CatalogSettings } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'

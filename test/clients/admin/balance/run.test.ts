@@ -23,7 +23,7 @@ import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { startCluster } from '../../../harness/brokers.ts'
 import { shows } from '../../../harness/shows.ts'
-import { eventually } from '../../../harness/waiting.ts'
+import { eventually, until } from '../../../harness/waiting.ts'
 import { run } from '../../commands/command-process.ts'
 
 const THROTTLED = { name: 'leader.replication.throttled.replicas', value: '0:1' }
@@ -151,7 +151,7 @@ test('drained brokers get no replicas until the operator uncordons them', async 
   for (const name of ['2', '3']) await alterSettings(remote, { type: 'broker', name }, [], ['cordoned.log.dirs'])
   // The controller learns of the change with the next heartbeats.
   const probe = { topics: [{ ...late, name: 'probe', replicationFactor: 3 }], timeoutMs: 10_000, validateOnly: true }
-  while ((await remote.any(createTopics, probe)).topics[0]?.errorCode !== 0) await pause(systemClock, 20)
+  await until(async () => (await remote.any(createTopics, probe)).topics[0]?.errorCode === 0)
 })
 
 test('a balance run raises the replication factor, and elects the planned leaders', async t => {
@@ -171,7 +171,7 @@ test('if too few in-sync replicas block a move, the progress report names the st
   const move = { topic: 'pair', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 3], to: [2, 3] }
   const execution = new Execution({ remote, clock: systemClock }, [move], [])
   await execution.advance(0, [])
-  while (!(await topicsOf(remote, ['pair']))[0]?.partitions[0]?.isr.includes(2)) await pause(systemClock, 20)
+  await until(async () => (await topicsOf(remote, ['pair']))[0]?.partitions[0]?.isr.includes(2))
   t.strictSame((await execution.progress()).missing, [3])
   t.equal(await stopRun(remote), 1)
 })
