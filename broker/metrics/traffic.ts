@@ -94,6 +94,7 @@ export class RequestMetrics {
       lines.push(...histogramLines(name, `api="${api}"`, REQUEST_BUCKETS_MS, total.counts, total.totalMs))
     }
     yield `${lines.join('\n')}\n`
+    yield* callPieces(measures)
     const all = withAllFetches(requests)
     yield* metricOf(
       { name: 'kafka_network_requestmetrics_requests_total', type: 'counter', help: 'Requests by API.' },
@@ -137,6 +138,16 @@ export class RequestMetrics {
       ([api, { count }]) => `{request="${api}"} ${count}\n`
     )
   }
+}
+
+function* callPieces({ calls }: Measures): Generator<string> {
+  if (calls.size === 0) return
+  const name = 'moldau_call_seconds'
+  const lines = headOf(name, 'histogram', "Time that a call of moldau's own tools has taken, by call.")
+  for (const [call, { counts, totalMs }] of calls) {
+    lines.push(...histogramLines(name, `call="${call}"`, REQUEST_BUCKETS_MS, counts, totalMs))
+  }
+  yield `${lines.join('\n')}\n`
 }
 
 /** Kafka counts each Fetch request twice: as Fetch, and as FetchConsumer or FetchFollower. */

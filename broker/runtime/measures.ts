@@ -86,6 +86,8 @@ export class TopicCounts {
 export class Measures {
   /** Times of requests by API name. Fetch requests count as FetchConsumer or FetchFollower. */
   readonly requests = new Map<string, RequestTimes>()
+  /** Times of moldau's own calls, by name. Their requests also count as DescribeCluster. */
+  readonly calls = new Map<string, Times>()
   readonly #topics = new Map<string, TopicCounts>()
   /** The sum of the counts of all deleted topics. It stays in the broker's totals, so that the totals never
    *  decrease. */
@@ -108,6 +110,12 @@ export class Measures {
       times = new RequestTimes()
       this.requests.set(api, times)
     }
+    return times
+  }
+
+  timesOfCall(name: string): Times {
+    const times = this.calls.get(name) ?? new Times()
+    this.calls.set(name, times)
     return times
   }
 

@@ -1,5 +1,6 @@
 // DescribeCluster, API key 60 (KIP-700). Version 1 can ask for controllers (KIP-919), version 2 for fenced brokers
-// (KIP-1073). Fields with tags from 1000 on are moldau's own. Kafka skips them.
+// (KIP-1073). Fields with tags from 1000 on are moldau's own. Kafka skips them. Each such field of the request
+// is a call in broker/handlers/cluster/calls.ts.
 
 import { api, array, bool, bytes, i8, i16, i32, i64, text } from '../schema.ts'
 

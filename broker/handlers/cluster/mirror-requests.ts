@@ -1,4 +1,4 @@
-// The requests of `moldau mirror`. They are a field of DescribeCluster, so they take no API key that Kafka could use.
+// The requests of `moldau mirror`.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
@@ -6,17 +6,17 @@ import { parseMirrorRequest } from '../../mirror/request-checks.ts'
 import { carryOut } from '../../mirror/requests.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
+import type { Needed } from './call.ts'
 
-export type MirrorNeeds = Pick<Services, 'mirrors'>
+type MirrorNeeds = Pick<Services, 'mirrors'>
 type MirrorResponse = ResponseOf<typeof describeCluster>['mirrorResponse'][number]
 
 const STATUS_BYTES_MAX = 1024
 
 /** Nothing but a short request is parsed before its sender's rights are known. */
-export function mirrorRightsFor(json: Buffer) {
-  return json.length <= STATUS_BYTES_MAX && isStatus(json)
-    ? (['measures'] as const)
-    : (['measures', 'restore', 'restoreSettings', 'restoreTopics'] as const)
+export function mirrorRightsFor(json: Buffer): readonly Needed[] {
+  const onlyLooks = json.length <= STATUS_BYTES_MAX && isStatus(json)
+  return onlyLooks ? ['describe'] : ['describe', 'alter', 'alterConfigs', 'create']
 }
 
 function isStatus(json: Buffer): boolean {

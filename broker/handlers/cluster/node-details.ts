@@ -1,23 +1,61 @@
-// The parts of a DescribeCluster response that only the console asks for: clients, certificates, and the last hour.
-import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
-import type { RequestOf } from '../../../protocol/schema.ts'
+// The reports that a node gives from its memory (calls.ts): counters, clients, certificates, the last hour, and what the
+// cluster runs.
+import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
+import { runsKafka } from '../../../replication/metadata/programs.ts'
 import { clientCounts } from '../../runtime/client-counts.ts'
+import { ownerOf } from '../../tiering/access/claims.ts'
+import { VERSION } from '../../version.ts'
 import type { Services } from '../base/services.ts'
 
-export type DetailNeeds = Pick<Services, 'measures' | 'security' | 'clock'>
+/** The parts of the broker that this file uses. */
+type Needs = Pick<Services, 'nodeId' | 'measures' | 'security' | 'clock' | 'metadata' | 'partitions'>
 
-export function detailsFor(request: RequestOf<typeof describeCluster>, { measures, security, clock }: DetailNeeds) {
-  const { connections, trafficHistory, lagHistory } = measures
-  const nowMs = clock.monotonicMs()
+export function detailsOf({ measures: { connections }, security }: Needs) {
+  return { connections: connections.size, clients: clientCounts(connections), certificates: security.certificates() }
+}
+
+export function trafficHistoryOf({ measures, clock }: Needs) {
+  const intervals = measures.trafficHistory.intervals(clock.monotonicMs())
+  return { uptimeMs: Math.round(process.uptime() * 1000), intervals }
+}
+
+export function lagHistoryOf(group: string, { measures, clock }: Needs) {
+  return measures.lagHistory.of(group, clock.monotonicMs())
+}
+
+export function placementOf<Node extends { readonly brokerId: number }>(
+  nodes: readonly Node[],
+  { metadata, partitions }: Needs
+) {
+  const used = [...partitions.all()].filter(({ traffic }) => traffic.requests > 0)
   return {
-    ...(request.includeDetails && {
-      details: [
-        { connections: connections.size, clients: clientCounts(connections), certificates: security.certificates() }
-      ]
-    }),
-    ...(request.includeTrafficHistory && {
-      trafficHistory: [{ uptimeMs: Math.round(process.uptime() * 1000), intervals: trafficHistory.intervals(nowMs) }]
-    }),
-    ...(request.lagHistoryOf !== null && { lagHistory: lagHistory.of(request.lagHistoryOf, nowMs) })
+    brokers: nodes.map(each => ({ ...each, machine: metadata.image.brokers.get(each.brokerId)?.machine ?? null })),
+    traffic: used.map(({ topicPartition, traffic }) => ({ ...topicPartition, ...traffic }))
+  }
+}
+
+export function programsOf({ metadata: { image } }: Needs) {
+  const programs = [...image.brokers.values(), ...image.controllers.values()].map(node => ({
+    nodeId: 'brokerId' in node ? node.brokerId : node.controllerId,
+    isBroker: 'brokerId' in node,
+    runsKafka: runsKafka(node),
+    newestLevel: node.features.find(({ name }) => name === 'metadata.version')?.maxSupportedVersion ?? 0
+  }))
+  return { programs, ownFeatures: ownFeaturesInUse(image), ownsStore: ownerOf(image).claim !== null }
+}
+
+export function measuresOf({ nodeId, measures }: Needs) {
+  const { userCPUTime, systemCPUTime } = process.resourceUsage()
+  return {
+    brokerId: nodeId,
+    version: VERSION,
+    uptimeMs: Math.round(process.uptime() * 1000),
+    cpuMs: Math.round((userCPUTime + systemCPUTime) / 1000),
+    residentBytes: process.memoryUsage.rss(),
+    replicationBytesIn: measures.replicationBytesIn,
+    requests: [...measures.requests].map(([api, { total }]) => ({ api, counts: total.counts })),
+    topics: [...measures.topics].map(([name, { recordsIn, bytesIn, bytesOut }]) => {
+      return { name, recordsIn, bytesIn, bytesOut }
+    })
   }
 }

@@ -9,7 +9,7 @@ import { troubleOf } from '../../quorum/peers.ts'
 import type { Services } from '../base/services.ts'
 import { type StoreNeeds, storeStatusOf } from './store-status.ts'
 
-export type StatusNeeds = Pick<
+type StatusNeeds = Pick<
   Services,
   'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console'
 > &

@@ -6,7 +6,7 @@ import type { RequestContext } from '../../net/request-context.ts'
 import { isRegistryOn } from '../../schemas/registry-thread.ts'
 import type { Services } from '../base/services.ts'
 
-export type SchemaNeeds = Pick<Services, 'config' | 'schemas'>
+type SchemaNeeds = Pick<Services, 'config' | 'schemas'>
 
 export async function schemaResponseTo(
   { method, url, body }: RequestOf<typeof describeCluster>['schemaRequest'][number],

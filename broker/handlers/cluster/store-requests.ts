@@ -6,18 +6,23 @@ import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import type { JobState } from '../../backup/jobs.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
+import type { Needed } from './call.ts'
 
-export type StoreNeeds = Pick<Services, 'backup'>
+type StoreNeeds = Pick<Services, 'backup'>
 type StoreRequest = RequestOf<typeof describeCluster>['storeRequest'][number]
 type StoreResponse = ResponseOf<typeof describeCluster>['storeResponse'][number]
 
 const NO_REPORT = Buffer.alloc(0)
 
 /** Whoever has begun a job may ask for its outcome, because restored ACLs can take the rights away. */
-export function rightsFor(request: StoreRequest, context: RequestContext, { backup }: StoreNeeds) {
+export function storeRightsFor(
+  request: StoreRequest,
+  context: RequestContext,
+  { backup }: StoreNeeds
+): readonly Needed[] {
   if (backup.jobs.has(idOf(request, context))) return []
   const onlyLooks = request.action === 'status' || request.action === 'verify'
-  return onlyLooks ? (['verify'] as const) : (['verify', 'restore', 'restoreSettings', 'restoreTopics'] as const)
+  return onlyLooks ? ['describeConfigs'] : ['describeConfigs', 'alter', 'alterConfigs', 'create']
 }
 
 function idOf({ action, jobId }: StoreRequest, { principal }: RequestContext): string {

@@ -1,0 +1,70 @@
+// Defines what a call is: a request of moldau's own tools that travels in a tagged field of DescribeCluster, so that it
+// takes no API key that Kafka could use. calls.ts has the table of all calls.
+import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { ResponseDraft } from '../../../protocol/schema.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { type Check, on } from '../base/check.ts'
+import type { Services } from '../base/services.ts'
+
+const TO_CHANGE = 'for `moldau restore`, and to change mirrors'
+
+export const CALL_RIGHTS = {
+  describe: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
+  group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
+  topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
+  describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store verify` and `moldau restore`'),
+  alter: on('CLUSTER', 'ALTER', TO_CHANGE),
+  alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
+  create: on('CLUSTER', 'CREATE', TO_CHANGE)
+}
+
+type RightKey = keyof typeof CALL_RIGHTS
+
+export type CallCheck = Pick<Check<typeof describeCluster, RightKey>, 'has' | 'refusal' | 'context' | 'services'>
+
+interface NamedRight {
+  readonly key: RightKey
+  readonly name: string
+}
+
+/** A key alone is a right on the cluster. */
+export type Needed = RightKey | NamedRight
+
+/** Some fields of the response. */
+export type Part = ResponseDraft<typeof describeCluster>
+
+export interface Situation {
+  readonly context: RequestContext
+  readonly services: Services
+  /** The brokers or controllers that the response lists. */
+  nodes(): readonly { readonly brokerId: number }[]
+}
+
+export interface Call<Argument> {
+  /** The label of its metrics. */
+  readonly name: string
+  /** Without the rights for a `report`, the response lacks its fields. Without those for a `command`, the whole request
+   *  is refused. A command is answered alone. */
+  readonly kind: 'report' | 'command'
+  /** The caller needs all of them. */
+  readonly rights:
+    | readonly [Needed, ...Needed[]]
+    | ((argument: Argument, context: RequestContext, services: Services) => readonly Needed[])
+    | 'checked-by-handle'
+  handle(argument: Argument, situation: Situation): Part | Promise<Part>
+  /** Returns its fields of the response without the topics and groups that the caller may not see. */
+  visible(response: Part, check: CallCheck): Part
+}
+
+type Definition<Argument> = Omit<Call<Argument>, 'visible'> & Partial<Pick<Call<Argument>, 'visible'>>
+
+export function call<Argument>(definition: Definition<Argument>): Call<Argument> {
+  return { visible: () => ({}), ...definition }
+}
+
+export function rightsOf<Argument>({ rights }: Call<Argument>, argument: Argument, check: CallCheck): NamedRight[] {
+  if (rights === 'checked-by-handle') return []
+  const needed = typeof rights === 'function' ? rights(argument, check.context, check.services) : rights
+  return needed.map(each => (typeof each === 'string' ? { key: each, name: CLUSTER_NAME } : each))
+}
