@@ -1,6 +1,5 @@
 // The broker's way to its schema registry, which runs in a thread so that no schema delays a produce request. The first
 // request starts the thread, and nothing of the registry is loaded before.
-import { Worker } from 'node:worker_threads'
 import { isFailure } from '../../protocol/failure.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -9,6 +8,7 @@ import { threadHeapMb } from '../config/process-memory.ts'
 import { type Address, isLoopback } from '../net/network.ts'
 import type { Caller } from '../net/request-context.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { Thread } from '../runtime/thread.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 import type { Security } from '../security/security.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
@@ -29,7 +29,6 @@ export interface RegistryThreadOptions {
   readonly replicationFactor: () => number
 }
 
-/** This URL also works in the bundle in build/bin. */
 const PROGRAM = new URL('./registry-worker.js', import.meta.url)
 export const REQUEST_BYTES_MAX = 4 * 1024 * 1024
 const WAITING_MAX = 4096
@@ -58,8 +57,8 @@ export class RegistryThread {
   readonly #o: RegistryThreadOptions
   readonly #waiting = new Map<number, Waiting>()
   readonly #listeners = new Set<(mayHaveRemoved: boolean) => void>()
+  readonly #thread: Thread<ToRegistry, FromRegistry>
   #waitingCharacters = 0
-  #worker: Worker | null = null
   #lastId = 0
   #isClosed = false
   #hasCurrentAcls = false
@@ -68,6 +67,17 @@ export class RegistryThread {
 
   constructor(options: RegistryThreadOptions) {
     this.#o = options
+    const { heapBytes } = options.config.memory
+    const bytesMax = Math.floor(heapBytes * STATE_SHARE)
+    this.#thread = new Thread({
+      program: PROGRAM,
+      inheritsFlags: false,
+      heapMb: threadHeapMb(heapBytes) + (2 * bytesMax) / 2 ** 20,
+      data: () => this.#settings(bytesMax),
+      onMessage: message => this.#received(message),
+      onError: error => options.logger.error({ err: error }, 'schema-registry-failed'),
+      onExit: () => this.#ended()
+    })
     if (!options.authorizer.isEnabled) return
     options.metadata.onChange((_image, { acls }) => {
       if (acls.size > 0) this.#hasCurrentAcls = false
@@ -85,8 +95,8 @@ export class RegistryThread {
       const id = ++this.#lastId
       this.#waiting.set(id, { caller: known, characters, resolve })
       this.#waitingCharacters += characters
-      this.#post({ kind: 'request', id, request, caller: known })
-      if (this.#waiting.size === 1) this.#worker?.ref()
+      this.#thread.post({ kind: 'request', id, request, caller: known })
+      if (this.#waiting.size === 1) this.#thread.keepProcessAlive(true)
     })
   }
 
@@ -98,7 +108,7 @@ export class RegistryThread {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#worker?.terminate()
+    await this.#thread.end()
   }
 
   #refusalOf(characters: number): RegistryError | null {
@@ -123,14 +133,14 @@ export class RegistryThread {
 
   #tellWhatHasChanged(): void {
     const { config, metadata, authorizer, security, replicationFactor } = this.#o
-    if (this.#worker === null || performance.now() - this.#toldMs > REFRESH_MS) {
+    if (!this.#thread.isRunning || performance.now() - this.#toldMs > REFRESH_MS) {
       const properties = [...security.interBrokerProperties()]
-      this.#post({ kind: 'cluster', properties, replicationFactor: replicationFactor() })
+      this.#thread.post({ kind: 'cluster', properties, replicationFactor: replicationFactor() })
       this.#toldMs = performance.now()
     }
     if (this.#hasCurrentAcls || !authorizer.isEnabled) return
     this.#hasCurrentAcls = true
-    this.#post({
+    this.#thread.post({
       kind: 'acls',
       acls: [...metadata.image.acls.values()],
       superUsers: config.get('super.users'),
@@ -138,15 +148,9 @@ export class RegistryThread {
     })
   }
 
-  #post(message: ToRegistry): void {
-    this.#worker ??= this.#start()
-    this.#worker.postMessage(message)
-  }
-
-  #start(): Worker {
-    const { config, logger, address, clusterId } = this.#o
-    const bytesMax = Math.floor(config.memory.heapBytes * STATE_SHARE)
-    const workerData: RegistrySettings = {
+  #settings(bytesMax: number): RegistrySettings {
+    const { config, address, clusterId } = this.#o
+    return {
       nodeId: config.nodeId,
       address: address(),
       clusterId: clusterId(),
@@ -155,13 +159,6 @@ export class RegistryThread {
       ignoredGroups: config.get('moldau.schema.registry.ignored.groups'),
       bytesMax
     }
-    const resourceLimits = { maxOldGenerationSizeMb: threadHeapMb(config.memory.heapBytes) + (2 * bytesMax) / 2 ** 20 }
-    // Without execArgv, the thread would load what the program's own command line has preloaded.
-    const worker = new Worker(PROGRAM, { workerData, resourceLimits, execArgv: [] })
-    worker.on('message', (message: FromRegistry) => this.#received(message))
-    worker.on('error', error => logger.error({ err: error }, 'schema-registry-failed'))
-    worker.on('exit', () => this.#ended())
-    return worker
   }
 
   #received(message: FromRegistry): void {
@@ -184,12 +181,11 @@ export class RegistryThread {
     const waiting = this.#waiting.get(id)
     this.#waiting.delete(id)
     this.#waitingCharacters -= waiting?.characters ?? 0
-    if (this.#waiting.size === 0 && !this.#isClosed) this.#worker?.unref()
+    if (this.#waiting.size === 0 && !this.#isClosed) this.#thread.keepProcessAlive(false)
     waiting?.resolve(response)
   }
 
   #ended(): void {
-    this.#worker = null
     this.#hasCurrentAcls = false
     const { response } = this.#isClosed
       ? new RegistryError(503, 'The broker is stopping')

@@ -1,9 +1,9 @@
 // The thread that answers requests to /api. Searching, decompressing and formatting records there does not delay the
 // requests of producers and consumers, and a search that needs too much memory ends only this thread. The thread is
 // started by the first request, and ends when no page is open.
-import { Worker } from 'node:worker_threads'
 import { threadHeapMb } from '../../broker/config/process-memory.ts'
 import type { Logger } from '../../broker/runtime/logger.ts'
+import { Thread } from '../../broker/runtime/thread.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster/cluster.ts'
 import type { RunningReplay } from './api/records/replays.ts'
@@ -38,7 +38,6 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-/** The path of the thread's program. This relative URL also resolves correctly from the bundle in build/bin. */
 const PROGRAM = new URL('./console-worker.js', import.meta.url)
 /** The limit on requests that wait for the thread. One page has only a few requests open at a time. */
 const WAITING_MAX = 256
@@ -57,24 +56,27 @@ const REPLAY_CHECK_MS = 250
 const readsRecords = ({ method, url }: ApiRequest): boolean => method !== 'POST' && RECORDS_PATH.test(url)
 
 export class ConsoleThread {
-  readonly #options: () => ConsoleOptions
-  readonly #logger: Logger
-  readonly #heapBytes: number
+  readonly #thread: Thread<ToThread, FromThread>
   readonly #waiting = new Map<number, Waiting>()
   /** The ids of waiting requests that have not been sent to the thread yet. */
   readonly #unsent = new Set<number>()
   /** By the id of the request on whose login a replay depends. */
   readonly #replays = new Map<number, { readonly replay: RunningReplay; readonly check: ReplayCheck }>()
   #replayTimer: NodeJS.Timeout | undefined
-  #worker: Worker | null = null
   #lastId = 0
   #isClosed = false
 
   /** `options` are read when the thread starts. */
   constructor(options: () => ConsoleOptions, logger: Logger, heapBytes: number) {
-    this.#heapBytes = heapBytes
-    this.#options = options
-    this.#logger = logger
+    this.#thread = new Thread({
+      program: PROGRAM,
+      inheritsFlags: true,
+      heapMb: threadHeapMb(heapBytes),
+      data: options,
+      onMessage: response => this.#answered(response),
+      onError: error => logger.warn({ err: error }, 'console-failed'),
+      onExit: code => this.#ended(code)
+    })
   }
 
   request(request: ApiRequest, check: ReplayCheck): Promise<ApiResponse> {
@@ -89,14 +91,13 @@ export class ConsoleThread {
   }
 
   /** Starts the thread unless it is already running. */
-  start(): Worker {
-    this.#worker ??= this.#create()
-    return this.#worker
+  start(): void {
+    this.#thread.start()
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#worker?.terminate()
+    await this.#thread.end()
   }
 
   #isFullFor({ security }: ApiRequest): boolean {
@@ -115,7 +116,8 @@ export class ConsoleThread {
   }
 
   #sendWhatFits(): void {
-    let [sentBytes, reads] = [0, 0]
+    let sentBytes = 0
+    let reads = 0
     const count = (request: ApiRequest): void => {
       sentBytes += request.body?.length ?? 0
       if (readsRecords(request)) reads++
@@ -128,7 +130,7 @@ export class ConsoleThread {
       if (reads >= READS_IN_THREAD && readsRecords(request)) continue
       count(request)
       this.#unsent.delete(id)
-      this.start().postMessage({ ...request, id } satisfies ToThread)
+      this.#thread.post({ ...request, id })
     }
   }
 
@@ -150,29 +152,14 @@ export class ConsoleThread {
       const reason = check(replay)
       if (reason === null) continue
       this.#replays.delete(id)
-      this.#worker?.postMessage({ ends: replay, reason } satisfies ToThread)
+      if (this.#thread.isRunning) this.#thread.post({ ends: replay, reason })
     }
     if (this.#replays.size > 0) return
     clearInterval(this.#replayTimer)
     this.#replayTimer = undefined
   }
 
-  #create(): Worker {
-    const worker = new Worker(PROGRAM, {
-      workerData: this.#options(),
-      resourceLimits: { maxOldGenerationSizeMb: threadHeapMb(this.#heapBytes) }
-    })
-    worker.on('message', (response: FromThread) => this.#answered(response))
-    worker.on('error', error => this.#logger.warn({ err: error }, 'console-failed'))
-    worker.on('exit', code => this.#ended(code))
-    // Calls `unref` only after adding the listeners, because adding a listener makes the worker keep the process alive
-    // again.
-    worker.unref()
-    return worker
-  }
-
   #ended(code: number): void {
-    this.#worker = null
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()
     this.#unsent.clear()

@@ -1,6 +1,6 @@
 // Adds decoded keys and values to the records that a test reads. The test's thread is also that of its brokers, and no
 // code of a schema may run there, so another thread decodes.
-import { Worker } from 'node:worker_threads'
+import { Thread } from '../../../broker/runtime/thread.ts'
 import { isArray, isObject, type Json, JsonNumber, parseJson } from '../../../broker/schemas/formats/base/json-tree.ts'
 import type { CallRegistry, RegistryRequest, RegistryResponse } from '../../../broker/schemas/registry/calls.ts'
 import type { TopicRecord } from '../../records/topic-record.ts'
@@ -28,7 +28,6 @@ export type ToThread = RegistryResponse | { readonly problem: string }
 /** `decodings` is JSON, because under jest the objects of a message would not be those of the test's context. */
 export type FromThread = { readonly request: RegistryRequest } | { readonly decodings: string }
 
-/** This relative URL also resolves correctly from the bundle in build/bin. */
 const PROGRAM = new URL('./decoding-worker.js', import.meta.url)
 
 export async function withDecoded(
@@ -55,20 +54,26 @@ export async function withDecoded(
   })
 }
 
-async function inThread(call: CallRegistry, task: Task): Promise<string> {
-  // The flags of the test, such as its loaders, are not meant for this program.
-  const worker = new Worker(PROGRAM, { workerData: task, execArgv: [] })
-  const answer = (message: ToThread): void => worker.postMessage(message)
-  try {
-    return await new Promise((resolve, reject) => {
-      worker.on('error', reject).on('message', (message: FromThread) => {
-        if ('decodings' in message) resolve(message.decodings)
+function inThread(call: CallRegistry, task: Task): Promise<string> {
+  return new Promise((resolve, reject) => {
+    // A message after the end would start the thread again.
+    const answer = (message: ToThread): void => {
+      if (thread.isRunning) thread.post(message)
+    }
+    const thread: Thread<ToThread, FromThread> = new Thread({
+      program: PROGRAM,
+      // The flags of the test, such as its loaders, are not meant for this program.
+      inheritsFlags: false,
+      data: () => task,
+      onMessage: message => {
+        if ('decodings' in message) thread.end().then(() => resolve(message.decodings), reject)
         else call(message.request).then(answer, (error: Error) => answer({ problem: error.message }))
-      })
+      },
+      onError: reject
     })
-  } finally {
-    await worker.terminate()
-  }
+    thread.start()
+    thread.keepProcessAlive(true)
+  })
 }
 
 function valueOfJson(json: Json): unknown {
