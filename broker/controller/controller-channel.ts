@@ -2,8 +2,8 @@
 import type { allocateProducerIds } from '../../protocol/messages/allocate-producer-ids.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
+import type { Offers } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
-import type { Offers } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { RegistrationChannel } from './registration.ts'
 

@@ -6,10 +6,10 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { produce } from '../../protocol/messages/produce.ts'
+import type { Offers } from '../../protocol/offers.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import { FEATURES } from '../../replication/controller/features.ts'
 import { KRAFT_VERSION } from '../../replication/quorum/voters.ts'
-import type { Offers } from '../net/peers.ts'
 import { type Handler, handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 

@@ -7,6 +7,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { decodeResponse } from '../../protocol/frame.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { type Deadline, Deadlines } from '../runtime/deadlines.ts'
@@ -28,9 +29,6 @@ export interface PeerLinkOptions {
   /** Called for each new connection. With true, the connection begins with ApiVersions. */
   readonly mayBeOlder?: () => boolean
 }
-
-/** The versions that a node supports, by API key. */
-export type Offers = ReadonlyMap<number, { readonly minVersion: number; readonly maxVersion: number }>
 
 /** Larger than any response that a broker asks for. */
 const MAX_RESPONSE_BYTES = 0x7fffffff
@@ -80,7 +78,7 @@ class Call<A extends Api> implements Asker {
   send(exchange: Exchange, request: RequestDraft<A>, offers: Offers | null, lowest: number): void {
     try {
       if (exchange.failure) throw exchange.failure
-      if (offers !== null) this.#version = commonVersion(this.#api, lowest, this.#version, offers)
+      if (offers !== null) this.#version = this.#versionIn(offers, lowest)
       exchange.ask(this.#api, this.#version, request, this)
     } catch (error) {
       this.reject(error)
@@ -101,16 +99,16 @@ class Call<A extends Api> implements Asker {
     this.#end()
   }
 
+  #versionIn(offers: Offers, lowest: number): number {
+    const version = commonVersion(this.#api, lowest, this.#version, offers)
+    if (version !== null) return version
+    const what = `the node does not support ${this.#api.name} in version ${this.#version}`
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', what)
+  }
+
   #end(): void {
     if (this.#deadline !== null) this.#deadlines.cancel(this.#deadline)
   }
-}
-
-function commonVersion({ key, name }: Api, lowest: number, highest: number, offers: Offers): number {
-  const { minVersion = 0, maxVersion = -1 } = offers.get(key) ?? {}
-  const version = Math.min(highest, maxVersion)
-  if (version >= Math.max(lowest, minVersion)) return version
-  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `the node does not support ${name} in version ${highest}`)
 }
 
 export class PeerLink {
@@ -204,7 +202,7 @@ export class PeerLink {
     const resolve = (frame: Buffer): void => {
       try {
         const { errorCode, apiKeys } = decodeResponse(apiVersions, 0, frame).body
-        if (errorCode === ErrorCode.NONE) this.#offers = new Map(apiKeys.map(each => [each.apiKey, each]))
+        if (errorCode === ErrorCode.NONE) this.#offers = offersOf(apiKeys)
       } catch (error) {
         exchange.abandon(failureOf(error as Error))
       }
