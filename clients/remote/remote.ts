@@ -10,6 +10,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
+import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { addressText } from './addresses.ts'
@@ -43,7 +44,7 @@ interface Node {
   readonly address: Address
   readonly link: PeerLink
   /** The versions that the broker supports, by API key. The first request to the broker fetches them. */
-  versions: Promise<ReadonlyMap<number, readonly [min: number, max: number]>> | null
+  versions: Promise<Offers> | null
 }
 
 interface Miss {
@@ -337,10 +338,10 @@ export class Remote {
     request: RequestDraft<A>,
     { upTo = api.versions[1], from = api.versions[0], timeoutMs }: SendOptions
   ): Promise<ResponseOf<A>> {
-    const offered = (await versionsOf(node)).get(api.key)
-    const version = Math.min(upTo, offered?.[1] ?? -1)
-    if (offered === undefined || version < Math.max(from, offered[0])) {
-      const what = offered === undefined ? api.name : `${api.name} at a version that moldau can use`
+    const offers = await versionsOf(node)
+    const version = commonVersion(api, from, upTo, offers)
+    if (version === null) {
+      const what = offers.has(api.key) ? `${api.name} at a version that moldau can use` : api.name
       throw new MoldauError(
         'ERR_UNSUPPORTED_VERSION',
         `the broker at ${addressText(node.address)} does not offer ${what}`
@@ -395,9 +396,7 @@ export function hasErrorCode(error: unknown, errorCode: number): boolean {
 }
 
 function versionsOf(node: Node, timeoutMs = HANDSHAKE_MS): NonNullable<Node['versions']> {
-  node.versions ??= node.link.send(apiVersions, 0, {}, timeoutMs).then(response => {
-    return new Map(response.apiKeys.map(each => [each.apiKey, [each.minVersion, each.maxVersion] as const]))
-  })
+  node.versions ??= node.link.send(apiVersions, 0, {}, timeoutMs).then(response => offersOf(response.apiKeys))
   node.versions.catch(() => {
     node.versions = null
   })

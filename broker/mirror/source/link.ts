@@ -3,6 +3,7 @@
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Holds } from '../../../protocol/memory-pool.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { commonVersion, type Offers, offersOf } from '../../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { addressText } from '../../config/endpoints.ts'
 import type { Address, Network } from '../../net/network.ts'
@@ -23,8 +24,6 @@ export interface SendOptions {
   readonly holds?: Holds
 }
 
-type Versions = ResponseOf<typeof apiVersions>['apiKeys']
-
 const HANDSHAKE_MS = 5000
 const REQUEST_MS = 15_000
 
@@ -33,7 +32,7 @@ export class SourceLink {
   /** Rises whenever the connection ends. The broker may have restarted, with less data or as another version. */
   ends = 0
   readonly #link: PeerLink
-  #versions: Promise<Versions> | null = null
+  #versions: Promise<Offers> | null = null
 
   constructor({ address, ...o }: LinkOptions) {
     this.address = address
@@ -51,14 +50,13 @@ export class SourceLink {
   }
 
   async versionOf(api: Api, upTo: number): Promise<number> {
-    this.#versions ??= this.#link.send(apiVersions, 0, {}, HANDSHAKE_MS).then(response => response.apiKeys)
+    this.#versions ??= this.#link.send(apiVersions, 0, {}, HANDSHAKE_MS).then(response => offersOf(response.apiKeys))
     const versions = await this.#versions.catch(error => {
       this.#versions = null
       return this.#failed(error)
     })
-    const offered = versions.find(each => each.apiKey === api.key)
-    const version = Math.min(upTo, offered?.maxVersion ?? -1)
-    if (offered && version >= Math.max(offered.minVersion, api.versions[0])) return version
+    const version = commonVersion(api, api.versions[0], upTo, versions)
+    if (version !== null) return version
     const what = `${addressText(this.address)} does not offer ${api.name} at a version that moldau can use`
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', what)
   }
