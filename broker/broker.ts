@@ -221,16 +221,7 @@ async function startBehind(
     await keepReserveFiles(running.services)
     return running
   } catch (error) {
-    running?.services.backup.stop()
-    running?.services.mirrors.stop()
-    running?.services.tiering.close()
-    running?.services.schemaChecks.close()
-    await running?.services.schemas.close()
-    await running?.partitions.moves.stop()
-    running?.partitions.directories.stop()
-    running?.channel.close()
-    running?.controller.stop()
-    running?.stalls.stop()
+    if (running !== null) await stopParts(running)
     await catalog.close({ brokerEpoch: -1 }).catch(closing => logger.error({ err: closing }, 'close-failed'))
     throw error
   }
@@ -291,17 +282,41 @@ async function enter(
   logger.info(node, 'broker-started')
 }
 
+/** Stops the parts that have timers, connections or threads, however far the start or `leave` has come. So stopping a part
+ *  must also work if it has not started, or has stopped. A new part belongs here, or in one of the two functions below
+ *  if `leave` has to stop it earlier. */
+async function stopParts(running: Running): Promise<void> {
+  const { services, partitions, channel, controller, stalls } = running
+  await stopBackgroundWork(running)
+  await closeSchemas(running)
+  services.kafkajs.close()
+  services.tiering.close()
+  partitions.directories.stop()
+  channel.close()
+  controller.stop()
+  stalls.stop()
+}
+
+async function stopBackgroundWork({ services, partitions }: Running): Promise<void> {
+  // Stop the moves between log directories first, because stopping a move may need a request to the controller.
+  await partitions.moves.stop()
+  services.tiering.uploads.stop()
+  services.backup.stop()
+  services.mirrors.stop()
+}
+
+function closeSchemas({ services }: Running): Promise<void> {
+  services.schemaChecks.close()
+  return services.schemas.close()
+}
+
 /** Stops serving clients. The broker first hands its leaderships over to other brokers. During the handover it still
  *  answers requests, so that clients learn the new leaders. */
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
   const { kafkajs } = running.services
   kafkajs.stopBegins()
-  // Stop the moves between log directories first, because stopping a move may need a request to the controller.
-  await partitions.moves.stop()
-  running.services.tiering.uploads.stop()
-  running.services.backup.stop()
-  running.services.mirrors.stop()
+  await stopBackgroundWork(running)
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {
     const isHandedOver = await registration.stop()
@@ -311,8 +326,7 @@ async function leave(listeners: Listeners, running: Running): Promise<void> {
   }
   // `listeners.close` waits until all requests are answered. Some requests are waiting in a coordinator for other group
   // members or for transaction markers, so make the coordinators answer them now.
-  running.services.schemaChecks.close()
-  const schemasClosed = running.services.schemas.close()
+  const schemasClosed = closeSchemas(running)
   const drained = listeners.close()
   await Promise.all([shares.close(), shareState.close(), groups.close(), transactions.close(), schemasClosed])
   await drained
@@ -327,7 +341,7 @@ function brokerOf(
   memory: MemoryBudget,
   progress: Progress<Running>
 ): Broker {
-  const { catalog, controller, channel, partitions, registration, services, stalls } = running
+  const { catalog, partitions, registration, services } = running
   let stopping: Promise<void> | null = null
   const stop = async (): Promise<void> => {
     try {
@@ -336,13 +350,7 @@ function brokerOf(
     } finally {
       // Release the resources even if a step above has failed. If that step failed on a sync, `catalog.close` waits
       // until the failure of the affected log is recorded on disk.
-      services.kafkajs.close()
-      services.backup.stop()
-      services.mirrors.stop()
-      services.tiering.close()
-      channel.close()
-      controller.stop()
-      stalls.stop()
+      await stopParts(running)
       parts.security.close()
       await catalog.close({ brokerEpoch: registration.brokerEpoch })
     }
