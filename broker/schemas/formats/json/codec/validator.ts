@@ -41,6 +41,7 @@ export class Validator {
   #run: Run | undefined
   readonly #verdicts = new Map<Subschema, Map<unknown, Refusal | null>>()
   #depth = 0
+  #hasUnevaluated = false
 
   constructor(root: Subschema) {
     this.#root = root
@@ -77,7 +78,7 @@ export class Validator {
       if (error instanceof RangeError || error instanceof SyntaxError)
         throw new SchemaError('the schema is too large or too deeply nested to check this value against it')
       // ajv's code for the evaluated properties fails with some combinations of branches and patternProperties.
-      if (error instanceof TypeError && error.message.startsWith('Cannot set properties of undefined'))
+      if (error instanceof TypeError && this.#hasUnevaluated)
         throw new SchemaError('values cannot be checked against this use of unevaluatedProperties')
       throw error
     } finally {
@@ -129,6 +130,7 @@ export class Validator {
     const { forAjv, size, hasUnevaluated } = new Piece(schema)
     this.#ajv ??= this.#makeAjv()
     this.#ajv.opts.unevaluated = hasUnevaluated
+    this.#hasUnevaluated ||= hasUnevaluated
     let compiled: Compiled
     if (size > 0 || typeof forAjv === 'boolean') compiled = { validate: this.#ajv.compile(forAjv), size }
     else {
