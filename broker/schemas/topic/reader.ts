@@ -1,5 +1,6 @@
 // Follows the committed records of the registry's topic, and keeps the state that they add up to.
 import { backoffMs } from '../../../protocol/backoff.ts'
+import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
@@ -23,8 +24,6 @@ export interface ReaderOptions {
   readonly onFailed: (error: unknown) => void
 }
 
-const LATEST = -1
-const EARLIEST = -2
 const POLL_MS = 10_000
 const FETCH_BYTES = 4 * 1024 * 1024
 /** After this long without an answer, compaction may have removed tombstones that were not read. The default of
