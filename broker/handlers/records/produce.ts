@@ -180,7 +180,8 @@ class Pending implements Releasable {
 
   /** Called when a batch with acks=0 or 1 has succeeded. */
   watch(response: PartitionResponse, partition: Partition, leaderEpoch: number, endOffset: number): void {
-    const [client, write] = [this.context.kafkajs, this.#kept?.get(response)]
+    const client = this.context.kafkajs
+    const write = this.#kept?.get(response)
     if (client === undefined || write === undefined || !partition.hasFollowers) return
     this.noteAppended(response, leaderEpoch, endOffset)
     this.services.kafkajs.writes.watch(client, write, partition, endOffset)

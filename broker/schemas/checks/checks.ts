@@ -136,7 +136,9 @@ function topicOf({ topicPartition, log }: Partition): CheckedTopic | null {
 
 /** Null if decompressing the batch would hold up the broker's thread. */
 function namedQuickly({ checks }: CheckedTopic, batch: Buffer, decompressed?: Buffer): readonly Named[] | null {
-  const [count, ofKeys, ofValues] = [recordCount(batch, 0), checks.key !== null, checks.value !== null]
+  const count = recordCount(batch, 0)
+  const ofKeys = checks.key !== null
+  const ofValues = checks.value !== null
   if (compressionOf(batch, 0) === 'none') return namedSchemas(batch, BATCH_HEADER_BYTES, count, ofKeys, ofValues)
   try {
     const records = decompressed ?? new RecordCursor(batch, 0, { maxBytes: QUICK_BYTES, isBorrowed: true }).payload

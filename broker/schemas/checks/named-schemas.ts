@@ -90,8 +90,8 @@ function longVarintAt(bytes: Buffer, at: number): number {
 
 function afterVarint(bytes: Buffer, at: number): number {
   let next = at
-  while (bytes[next++]! > 127);
-  return next
+  while (bytes[next]! > 127) next++
+  return next + 1
 }
 
 /** The common batch, in half the time: if all records have values with the same id in their prefix, no headers, and
@@ -102,8 +102,8 @@ function onlyValueId(bytes: Buffer, from: number, count: number): number | null 
     let size = bytes[at++]!
     if (size > 127) size = (size & 127) | (bytes[at++]! << 7)
     const end = at++ + (size >> 1)
-    while (bytes[at++]! > 127);
-    while (bytes[at++]! > 127);
+    at = afterVarint(bytes, at) // The timestamp.
+    at = afterVarint(bytes, at) // The offset.
     let key = bytes[at++]!
     if (key > 127) key = (key & 127) | (bytes[at++]! << 7)
     if ((key & 1) === 0) at += key >> 1

@@ -107,7 +107,8 @@ export class Brokers {
     const views = [own, ...(await this.#views(others, needed - (replicas.length - others.length)))]
     const epochOf = (view: View): number => partitionIn(view)?.leaderEpoch ?? -1
     const newest = views.reduce((best, each) => (epochOf(each) > epochOf(best) ? each : best))
-    const [topic, partition] = [newest.topics[0], partitionIn(newest)]
+    const topic = newest.topics[0]
+    const partition = partitionIn(newest)
     if (topic === undefined || topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
     checkCode(topic.errorCode, `topic ${this.topic}`)
     if (partition === undefined || partition.leaderId < 0) {

@@ -37,7 +37,9 @@ const RETRY_MS = 50
 
 export class TopicWriter {
   /** Rejects with a RegistryError if moldau must not write to the topic. */
-  readonly checkMayWrite = sharedRuns(async () => void (await Promise.all([this.#checkIsAlone(), this.#checkTopic()])))
+  readonly checkMayWrite = sharedRuns(async () => {
+    await Promise.all([this.#checkIsAlone(), this.#checkTopic()])
+  })
   readonly #o: WriterOptions
 
   constructor(options: WriterOptions) {

@@ -102,7 +102,9 @@ class Encoder {
         ? Number.isFinite(isFloat ? Math.fround(number) : number)
         : typeof value === 'string' && NOT_FINITE.includes(value)
     if (!fits) return expected(`a ${type.kind}`, value)
-    return void (isFloat ? this.writer.float(number) : this.writer.double(number))
+    if (isFloat) this.writer.float(number)
+    else this.writer.double(number)
+    return undefined
   }
 
   #string(type: Type, value: Json): Outcome {

@@ -60,7 +60,8 @@ function covering(ranges: readonly Range[], place: string): (number: number) => 
     return highest
   })
   return number => {
-    let [low, high] = [0, sorted.length]
+    let low = 0
+    let high = sorted.length
     while (low < high) {
       const middle = (low + high) >> 1
       if ((sorted[middle] as Range).from <= number) low = middle + 1

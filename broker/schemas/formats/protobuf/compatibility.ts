@@ -143,7 +143,8 @@ class Comparer {
   #message({ writer, reader }: Pair): void {
     this.#spend(writer.fields.length + reader.fields.length)
     const name = localName(reader)
-    const [written, read] = [fieldsOf(writer).byNumber, fieldsOf(reader).byNumber]
+    const written = fieldsOf(writer).byNumber
+    const read = fieldsOf(reader).byNumber
     const keptOneofs = new Set([
       ...reader.source.oneofs.map(each => each.name),
       ...writer.fields.filter(each => read.has(each.number)).map(each => each.oneof)
@@ -200,7 +201,8 @@ class Comparer {
     const changed = (kind: string, cure = NEW_NUMBER): void =>
       this.#add(kind, path, `was changed from ${typeText(before)} to ${typeText(after)}`, cure)
     const compare = (written: LinkedField, read: LinkedField): void => {
-      const [from, to] = [messageOf(written), messageOf(read)]
+      const from = messageOf(written)
+      const to = messageOf(read)
       if (kindOf(written) !== kindOf(read)) changed('FIELD_KIND_CHANGED')
       else if (from !== undefined && to !== undefined) {
         if (localName(from) !== localName(to)) changed('FIELD_NAMED_TYPE_CHANGED')
@@ -210,7 +212,8 @@ class Comparer {
         changed('FIELD_SCALAR_KIND_CHANGED', `use ${alike.join(' or ')}, or ${NEW_NUMBER}`)
       } else if (!encodingOf(read).includes('string') && written === writer) this.#labels(before, after, path)
     }
-    const [writtenEntry, readEntry] = [entryOf(writer), entryOf(reader)]
+    const writtenEntry = entryOf(writer)
+    const readEntry = entryOf(reader)
     if (writtenEntry === undefined || readEntry === undefined) compare(writer, reader)
     else for (const index of [0, 1] as const) compare(writtenEntry[index], readEntry[index])
   }

@@ -64,7 +64,8 @@ function syntaxOf({ syntax, edition }: wkt.FileDescriptorProto): string {
 }
 
 function importsOf(file: wkt.FileDescriptorProto): Import[] {
-  const [isPublic, isWeak] = [new Set(file.publicDependency), new Set(file.weakDependency)]
+  const isPublic = new Set(file.publicDependency)
+  const isWeak = new Set(file.weakDependency)
   return [
     ...file.dependency.map(
       (path, at): Import => ({ path, kind: isPublic.has(at) ? 'public' : isWeak.has(at) ? 'weak' : '' })

@@ -40,7 +40,8 @@ export function parseText(text: string): File {
   const declared: Declared = { options: [], messages: [], enums: [], extends: [] }
   const imports: Import[] = []
   const services: Service[] = []
-  let [syntax, name] = ['', '']
+  let syntax = ''
+  let name = ''
   for (let isFirst = true; scanner.token !== ''; isFirst = false) {
     if (scanner.token === 'syntax' || scanner.token === 'edition') {
       if (!isFirst) scanner.fail(`'${scanner.token}' must be the first statement`)

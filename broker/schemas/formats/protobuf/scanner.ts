@@ -35,7 +35,9 @@ export class Scanner {
 
   /** The token after the next one. */
   following(): string {
-    const [start, end, kind] = [this.#start, this.#end, this.kind]
+    const start = this.#start
+    const end = this.#end
+    const kind = this.kind
     this.next()
     const found = this.token
     this.#start = start

@@ -43,7 +43,8 @@ function time(schema: DescMessage, expected: string, [first, last]: readonly [nu
   return {
     expected,
     show(items) {
-      const [seconds, nanos] = [(items(1)[0] ?? 0n) as bigint, (items(2)[0] ?? 0) as number]
+      const seconds = (items(1)[0] ?? 0n) as bigint
+      const nanos = (items(2)[0] ?? 0) as number
       // The library's error would take much longer than these tests.
       if (seconds < first || seconds > last || Math.abs(nanos) > 999_999_999) return undefined
       if (schema === TimestampSchema ? nanos < 0 : Number(seconds) * nanos < 0) return undefined
@@ -69,7 +70,8 @@ export function decimalOf(text: string): { unscaled: bigint; scale: number } | u
 const DECIMAL: WellKnown = {
   expected: 'a decimal number',
   show(items) {
-    const [bytes, scale] = [(items(1)[0] ?? Buffer.alloc(0)) as Buffer, (items(3)[0] ?? 0) as number]
+    const bytes = (items(1)[0] ?? Buffer.alloc(0)) as Buffer
+    const scale = (items(3)[0] ?? 0) as number
     if (bytes.length > DECIMAL_DIGITS_MAX / 2.5 || Math.abs(scale) > DECIMAL_DIGITS_MAX / 2) return undefined
     const value = BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`))
     if (scale <= 0) return scale === 0 ? `${value}` : `${value}e${-scale}`

@@ -106,7 +106,8 @@ export function latestWithMetadata(situation: Situation, name: string): Decision
   const { request, state, rights } = situation
   const subject = subjectIn(situation, name)
   rights.require('DESCRIBE', subject)
-  const [keys, values] = [request.texts('key'), request.texts('value')]
+  const keys = request.texts('key')
+  const values = request.texts('value')
   if (keys.length !== values.length) throw new RegistryError(400, 'each key needs one value')
   const versions = state.versionsOf(subject).filter(each => isSelected(situation, each.deleted))
   if (versions.length === 0) throw noSubject(subject)

@@ -21,7 +21,8 @@ export function compareArrays(writer: Subschema, reader: Subschema, comparer: Co
 }
 
 function compareItem(writer: Subschema, reader: Subschema, index: number, comparer: Comparer): Differences {
-  const [written, read] = [writer.prefixItems?.[index], reader.prefixItems?.[index]]
+  const written = writer.prefixItems?.[index]
+  const read = reader.prefixItems?.[index]
   const found = comparer.compare(written ?? writer.items, read ?? reader.items)
   if (found.length === 0 || (written && read)) return found
   if (read) {
@@ -50,12 +51,14 @@ function compareContains(writer: Subschema, reader: Subschema, comparer: Compare
   if (reader.contains === undefined) return NONE
   if (writer.contains === undefined) return [{ kind: 'PRODUCT_TYPE_EXTENDED', path: '', subject: 'contains' }]
   const found = [...below('[]', comparer.compare(writer.contains, reader.contains))]
-  const [leastWritten, leastRead] = [writer.bounds?.get('minContains'), reader.bounds?.get('minContains')]
+  const leastWritten = writer.bounds?.get('minContains')
+  const leastRead = reader.bounds?.get('minContains')
   if (compareDecimals(leastRead ?? ONE, leastWritten ?? ONE) > 0) {
     const kind = leastWritten ? 'MIN_CONTAINS_INCREASED' : 'MIN_CONTAINS_ADDED'
     found.push(changed(kind, 'minContains', leastWritten?.text, (leastRead ?? ONE).text))
   }
-  const [mostWritten, mostRead] = [writer.bounds?.get('maxContains'), reader.bounds?.get('maxContains')]
+  const mostWritten = writer.bounds?.get('maxContains')
+  const mostRead = reader.bounds?.get('maxContains')
   if (mostRead === undefined) return found
   if (mostWritten === undefined || compareDecimals(mostRead, mostWritten) < 0) {
     const kind = mostWritten ? 'MAX_CONTAINS_DECREASED' : 'MAX_CONTAINS_ADDED'

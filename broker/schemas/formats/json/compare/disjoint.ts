@@ -23,7 +23,8 @@ export function areDisjoint(a: Term, b: Term, comparer: Comparer, depth = 0): bo
     if (isIntersection(one)) return (one as Combined).parts.some(excludesOther)
   }
   if (a.kind !== 'plain' || b.kind !== 'plain') return false
-  const [first, second] = [a.keywords.values, b.keywords.values]
+  const first = a.keywords.values
+  const second = b.keywords.values
   if (first && second) {
     comparer.steps.take(first.size)
     if (![...first.keys()].some(key => second.has(key))) return true
@@ -42,7 +43,8 @@ function excludes(
 ): boolean {
   if (type !== 'object') {
     return RANGES.some(([upper, lower]) => {
-      const [most, least] = [a.bounds?.get(upper), b.bounds?.get(lower)]
+      const most = a.bounds?.get(upper)
+      const least = b.bounds?.get(lower)
       if (BOUNDS[upper] !== type || !most || !least) return false
       return compareDecimals(most, least) < (`${upper}${lower}`.includes('exclusive') ? 1 : 0)
     })

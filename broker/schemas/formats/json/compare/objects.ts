@@ -38,7 +38,8 @@ export function compareObjects(writer: Subschema, reader: Subschema, comparer: C
 }
 
 function compareProperty(writer: Subschema, reader: Subschema, name: string, comparer: Comparer): Differences {
-  const [written, read] = [writer.properties?.get(name), reader.properties?.get(name)]
+  const written = writer.properties?.get(name)
+  const read = reader.properties?.get(name)
   if (!written && !read) return NONE
   const writerRules = rulesFor(writer, name, comparer)
   const readerRules = rulesFor(reader, name, comparer)
@@ -84,7 +85,8 @@ function rulesFor(schema: Subschema, name: string, comparer: Comparer): Rules {
 
 function compareRequired(writer: Subschema, reader: Subschema, name: string, comparer: Comparer): Differences {
   if (!reader.required?.has(name) || writer.required?.has(name)) return NONE
-  const [written, read] = [writer.properties?.get(name), reader.properties?.get(name)]
+  const written = writer.properties?.get(name)
+  const read = reader.properties?.get(name)
   if (read && hasDefault(read)) return NONE
   // Confluent overlooks a required name that is not among the declared properties.
   if (!written && !read && reader.properties) return NONE

@@ -37,7 +37,8 @@ function compareBranches(writer: Combined, reader: Combined, comparer: Comparer)
   const free = read.filter((_, index) => !taken.has(index))
   const inner = closest(single, free, comparer)
   if (inner.length > 0) return summed('COMBINED_TYPE_SUBSCHEMAS_CHANGED', reader.kind, inner)
-  const [inWriter, inReader] = [typeText(writer, comparer), typeText(reader, comparer)]
+  const inWriter = typeText(writer, comparer)
+  const inReader = typeText(reader, comparer)
   return [changed('COMBINED_TYPE_SUBSCHEMAS_CHANGED', 'the choices', inWriter, inReader)]
 }
 
