@@ -2,11 +2,11 @@
 // them. A key or value that is valid UTF-8 becomes a string. Any other key or value becomes {"base64": "..."}. Headers
 // are a list, because a name may occur more than once. What a schema has decoded stands beside the bytes.
 import { isUtf8 } from 'node:buffer'
-import { SchemaError } from '../../broker/schemas/formats/base/format.ts'
-import { type JsonObject, parseJson, printJson } from '../../broker/schemas/formats/base/json-tree.ts'
-import type { Side } from '../../broker/schemas/formats/base/wire.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord, RecordHeader } from '../../protocol/records/records.ts'
+import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
+import { type JsonObject, parseJson, printJson } from '../../protocol/schema-formats/base/json-tree.ts'
+import type { Side } from '../../protocol/schema-formats/base/wire.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { type Decodings, SIDES } from '../schemas/decoder.ts'
 

@@ -1,7 +1,8 @@
 // Whether a schema file could be registered, and if not: the field, the change, who would break, and the cure. Nothing
 // is written, so imports that have changed in their files are compared here and not by the registry.
-import { type Incompatibility, type Schema, SchemaError } from '../../broker/schemas/formats/base/format.ts'
+
 import { MoldauError } from '../../protocol/failure.ts'
+import { type Incompatibility, type Schema, SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { type RegistryClient, unlessMissing, type Version, type VersionName } from './client.ts'
 import { inFile, inImportOrder, type SchemaFile } from './files.ts'
 import { versionNamed } from './names.ts'

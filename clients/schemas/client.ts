@@ -1,7 +1,8 @@
 // Confluent's REST routes as functions, for the broker's own registry and for any other.
-import { SCHEMA_TYPES, type SchemaType } from '../../broker/schemas/formats/base/format.ts'
+
 import type { CallRegistry } from '../../broker/schemas/registry/calls.ts'
 import { type FailureCode, MoldauError } from '../../protocol/failure.ts'
+import { SCHEMA_TYPES, type SchemaType } from '../../protocol/schema-formats/base/format.ts'
 
 export interface Reference {
   readonly name: string

@@ -1,6 +1,6 @@
 // What the text of a schema says about itself: its type, and the names under which other schemas refer to it.
-import { SchemaError, type SchemaType } from '../../broker/schemas/formats/base/format.ts'
-import { isArray, isObject, type Json, parseJson } from '../../broker/schemas/formats/base/json-tree.ts'
+import { SchemaError, type SchemaType } from '../../protocol/schema-formats/base/format.ts'
+import { isArray, isObject, type Json, parseJson } from '../../protocol/schema-formats/base/json-tree.ts'
 
 const AVRO_NAMED = ['record', 'error', 'enum', 'fixed']
 const AVRO_ONLY = [...AVRO_NAMED, 'map', 'int', 'long', 'float', 'double', 'bytes']

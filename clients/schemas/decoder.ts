@@ -1,8 +1,9 @@
 // Decodes the keys and values that name a schema, in a prefix or in a header. Codecs run compiled code, so this must
 // not be used on a broker's own thread.
-import { SchemaError } from '../../broker/schemas/formats/base/format.ts'
-import { type Framed, framed, ID_HEADERS, type Side } from '../../broker/schemas/formats/base/wire.ts'
+
 import type { LogRecord } from '../../protocol/records/records.ts'
+import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
+import { type Framed, framed, ID_HEADERS, type Side } from '../../protocol/schema-formats/base/wire.ts'
 import type { RegistryClient } from './client.ts'
 import { type Found, idText, RecordSchemas, type SchemaName } from './record-schemas.ts'
 

@@ -1,8 +1,9 @@
 // Encodes JSON with a version of a subject, as Confluent's serializers do: the schema's id, then the payload. Codecs run
 // compiled code, so this must not be used on a broker's own thread.
-import { SchemaError } from '../../broker/schemas/formats/base/format.ts'
-import { ID_HEADERS, type Side, withId } from '../../broker/schemas/formats/base/wire.ts'
+
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
+import { ID_HEADERS, type Side, withId } from '../../protocol/schema-formats/base/wire.ts'
 import type { OutgoingRecord } from '../remote/writer.ts'
 import type { RegistryClient, Version } from './client.ts'
 import { parseStored } from './references.ts'

@@ -1,7 +1,8 @@
 // Gives a registry the contents of another one, with the same ids and versions. A second run adds what is missing. Only
 // the subjects that get versions are put into the mode IMPORT, and they get their earlier mode back even after a failure.
-import { SchemaError } from '../../broker/schemas/formats/base/format.ts'
+
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { type RegistryClient, RegistryError, type Scope } from './client.ts'
 import { type Contents, contentsOf, type StoredVersion } from './contents.ts'
 import { conflictOfIds, type ImportPlan, planImport } from './import-plan.ts'

@@ -1,6 +1,6 @@
 // The text of a schema for people. A registry stores Avro and JSON Schema as one line.
-import { SchemaError } from '../../broker/schemas/formats/base/format.ts'
-import { isArray, isObject, type Json, parseJson, printJson } from '../../broker/schemas/formats/base/json-tree.ts'
+import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
+import { isArray, isObject, type Json, parseJson, printJson } from '../../protocol/schema-formats/base/json-tree.ts'
 import type { SchemaBody } from './client.ts'
 
 /** A list or object that is no longer than this stays on one line, as most fields of Avro do. */

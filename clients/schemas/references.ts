@@ -1,8 +1,9 @@
 // Fetches what a schema refers to, and parses the schema with it.
-import type { Imported, Schema } from '../../broker/schemas/formats/base/format.ts'
-import { SchemaError } from '../../broker/schemas/formats/base/format.ts'
-import { loadFormat } from '../../broker/schemas/formats/formats.ts'
+
 import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
+import type { Imported, Schema } from '../../protocol/schema-formats/base/format.ts'
+import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
+import { loadFormat } from '../../protocol/schema-formats/formats.ts'
 import type { Reference, RegistryClient, SchemaBody } from './client.ts'
 
 export const IMPORTS_MAX = 1000

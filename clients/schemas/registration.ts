@@ -1,8 +1,9 @@
 // Connects schema files with a registry: finds their references, parses them, and registers them.
-import type { Imported, Schema } from '../../broker/schemas/formats/base/format.ts'
-import { loadFormat } from '../../broker/schemas/formats/formats.ts'
+
 import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import type { Imported, Schema } from '../../protocol/schema-formats/base/format.ts'
+import { loadFormat } from '../../protocol/schema-formats/formats.ts'
 import {
   type Reference,
   type RegistryClient,

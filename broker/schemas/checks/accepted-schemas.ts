@@ -1,8 +1,9 @@
 // The schemas that each topic is known to accept. A refusal is never remembered, because the schema may be registered
 // on another node at any moment.
+
+import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { SchemaChecks } from '../../../storage/log/segments/config.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import type { Side } from '../formats/base/wire.ts'
 import type { Answer, TypedSource, Wanted } from './look-up.ts'
 import { Undecided } from './verdicts.ts'
 

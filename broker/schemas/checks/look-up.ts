@@ -1,8 +1,9 @@
 // Asks the registry whether a schema is a live version of the subject that a topic's strategy names. The first request
 // of a look-up makes the registry catch up, so a schema that any node has acknowledged before is found.
+
+import type { Imported, SchemaSource, SchemaType } from '../../../protocol/schema-formats/base/format.ts'
+import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { SubjectStrategy } from '../../../storage/log/segments/config.ts'
-import type { Imported, SchemaSource, SchemaType } from '../formats/base/format.ts'
-import type { Side } from '../formats/base/wire.ts'
 import type { CallRegistry } from '../registry/calls.ts'
 import { contextOf, qualify, scopeOf, split } from '../registry/subjects.ts'
 import { schemaText, Undecided } from './verdicts.ts'

@@ -1,7 +1,7 @@
 // The two ways in which a check does not accept a batch.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { Refusal } from '../../../storage/log/write/validate.ts'
-import type { Side } from '../formats/base/wire.ts'
 
 export interface Fault {
   readonly index: number

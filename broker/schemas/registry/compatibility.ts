@@ -1,5 +1,5 @@
 // Compares a new schema with earlier ones at a compatibility level, and says what would break and how to avoid it.
-import type { Incompatibility, Schema } from '../formats/base/format.ts'
+import type { Incompatibility, Schema } from '../../../protocol/schema-formats/base/format.ts'
 import type { Level } from './config.ts'
 
 const MESSAGES_MAX = 20

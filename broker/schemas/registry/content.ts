@@ -1,8 +1,8 @@
 // What gives a schema its identity: its type and text, its references, its metadata and its rules. Metadata and rules
 // have one form, with Confluent's order of keys and without empty parts, so that equal ones print the same.
 import { createHash, hash as hashOnce } from 'node:crypto'
-import type { SchemaType } from '../formats/base/format.ts'
-import { guidOfHex } from '../formats/base/wire.ts'
+import type { SchemaType } from '../../../protocol/schema-formats/base/format.ts'
+import { guidOfHex } from '../../../protocol/schema-formats/base/wire.ts'
 import { invalidSchema, RegistryError } from './errors.ts'
 
 export interface Reference {

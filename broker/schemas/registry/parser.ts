@@ -1,6 +1,12 @@
 // Parses a schema together with the versions that it refers to, and remembers the results within a limit.
 import { createHash } from 'node:crypto'
-import { type Imported, type Schema, SchemaError, type SchemaFormat, type SchemaType } from '../formats/base/format.ts'
+import {
+  type Imported,
+  type Schema,
+  SchemaError,
+  type SchemaFormat,
+  type SchemaType
+} from '../../../protocol/schema-formats/base/format.ts'
 import type { Content, Reference } from './content.ts'
 import type { Version } from './records.ts'
 import { type RegistryState, subjectOfReference } from './state.ts'

@@ -2,7 +2,7 @@
 // their fields is part of the format.
 import type { RecordDraft } from '../../../protocol/records/builder.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
-import { SCHEMA_TYPES } from '../formats/base/format.ts'
+import { SCHEMA_TYPES } from '../../../protocol/schema-formats/base/format.ts'
 import { type Config, configIn, type Mode, modeIn } from './config.ts'
 import { type Content, type Fields, INT32_MAX, isFields, metadataIn, referencesIn, ruleSetIn } from './content.ts'
 import { RegistryError } from './errors.ts'

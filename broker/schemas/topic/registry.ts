@@ -1,9 +1,9 @@
 // One node's registry: brings the state up to date for a request, runs its route, and commits what the route decides.
 import { backoffMs } from '../../../protocol/backoff.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { SchemaFormat, SchemaType } from '../../../protocol/schema-formats/base/format.ts'
 import type { Random } from '../../runtime/clock.ts'
 import { pause } from '../../runtime/waiting.ts'
-import type { SchemaFormat, SchemaType } from '../formats/base/format.ts'
 import type { RegistryRequest, RegistryResponse } from '../registry/calls.ts'
 import type { Level } from '../registry/config.ts'
 import { invalidSchema, RegistryError, timedOut } from '../registry/errors.ts'

@@ -1,6 +1,6 @@
 // --schema and --key-schema of `produce`: finds the schemas, and encodes the JSON of each record.
 import { type Command, Option } from 'commander'
-import type { Side } from '../../../broker/schemas/formats/base/wire.ts'
+import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { OutgoingRecord } from '../../remote/writer.ts'
 import type { RegistryClient, Version, VersionName } from '../../schemas/client.ts'

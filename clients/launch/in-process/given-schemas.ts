@@ -1,6 +1,6 @@
 // The option `schemas` of startBroker() and startCluster(): reads the schemas, and registers them in the given order.
 import { fileURLToPath } from 'node:url'
-import { SCHEMA_TYPES, type SchemaType } from '../../../broker/schemas/formats/base/format.ts'
+import { SCHEMA_TYPES, type SchemaType } from '../../../protocol/schema-formats/base/format.ts'
 import type { RegistryClient } from '../../schemas/client.ts'
 import { declaredNames } from '../../schemas/declarations.ts'
 import {

@@ -1,9 +1,10 @@
 // The schema registry of each broker, and clients that register, look up and delete schemas on random brokers at the same
 // time. A registry runs in its broker's process, as its thread does, so it is killed, paused and cut off with it.
-import { avro } from '../../../broker/schemas/formats/avro/avro.ts'
+
 import type { RegistryResponse } from '../../../broker/schemas/registry/calls.ts'
 import { Rights } from '../../../broker/schemas/registry/rights.ts'
 import { Registry } from '../../../broker/schemas/topic/registry.ts'
+import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
 import { type Registered, SchemaLedger } from '../checkers/schemas.ts'
 import { createOwnTopic } from '../models/delivery.ts'
 import { type Courier, sleep } from '../world/courier.ts'

@@ -1,9 +1,10 @@
 // Benchmark rows of the schema registry: look-ups, a start with many versions, what the validation of a topic costs a
 // producer, and the latency of produce requests while schemas are registered that take long to refuse.
-import { withId } from '../../../broker/schemas/formats/base/wire.ts'
-import { loadFormat } from '../../../broker/schemas/formats/formats.ts'
+
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Codec } from '../../../protocol/records/compression.ts'
+import { withId } from '../../../protocol/schema-formats/base/wire.ts'
+import { loadFormat } from '../../../protocol/schema-formats/formats.ts'
 import { accountsOf } from '../accounts.ts'
 import { saturate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'

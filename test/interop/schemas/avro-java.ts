@@ -2,11 +2,11 @@
 // both must refuse the same schemas, print the same text, and give the same verdicts in both directions.
 import assert from 'node:assert/strict'
 import { delimiter, resolve } from 'node:path'
-import { avro } from '../../../broker/schemas/formats/avro/avro.ts'
-import { type Schema, SchemaError } from '../../../broker/schemas/formats/base/format.ts'
+import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
+import { type Schema, SchemaError } from '../../../protocol/schema-formats/base/format.ts'
 import { classPathOf } from '../../../scripts/kafka/downloads.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
-import { type Pair, pairOf } from '../../broker/schemas/avro/generate.ts'
+import { type Pair, pairOf } from '../../protocol/schema-formats/avro/generate.ts'
 import type { Suite } from '../frame/suite.ts'
 
 /** About one pair in six has an invalid schema. */

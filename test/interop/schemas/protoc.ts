@@ -10,10 +10,10 @@ import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema
 } from '@bufbuild/protobuf/wkt'
-import { camelCase } from '../../../broker/schemas/formats/protobuf/model.ts'
+import { camelCase } from '../../../protocol/schema-formats/protobuf/model.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
-import { generated } from '../../broker/schemas/protobuf/generate.ts'
-import { IMPORTS, parse, SAMPLES } from '../../broker/schemas/protobuf/samples.ts'
+import { generated } from '../../protocol/schema-formats/protobuf/generate.ts'
+import { IMPORTS, parse, SAMPLES } from '../../protocol/schema-formats/protobuf/samples.ts'
 import type { Suite } from '../frame/suite.ts'
 
 export const protoc: Suite = {

@@ -1,5 +1,5 @@
 // The schema in the body of a request, and the stored versions that are the same schema.
-import { SCHEMA_TYPES, type Schema } from '../../formats/base/format.ts'
+import { SCHEMA_TYPES, type Schema } from '../../../../protocol/schema-formats/base/format.ts'
 import {
   type Content,
   checkRuleNames,

@@ -1,6 +1,7 @@
 // The routes of Confluent's REST interface.
+
+import { SCHEMA_TYPES } from '../../../../protocol/schema-formats/base/format.ts'
 import { VERSION } from '../../../version.ts'
-import { SCHEMA_TYPES } from '../../formats/base/format.ts'
 import { RegistryError } from '../errors.ts'
 import type { Request } from '../request.ts'
 import { deleteContext, deleteSubject, deleteVersion } from './deletion.ts'

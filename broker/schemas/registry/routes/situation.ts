@@ -1,6 +1,6 @@
 // What a route gets, and what it returns. A route is pure: it changes nothing, and may be run again on a newer state.
 
-import { SchemaError } from '../../formats/base/format.ts'
+import { SchemaError } from '../../../../protocol/schema-formats/base/format.ts'
 import type { Config, Level } from '../config.ts'
 import { guidOf } from '../content.ts'
 import { invalidSchema, noSubject, notPermitted, noVersion } from '../errors.ts'

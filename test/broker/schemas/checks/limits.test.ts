@@ -8,8 +8,8 @@ import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { CheckThread } from '../../../../broker/schemas/checks/check-thread.ts'
 import { BATCH_MS, type Job, Jobs } from '../../../../broker/schemas/checks/jobs.ts'
 import { tryAgain } from '../../../../broker/schemas/checks/verdicts.ts'
-import { withId } from '../../../../broker/schemas/formats/base/wire.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
+import { withId } from '../../../../protocol/schema-formats/base/wire.ts'
 import { RealTurnsClock } from '../../../harness/clock.ts'
 
 const batchOf = (value: Buffer): Buffer => buildBatch({ records: [{ timestamp: -1, key: null, value }] })

@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { test } from 'tap'
 import { type Named, namedSchemas } from '../../../../broker/schemas/checks/named-schemas.ts'
-import { framed, ID_HEADERS, type Side, withId } from '../../../../broker/schemas/formats/base/wire.ts'
 import { BATCH_HEADER_BYTES } from '../../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
+import { framed, ID_HEADERS, type Side, withId } from '../../../../protocol/schema-formats/base/wire.ts'
 import { byForm } from '../../../form.ts'
 
 const SETTINGS = { seed: 32, numRuns: byForm({ short: 500, long: 3000 }) }

@@ -1,7 +1,5 @@
 // The routes of the registry on a topic in memory. Every change goes through the bytes of its record.
 
-import { SCHEMA_TYPES } from '../../../../broker/schemas/formats/base/format.ts'
-import { loadFormat } from '../../../../broker/schemas/formats/formats.ts'
 import { RegistryError } from '../../../../broker/schemas/registry/errors.ts'
 import { Parser } from '../../../../broker/schemas/registry/parser.ts'
 import { Reading } from '../../../../broker/schemas/registry/reading.ts'
@@ -10,6 +8,8 @@ import { Request } from '../../../../broker/schemas/registry/request.ts'
 import { Rights } from '../../../../broker/schemas/registry/rights.ts'
 import { routeOf } from '../../../../broker/schemas/registry/routes/routes.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
+import { SCHEMA_TYPES } from '../../../../protocol/schema-formats/base/format.ts'
+import { loadFormat } from '../../../../protocol/schema-formats/formats.ts'
 
 const formats = await Promise.all(SCHEMA_TYPES.map(async type => [type, await loadFormat(type)] as const))
 

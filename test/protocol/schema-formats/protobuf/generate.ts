@@ -1,5 +1,5 @@
 // Generates valid .proto files, and JSON for their messages, from a seed.
-import { SCALARS } from '../../../../broker/schemas/formats/protobuf/model.ts'
+import { SCALARS } from '../../../../protocol/schema-formats/protobuf/model.ts'
 import { type SeededRandom, seededRandom } from '../../../harness/random.ts'
 
 interface Named {

@@ -1,7 +1,8 @@
 // Random Avro schemas, each with a changed version. Most are valid, and all are written in one of the many ways that
 // Avro allows.
-import type { Imported } from '../../../../broker/schemas/formats/base/format.ts'
+
 import { Dice } from '../../../../clients/simulate/world/random.ts'
+import type { Imported } from '../../../../protocol/schema-formats/base/format.ts'
 
 export interface Pair {
   readonly imports: readonly Imported[]

@@ -1,7 +1,7 @@
 // Reading JSON Schemas: the stored text, the drafts and the references.
 import fc from 'fast-check'
 import { test } from 'tap'
-import { jsonSchema } from '../../../../broker/schemas/formats/json/json-schema.ts'
+import { jsonSchema } from '../../../../protocol/schema-formats/json/json-schema.ts'
 import { byForm } from '../../../form.ts'
 import { DRAFT_4, DRAFT_6, DRAFT_2019, DRAFT_2020, parsed, refusal } from './fixture.ts'
 

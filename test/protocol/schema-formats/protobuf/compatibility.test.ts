@@ -1,6 +1,6 @@
 // Which changes of a Protobuf schema are refused, and what the refusal teaches.
 import { test } from 'tap'
-import type { Schema } from '../../../../broker/schemas/formats/base/format.ts'
+import type { Schema } from '../../../../protocol/schema-formats/base/format.ts'
 import { parse, proto2, proto3 } from './samples.ts'
 
 const backward = (before: Schema, after: Schema) =>

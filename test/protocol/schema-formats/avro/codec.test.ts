@@ -2,7 +2,7 @@
 import avsc from 'avsc'
 import fc from 'fast-check'
 import { test } from 'tap'
-import { avro } from '../../../../broker/schemas/formats/avro/avro.ts'
+import { avro } from '../../../../protocol/schema-formats/avro/avro.ts'
 import { byForm } from '../../../form.ts'
 import { pairOf, SEED_MAX } from './generate.ts'
 import { arrayOf, enumOf, field, mapOf, parsed, record, refusalOf, times } from './schemas.ts'

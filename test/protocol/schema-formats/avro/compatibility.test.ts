@@ -1,6 +1,6 @@
 // Which Avro schema can read which, and the words for the reasons.
 import { test } from 'tap'
-import type { Incompatibility } from '../../../../broker/schemas/formats/base/format.ts'
+import type { Incompatibility } from '../../../../protocol/schema-formats/base/format.ts'
 import { arrayOf, enumOf, field, mapOf, parsed, record, refusalOf, times } from './schemas.ts'
 
 function reasons(reader: unknown, writer: unknown, newIs: 'reader' | 'writer' = 'reader'): readonly Incompatibility[] {

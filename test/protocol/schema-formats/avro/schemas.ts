@@ -1,6 +1,6 @@
 // Short ways to write Avro schemas in tests.
-import { avro } from '../../../../broker/schemas/formats/avro/avro.ts'
-import { type Schema, SchemaError } from '../../../../broker/schemas/formats/base/format.ts'
+import { avro } from '../../../../protocol/schema-formats/avro/avro.ts'
+import { type Schema, SchemaError } from '../../../../protocol/schema-formats/base/format.ts'
 
 /** A string is the text of a schema, unless it is a bare name. */
 const textOf = (schema: unknown): string =>

@@ -1,7 +1,7 @@
 // Parsing and printing Avro schemas. The suite `avro-java` compares the same code with Avro's Java library.
 import fc from 'fast-check'
 import { test } from 'tap'
-import { avro } from '../../../../broker/schemas/formats/avro/avro.ts'
+import { avro } from '../../../../protocol/schema-formats/avro/avro.ts'
 import { byForm } from '../../../form.ts'
 import { pairOf, SEED_MAX } from './generate.ts'
 import { arrayOf, enumOf, field, parsed, record, refusalOf, times } from './schemas.ts'

@@ -1,6 +1,6 @@
 // Files that protoc accepts, with every part of the language, and what the tests of Protobuf share.
-import type { Schema } from '../../../../broker/schemas/formats/base/format.ts'
-import { protobuf } from '../../../../broker/schemas/formats/protobuf/protobuf.ts'
+import type { Schema } from '../../../../protocol/schema-formats/base/format.ts'
+import { protobuf } from '../../../../protocol/schema-formats/protobuf/protobuf.ts'
 
 /** `imports` has the text of each path, each after those that it imports. */
 export function parse(text: string, imports: Record<string, string> = {}, isNew = true): Schema {

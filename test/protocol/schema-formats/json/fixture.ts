@@ -1,6 +1,6 @@
 // Short forms for the tests of JSON Schema.
-import { type Incompatibility, type Schema, SchemaError } from '../../../../broker/schemas/formats/base/format.ts'
-import { jsonSchema } from '../../../../broker/schemas/formats/json/json-schema.ts'
+import { type Incompatibility, type Schema, SchemaError } from '../../../../protocol/schema-formats/base/format.ts'
+import { jsonSchema } from '../../../../protocol/schema-formats/json/json-schema.ts'
 
 export const DRAFT_4 = 'http://json-schema.org/draft-04/schema#'
 export const DRAFT_6 = 'http://json-schema.org/draft-06/schema#'

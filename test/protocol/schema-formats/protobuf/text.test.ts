@@ -2,8 +2,8 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { test } from 'tap'
-import { BUILT_IN } from '../../../../broker/schemas/formats/protobuf/built-in.ts'
-import { protobuf } from '../../../../broker/schemas/formats/protobuf/protobuf.ts'
+import { BUILT_IN } from '../../../../protocol/schema-formats/protobuf/built-in.ts'
+import { protobuf } from '../../../../protocol/schema-formats/protobuf/protobuf.ts'
 import { IMPORTS, parse, proto2, proto3, refusal, SAMPLES } from './samples.ts'
 
 const lines = (...all: string[]): string => `${all.join('\n')}\n`
