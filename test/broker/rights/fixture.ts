@@ -8,8 +8,8 @@ import { logIn, SECURED } from './users.ts'
 /**
  * With several brokers, `admin` and `alice` are connected to a broker that has to forward requests to the controller.
  */
-export async function securedCluster(t: Test, brokers = 1) {
-  const cluster = await startCluster({ brokers, settings: SECURED })
+export async function securedCluster(t: Test, brokers = 1, settings: Readonly<Record<string, string>> = {}) {
+  const cluster = await startCluster({ brokers, settings: { ...SECURED, ...settings } })
   const opened: Connection[] = []
   t.teardown(async () => {
     for (const each of opened) await each.close()

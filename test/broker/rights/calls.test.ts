@@ -1,0 +1,127 @@
+// Goes through the table of moldau's own calls. The caller has all rights of a call, or all but one.
+import { test } from 'tap'
+import { call } from '../../../broker/handlers/cluster/call.ts'
+import { CALLS, type CallField } from '../../../broker/handlers/cluster/calls.ts'
+import { recordOnce } from '../../../broker/metrics/lag-recorder.ts'
+import { RequestMetrics } from '../../../broker/metrics/traffic.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import { securedCluster } from './fixture.ts'
+import type { Need } from './sample.ts'
+import { aclOf, createResources, DENY, errorsIn, setAcls } from './users.ts'
+
+type Request = RequestDraft<typeof describeCluster>
+type Response = ResponseOf<typeof describeCluster>
+
+interface Case<Field extends CallField> {
+  readonly value: Request[Field]
+  readonly needs: readonly Need[]
+  readonly isServed: (response: Response) => boolean
+}
+
+const NAME = 'present'
+const LOOK: Need[] = ['DESCRIBE CLUSTER']
+const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
+const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
+const COMMANDS = ['storeRequest', 'mirrorRequest']
+
+const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
+  // A job that has begun would be open to its owner without rights.
+  value: [{ action, stops: true }],
+  needs,
+  isServed: each => each.storeResponse.length > 0
+})
+
+const ofMirror = (json: string, needs: Need[]): Case<'mirrorRequest'> => ({
+  value: Buffer.from(json),
+  needs,
+  isServed: each => each.mirrorResponse.length > 0
+})
+
+const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Field>[]] } = {
+  storeRequest: [
+    ofStore('status', VERIFY),
+    ofStore('verify', VERIFY),
+    ...['preview', 'topics', 'finish', 'unknown'].map(action => ofStore(action, [...VERIFY, ...CHANGE]))
+  ],
+  mirrorRequest: [
+    ofMirror('{"action":"status","name":null}', LOOK),
+    ofMirror('{"action":"delete","name":"absent"}', [...LOOK, ...CHANGE]),
+    ofMirror('', [...LOOK, ...CHANGE])
+  ],
+  schemaRequest: [
+    {
+      value: [{ method: 'GET', url: `/subjects/${NAME}-value/versions` }],
+      needs: ['DESCRIBE TOPIC'],
+      isServed: each => each.schemaResponse[0]?.status === 404
+    }
+  ],
+  includeStatus: [{ value: true, needs: LOOK, isServed: each => each.status.length > 0 }],
+  includeDetails: [{ value: true, needs: LOOK, isServed: each => each.details.length > 0 }],
+  includeTrafficHistory: [{ value: true, needs: LOOK, isServed: each => each.trafficHistory.length > 0 }],
+  lagHistoryOf: [{ value: NAME, needs: [...LOOK, 'DESCRIBE GROUP'], isServed: each => each.lagHistory.length > 0 }],
+  includeMeasures: [{ value: true, needs: LOOK, isServed: each => each.measures.length > 0 }],
+  includePrograms: [{ value: true, needs: LOOK, isServed: each => each.programs.length > 0 }],
+  includePlacement: [{ value: true, needs: LOOK, isServed: each => each.traffic !== null }]
+}
+
+// @ts-expect-error The rights are missing.
+call({ name: 'open', kind: 'report', handle: () => ({}) })
+// @ts-expect-error The list of rights is empty.
+call({ name: 'open', kind: 'report', rights: [], handle: () => ({}) })
+
+test('each tagged field of the request has a call with a name of its own', async t => {
+  const tagged = Object.entries(describeCluster.request.fields).filter(([, field]) => field.shape.tagNumber >= 0)
+  t.strictSame(Object.keys(CALLS).sort(), tagged.map(([name]) => name).sort())
+  t.equal(new Set(Object.values(CALLS).map(each => each.name)).size, tagged.length)
+})
+
+test('the calls in DescribeCluster', async t => {
+  const { admin, alice, active } = await securedCluster(t, 1, { 'moldau.schema.registry': 'on' })
+  await createResources([admin], NAME)
+  await recordOnce(active)
+  const fields = Object.keys(CALLS) as CallField[]
+
+  for (const field of fields) {
+    await t.test(`${CALLS[field].name} is served with its rights, and refused without any one of them`, async t => {
+      for (const { value, needs, isServed } of CASES[field]) {
+        const outcome = async () => {
+          const response = await alice.send(describeCluster, 2, { [field]: value })
+          return { isServed: isServed(response), errors: errorsIn(response) }
+        }
+        const allowed = needs.map(need => aclOf(need, NAME))
+        await setAcls(admin, allowed)
+        t.strictSame(await outcome(), { isServed: true, errors: [] })
+        const errors = COMMANDS.includes(field) ? ['CLUSTER_AUTHORIZATION_FAILED'] : []
+        for (const lacking of needs) {
+          // Only a denial takes away a right that another one implies.
+          await setAcls(admin, [...allowed, aclOf(lacking, NAME, DENY)])
+          t.strictSame(await outcome(), { isServed: false, errors }, lacking)
+        }
+      }
+    })
+  }
+
+  await t.test('each call that was served is counted under its name', async t => {
+    const text = [...new RequestMetrics().pieces(active.measures, 0)].join('')
+    const counts = [...text.matchAll(/^moldau_call_seconds_count\{call="(.+)"\} (\d+)$/gm)]
+    // The registry gets the request that it refuses.
+    const served = (field: CallField): number => (field === 'schemaRequest' ? 2 : CASES[field].length)
+    t.strictSame(
+      counts.map(([, name, count]) => [name, Number(count)]),
+      fields.map(field => [CALLS[field].name, served(field)])
+    )
+  })
+
+  await t.test('reports are answered together, and a command alone', async t => {
+    const servedOf = async (asked: readonly CallField[]) => {
+      const request = Object.fromEntries(asked.map(field => [field, CASES[field][0].value]))
+      const response = await admin.send(describeCluster, 2, request)
+      return fields.filter(field => CASES[field][0].isServed(response))
+    }
+    const reports = fields.filter(field => !COMMANDS.includes(field))
+    t.strictSame(await servedOf(reports), reports)
+    t.strictSame(await servedOf(fields), ['storeRequest'])
+    t.strictSame(await servedOf([]), [])
+  })
+})
