@@ -132,3 +132,13 @@ test('large and branching schemas are checked, or end at a limit', async t => {
   const many = { allOf: Array(40).fill({ uniqueItems: true }) }
   t.match(checked(many, [Array(100_000).fill('a')]), /takes more than \d+ steps$/)
 })
+
+test('a use of unevaluatedProperties that ajv fails on is refused, and is no bug', async t => {
+  const schema = {
+    $schema: DRAFT_2020,
+    anyOf: [{ properties: { b: true }, required: ['b'] }, { required: ['a'] }],
+    patternProperties: { '^a': true },
+    unevaluatedProperties: false
+  }
+  t.equal(checked(schema, { a: 1 }), 'values cannot be checked against this use of unevaluatedProperties')
+})
