@@ -1,6 +1,6 @@
 // Finds the schemas that the records of a batch name. This runs on the broker's thread for every batch of a checked
 // topic, so it makes no object for a record that names the same schema as the one before. It reads the forms of
-// formats/base/wire.ts, from records that have been validated.
+// protocol/schema-formats/base/wire.ts, from records that have been validated.
 import { guidText, ID_HEADERS, type Side } from '../../../protocol/schema-formats/base/wire.ts'
 
 export interface Named {
