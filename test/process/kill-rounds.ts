@@ -1,6 +1,7 @@
 // Runs idempotent producers with acks=all and a group that commits offsets, while the broker process is killed at
 // random moments and restarted on the same directory, many times. At the end, every acknowledged record must be at its
 // offset, and no record may be stored twice or in the wrong order. No acknowledged offset commit may be lost.
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Connection } from '../../clients/connection.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -16,6 +17,7 @@ import {
   readAll,
   send
 } from './load.ts'
+import { until } from '../harness/waiting.ts'
 
 const TOPIC = 'orders'
 const GROUP = 'shop'
@@ -117,7 +119,13 @@ export async function killRounds(o: KillOptions): Promise<KillReport> {
       const control = await broker.connect()
       if (round === 0) await createTopic(control, TOPIC, o.producers)
       await checkGroup(control, group, violations)
-      await runUntilKilled(broker, [...producers, group], 20 + Math.floor(o.random() * 400), violations)
+      const isLast = round === o.rounds - 1
+      const untilKill = async (): Promise<void> => {
+        // On a slow machine, all other kills may come before the first response.
+        if (isLast) await until(() => violations.length > 0 || (group.count > 0 && producers.every(each => each.sent > 0)))
+        await pause(20 + Math.floor(o.random() * 400))
+      }
+      await runUntilKilled(broker, [...producers, group], untilKill, violations)
     } finally {
       await broker.kill()
     }
@@ -141,7 +149,7 @@ export async function killRounds(o: KillOptions): Promise<KillReport> {
 async function runUntilKilled(
   broker: BrokerProcess,
   clients: readonly { run(connection: Connection): Promise<void> }[],
-  afterMs: number,
+  untilKill: () => Promise<void>,
   violations: string[]
 ): Promise<void> {
   const running = clients.map(async client => {
@@ -155,7 +163,7 @@ async function runUntilKilled(
       connection.destroy()
     }
   })
-  await new Promise(resolve => setTimeout(resolve, afterMs))
+  await untilKill()
   await broker.kill()
   await Promise.all(running)
 }
