@@ -47,7 +47,6 @@ const { values, positionals } = parseArgs({
     only: { type: 'string' },
     set: { type: 'string', multiple: true, default: [] },
     directory: { type: 'string', default: DEFAULT_DIRECTORY },
-    'old-gb': { type: 'string' },
     'crash-gb': { type: 'string' },
     idle: { type: 'string' },
     'system-network': { type: 'boolean', default: false },
@@ -79,7 +78,6 @@ npm run bench -- goals [options]        measure moldau's goals beside Apache Kaf
   --quick               1 round of 1 second, and less data
   --set KEY=VALUE       a setting of moldau; may be repeated
   --directory DIR       the directory for the brokers' data during the run
-  --old-gb N            size of the old topic in the row catch-up (2; --quick: 0.25)
   --crash-gb N          size of the log in the row crash (10; --quick: 0.5)
   --idle N              seconds without requests in the rows with 1,000 and 10,000 partitions (10; --quick: 2)
   --json, --markdown    print JSON or Markdown instead of a table
@@ -127,7 +125,6 @@ const options: RunOptions = {
   seconds: Number(values.seconds ?? (values.quick ? 1 : 3)),
   rounds: Number(values.rounds ?? (values.quick ? 1 : 3)),
   ...warmOptionsOf({ ...values, warm: values.warm ?? (values.quick ? '0.3' : undefined) }),
-  oldBytes: Number(values['old-gb'] ?? (values.quick ? 0.25 : 2)) * 1e9,
   crashBytes: Number(values['crash-gb'] ?? (values.quick ? 0.5 : 10)) * 1e9,
   idleSeconds: Number(values.idle ?? (values.quick ? 2 : 10)),
   warmMemoryBytes: Number(values['warm-memory']) * 1e9,

@@ -84,7 +84,6 @@ export async function benchCluster(args: string[]): Promise<void> {
       rounds: row.fault === undefined ? 1 : faultRounds,
       ...warmOptions,
       idleSeconds: Number(values.idle),
-      oldBytes: 0,
       crashBytes: 0,
       warmMemoryBytes: 0,
       directory: DEFAULT_DIRECTORY,

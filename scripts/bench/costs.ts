@@ -1,6 +1,6 @@
 // Measures the figures of monitoring and tests in docs/performance.md. Needs Linux, and Chromium for the parts
 // `idle` and `search`.
-//   node build/scripts/bench/costs.js [start] [scrape] [idle] [search] [load]     all parts by default
+//   node build/scripts/bench/costs.js [start] [scrape] [idle] [search]     all parts by default
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
@@ -152,56 +152,11 @@ async function search({ writer, address }: Scene, page: Page): Promise<void> {
   report('search through a million records, s', [ms / 1000])
 }
 
-/** Measures how much the console and /metrics slow down a producer. The HTTP requests are sent without a browser, which
- *  would compete with the producer for the cores. One-second periods with and without these requests alternate, because
- *  the speed of a disk drifts. */
-async function load({ writer, address }: Scene): Promise<void> {
-  const cursors = new Array<string>(10).fill('')
-  const view = async (cursor: string, index: number): Promise<void> => {
-    const page = await download(`${address}/api/topics/orders/records/live${cursor}`)
-    cursors[index] = `?cursor=${/live:[\d:]+/.exec(page.toString('latin1'))?.[0]}`
-    // A real page reloads the figures of its topic every five seconds, so two of the ten simulated pages reload these
-    // figures each second.
-    if (index < 2) await download(`${address}/api/topics/orders`)
-  }
-  const rateWith = async (requests: Promise<unknown> | null): Promise<number> => {
-    const beginMs = performance.now()
-    let records = 0
-    while (performance.now() - beginMs < 1000) {
-      for (let i = 0; i < 100; i++, records++) await writer.write(RECORD)
-      await writer.flush()
-    }
-    const rate = (records * 1000) / (performance.now() - beginMs)
-    await requests
-    return rate
-  }
-  const rounds = []
-  for (let round = -4; round < 31; round++) {
-    const viewed = await rateWith(Promise.all(cursors.map(view)))
-    const alone = await rateWith(null)
-    const scraped = await rateWith(download(`${address}/metrics`))
-    if (round >= 0) rounds.push({ viewed, alone, scraped })
-  }
-  report(
-    'producer alone, records/s',
-    rounds.map(each => each.alone)
-  )
-  report(
-    'slower with ten live views, %',
-    rounds.map(each => 100 * (1 - each.viewed / each.alone))
-  )
-  report(
-    'slower with a scrape each second, %',
-    rounds.map(each => 100 * (1 - each.scraped / each.alone))
-  )
-}
-
 const PARTS: Readonly<Record<string, () => Promise<void> | void>> = {
   start,
   scrape: () => withBroker(scrape),
   idle: () => withBroker(scene => withPage(page => idle(scene, page))),
-  search: () => withBroker(scene => withPage(page => search(scene, page))),
-  load: () => withBroker(load)
+  search: () => withBroker(scene => withPage(page => search(scene, page)))
 }
 
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)) {

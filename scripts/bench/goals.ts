@@ -121,7 +121,6 @@ export async function benchGoals(args: string[]): Promise<void> {
     ...warmOptionsOf(values),
     warmMemoryBytes: Number(values['warm-memory']) * 1e9,
     idleSeconds: 2,
-    oldBytes: 0,
     crashBytes: 0,
     directory: DEFAULT_DIRECTORY,
     progress

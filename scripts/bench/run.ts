@@ -13,7 +13,7 @@ import { describeWarmUp, warmUp } from './load/warm-up.ts'
 import type { RowResult } from './report.ts'
 import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
-import { CannotRun, type Measured, NO_WORK, type Nodes, type Row, type Scene } from './workload.ts'
+import { CannotRun, type Measured, NO_WORK, type Nodes, type Row } from './workload.ts'
 
 export interface RunOptions {
   readonly seconds: number
@@ -23,7 +23,6 @@ export interface RunOptions {
   readonly warmSeconds: number | null
   /** The limit of that for the first row of a process. */
   readonly warmLimitSeconds: number
-  readonly oldBytes: number
   readonly crashBytes: number
   readonly idleSeconds: number
   /** Size of the file that is written and deleted before each round (load/warm-memory.ts). */
@@ -139,9 +138,8 @@ async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promis
   if (place === null || typeof place === 'string') return place ?? ''
   if (row.secured !== undefined && place.secured === undefined) return NOT_STARTED
   const loader = new Loader(options.progress)
-  const scene: Scene = { ...place, oldBytes: options.oldBytes }
   try {
-    await loader.setUp(row.name, scene)
+    await loader.setUp(row.name, place)
     const measure = (seconds: number) => loader.measure(seconds)
     const warmNotes = await warm(row, { subject, measure }, place.pids, options)
     return {

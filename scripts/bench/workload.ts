@@ -33,8 +33,6 @@ export interface Scene {
   readonly metricsUrl?: string
   /** Topic settings for the durability that the row needs. */
   readonly configs: Readonly<Record<string, string>>
-  /** Size of the old topic in the benchmark row `catch-up`. */
-  readonly oldBytes: number
 }
 
 /** What the load process has measured. The broker's CPU time, memory and disk use are not included. */
@@ -129,8 +127,6 @@ export interface Goal {
   readonly atLeast?: Readonly<Record<string, number>>
   readonly atMost?: Readonly<Record<string, number>>
 }
-
-export const AHEAD = { atLeast: { rate: 1 }, atMost: { cpu: 1 } } as const
 
 export interface Row {
   readonly name: string

@@ -125,7 +125,7 @@ async function setUpLoad(nodes: Nodes, shape: ProduceShape, options: ClusterOpti
     inTurn(ids, options.loadPartitions).map(async (leader, index) => {
       const { host, port } = nodes.places.find(each => each.nodeId === leader)!
       const pipe = await Pipe.open(`${host}:${port}`)
-      const frame = produceFrame(topic, [index], shape.acks, batch)
+      const frame = produceFrame(topic, [index], -1, batch)
       await untilAccepted(pipe, frame)
       return new LanePool(() => new ProduceLane(pipe, [frame], shape, { next: 0 }))
     })

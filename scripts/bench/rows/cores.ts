@@ -37,7 +37,7 @@ async function withBrokers<T>(
       async () => (await ask(pipe, metadata, 7, { topics: [] })).brokers[brokers - 1] ?? null
     )
     pipe.close()
-    const stage = await setUpProduce({ bootstrap, pids: [], isFloor: false, configs: {}, oldBytes: 0 }, shape)
+    const stage = await setUpProduce({ bootstrap, pids: [], isFloor: false, configs: {} }, shape)
     await stage.measure(WARM_SECONDS)
     const result = await use(async () => {
       scene.warmMemory()

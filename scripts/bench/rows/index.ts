@@ -1,7 +1,6 @@
 // All rows of the benchmark with their goals. The table in the documentation contains the rows that have a goal.
 
-import type { Goal, Row, Scene } from '../workload.ts'
-import { CONSUMER_GROUPS } from './consumer-groups.ts'
+import type { Goal, Row } from '../workload.ts'
 import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
@@ -9,11 +8,10 @@ import { liveCrash, liveLightTraffic, livePartitions, liveStart } from './lives.
 import { MIRROR } from './mirror.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
 import { QUEUES } from './queues.ts'
-import { REAL_CLIENTS } from './real-clients.ts'
 import { SCHEMAS } from './schemas.ts'
 import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
-import { setUpCatchUp, setUpFanOut, setUpOneBusy } from './tail.ts'
+import { setUpFanOut, setUpOneBusy } from './tail.ts'
 import { TENFOLD } from './tenfold.ts'
 import { TIERING } from './tiering.ts'
 import { TRANSACTIONS } from './transactions.ts'
@@ -88,42 +86,14 @@ const PRODUCE: readonly Row[] = [
   }
 ]
 
-const aside = { group: 'variants', mostRounds: 1 } as const
-
-const VARIANTS: readonly Row[] = [
-  produceRow('produce-acks1', 'as produce-1p, acks=1 (alias: produce-64k)', { ...in64k, acks: 1 }, aside),
-  produceRow('produce-acks0', 'as produce-1p, acks=0', { ...in64k, acks: 0 }, aside),
+const COMPRESSED: readonly Row[] = (['gzip', 'snappy', 'lz4', 'zstd'] as const).map(codec =>
   produceRow(
-    'produce-100b',
-    'records of 100 bytes, 64 KiB batches',
-    { ...in64k, recordBytes: 100, recordsPerBatch: 600 },
-    aside
-  ),
-  produceRow(
-    'produce-100k',
-    'records of 100 KiB, one record in each batch',
-    { ...in64k, recordBytes: 102_400, recordsPerBatch: 1 },
-    aside
-  ),
-  ...(['gzip', 'snappy', 'lz4', 'zstd'] as const).map(codec =>
-    produceRow(
-      `produce-${codec}`,
-      `as produce-1p, batches compressed with ${codec}`,
-      { ...in64k, codec },
-      { group: 'variants' }
-    )
-  ),
-  produceRow(
-    'idempotent-synced',
-    'as idempotent, synced before each ack',
-    { ...in64k, partitions: 4, recordsPerBatch: 250 },
-    {
-      ...aside,
-      durability: 'synced',
-      setUp: (scene: Scene) => setUpIdempotent(scene, { ...in64k, partitions: 4, recordsPerBatch: 250 })
-    }
+    `produce-${codec}`,
+    `as produce-1p, batches compressed with ${codec}`,
+    { ...in64k, codec },
+    { group: 'variants' }
   )
-]
+)
 
 const fetchRow = (name: string, what: string, shape: Parameters<typeof setUpFetch>[1], more: Partial<Row>): Row => ({
   name,
@@ -210,9 +180,6 @@ const SMALL: readonly Row[] = [
     smallRow({ kind, connections: 16, depth: 1 }, kind, `${kinds[kind]}, 16 connections, 1 in flight`, {
       goal: goal(kinds[kind], 1.5, 0.4)
     })
-  ),
-  ...(['empty-fetch', 'metadata', 'heartbeat', 'offset-commit'] as const).map(kind =>
-    smallRow({ kind, connections: 16, depth: 5 }, `${kind}-5`, `${kinds[kind]}, 16 connections, 5 in flight`, aside)
   )
 ]
 
@@ -277,25 +244,6 @@ const TAIL: readonly Row[] = [
     ],
     ratios: { rate: '', cpu: 'manyMicros' },
     setUp: scene => setUpOneBusy(scene, { partitions: 1000, perSecond: 1000 })
-  },
-  {
-    name: 'catch-up',
-    group: 'tail',
-    durability: 'default',
-    unit: 'requests',
-    mostRounds: 2,
-    what: 'end-to-end latency at 1,000 records/s, alone and while others read 200 MB/s of an old topic (--old-gb)',
-    goal: {
-      label: 'end-to-end p99 during 200 MB/s of catch-up reads, divided by the p99 without them',
-      within: { besideByQuiet: 1.3 }
-    },
-    shows: [
-      { name: 'besideByQuiet', unit: 'x' },
-      { name: 'quietP99Ms', unit: 'ms quiet' },
-      { name: 'besideP99Ms', unit: 'ms beside' }
-    ],
-    ratios: { rate: 'besideP99Ms', cpu: 'cpuCores' },
-    setUp: scene => setUpCatchUp(scene, { perSecond: 1000, bytesPerSecond: 200e6 })
   }
 ]
 
@@ -402,12 +350,10 @@ const LIVES: readonly Row[] = [
 ]
 
 export const ROWS: readonly Row[] = [
-  ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...VARIANTS],
-  ...CONSUMER_GROUPS,
+  ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...COMPRESSED],
   ...QUEUES,
   ...SECURITY,
   ...SCHEMAS,
-  ...REAL_CLIENTS,
   ...CORES,
   ...TIERING,
   ...MIRROR,
@@ -415,4 +361,4 @@ export const ROWS: readonly Row[] = [
 ]
 
 /** Alternative names for benchmark rows. */
-export const ALIASES: Readonly<Record<string, string>> = { 'produce-64k': 'produce-acks1', 'fetch-tail': 'fetch-1m' }
+export const ALIASES: Readonly<Record<string, string>> = { 'fetch-tail': 'fetch-1m' }

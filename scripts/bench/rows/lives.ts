@@ -106,7 +106,7 @@ export function liveLightTraffic(scene: LifeScene): Promise<Outcome> {
     return await during(life, async () => {
       const cluster = await connected(port, life)
       cluster.close()
-      const place = { bootstrap: `127.0.0.1:${port}`, pids: [life.pid], configs: {}, isFloor: false, oldBytes: 0 }
+      const place = { bootstrap: `127.0.0.1:${port}`, pids: [life.pid], configs: {}, isFloor: false }
       const stage = await setUpKafkajs(place, { loops: 1, recordsPerSend: 1, pauseMs: 8 })
       await stage.measure(LIGHT_SECONDS)
       const { residentMegabytes, peakMegabytes } = accountsOf([life.pid])

@@ -1,13 +1,12 @@
 // Benchmark rows with Produce requests: large batches in several shapes, small requests, fixed rates, and the
-// idempotent producer. The error codes of every response are checked. With acks=0 there are no responses, so the log
-// end offset is checked at the end.
+// idempotent producer. The error codes of every response are checked.
 import { decodeResponse } from '../../../protocol/frame.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { Codec } from '../../../protocol/records/compression.ts'
 import { type Lane, LanePool, paced, saturate, type Tally } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
-import { ask, ClusterAdmin, type Topic, untilDone } from '../client/preparation.ts'
+import { ask, ClusterAdmin, untilDone } from '../client/preparation.ts'
 import { batchOf, PRODUCE_VERSION, placesOf, produceFrame, SequencePatch, Slot } from '../client/request.ts'
 import type { Outcome, Scene, Stage } from '../workload.ts'
 
@@ -15,7 +14,6 @@ export interface ProduceShape {
   readonly partitions: number
   readonly recordBytes: number
   readonly recordsPerBatch: number
-  readonly acks: 0 | 1 | -1
   readonly connections: number
   /** Number of requests in flight on one connection. */
   readonly depth: number
@@ -24,7 +22,7 @@ export interface ProduceShape {
   readonly perSecond?: number
 }
 
-export const large = { recordBytes: 1024, acks: -1, connections: 4, depth: 5, partitions: 1 } as const
+export const large = { recordBytes: 1024, connections: 4, depth: 5, partitions: 1 } as const
 export const in64k = { ...large, recordsPerBatch: 62 } as const
 export const in16k = { ...large, recordsPerBatch: 15 } as const
 export const single = { ...large, recordBytes: 100, recordsPerBatch: 1, connections: 16 } as const
@@ -121,23 +119,20 @@ export async function setUpProduce(scene: Scene, shape: ProduceShape): Promise<S
   if (scene.isFloor) {
     const pipes = await Promise.all(Array.from({ length: shape.connections }, () => Pipe.open(scene.bootstrap)))
     const frame = produceFrame('floor', [0], 0, batch)
-    return scene.isAnswering ? answeredByFloor(pipes, frame, shape) : firehose(pipes, frame, shape, async () => {})
+    return scene.isAnswering ? answeredByFloor(pipes, frame, shape) : firehose(pipes, frame, shape)
   }
   const cluster = await ClusterAdmin.open(scene.bootstrap)
   const topic = await cluster.createTopic(shape.partitions, scene.configs)
   const connections = await Connections.open(topic.leaders, shape.connections)
-  const frameOf = (acks: number) => (_: string, index: number) => produceFrame(topic.name, [index], acks, batch)
-  const probes = topic.leaders.map(frameOf(-1))
-  const frames = shape.acks === -1 ? probes : topic.leaders.map(frameOf(shape.acks))
-  for (const [index, probe] of probes.entries()) {
-    await untilAccepted(connections.to(topic.leaders[index]!)[0]!, probe)
+  const frames = topic.leaders.map((_, index) => produceFrame(topic.name, [index], -1, batch))
+  for (const [index, frame] of frames.entries()) {
+    await untilAccepted(connections.to(topic.leaders[index]!)[0]!, frame)
   }
   const close = async () => {
     connections.close()
     await cluster.deleteTopics([topic.name])
     cluster.close()
   }
-  if (shape.acks === 0) return { ...unanswered(connections, topic, frames, probes, shape), close }
   const groups = connections.addresses.map(address => ({
     pipes: connections.to(address),
     frames: frames.filter((_, index) => topic.leaders[index] === address),
@@ -174,61 +169,35 @@ function answeredByFloor(pipes: readonly Pipe[], frame: Buffer, shape: ProduceSh
   return { measure: seconds => saturate(lanes, seconds), close: async () => {} }
 }
 
-/** Measures acks=0. Sends as fast as the operating system accepts the bytes. */
-function firehose(pipes: readonly Pipe[], frame: Buffer, shape: ProduceShape, close: () => Promise<void>): Stage {
+/** For a floor that does not answer. Sends as fast as the operating system accepts the bytes. */
+function firehose(pipes: readonly Pipe[], frame: Buffer, shape: ProduceShape): Stage {
   const measure = async (seconds: number): Promise<Outcome> => {
     const wireBefore = pipes.reduce((sum, each) => sum + each.sentBytes, 0)
     const startedMs = performance.now()
-    const requests = await pour(pipes, () => frame, startedMs + seconds * 1000, shape.depth)
+    const requests = await pour(pipes, frame, startedMs + seconds * 1000, shape.depth)
     const took = (performance.now() - startedMs) / 1000
     const wireBytes = pipes.reduce((sum, each) => sum + each.sentBytes, 0) - wireBefore
     const records = requests * shape.recordsPerBatch
     return { seconds: took, requests, records, bytes: records * shape.recordBytes, wireBytes, latency: null }
   }
-  return { measure, close }
+  return { measure, close: async () => {} }
 }
 
 /** Sends requests that get no response. Each connection always has `depth` writes in progress. Returns the number of
  *  requests. */
-async function pour(pipes: readonly Pipe[], next: (n: number) => Buffer, endMs: number, depth: number) {
+async function pour(pipes: readonly Pipe[], frame: Buffer, endMs: number, depth: number) {
   let requests = 0
   const one = (pipe: Pipe): Promise<void> =>
     new Promise(resolve => {
       const again = () => {
         if (performance.now() >= endMs) return resolve()
-        pipe.write([next(requests++)], again)
+        requests++
+        pipe.write([frame], again)
       }
       again()
     })
   await Promise.all(pipes.flatMap(pipe => Array.from({ length: depth }, () => one(pipe))))
   return requests
-}
-
-/** Measures acks=0 on a broker. At the end, each connection sends one request that has a response. After this response
- *  the broker has received everything, and the log end offset shows whether all records were appended. */
-function unanswered(
-  connections: Connections,
-  topic: Topic,
-  frames: readonly Buffer[],
-  probes: readonly Buffer[],
-  shape: ProduceShape
-): Pick<Stage, 'measure'> {
-  if (frames.length !== 1) throw new Error('acks=0 is measured with one partition')
-  const pipes = connections.to(topic.leaders[0]!)
-  const measure = async (seconds: number): Promise<Outcome> => {
-    const before = await untilAccepted(pipes[0]!, probes[0]!)
-    const startedMs = performance.now()
-    const requests = await pour(pipes, () => frames[0]!, startedMs + seconds * 1000, shape.depth)
-    const ends = await Promise.all(pipes.map(pipe => untilAccepted(pipe, probes[0]!)))
-    const took = (performance.now() - startedMs) / 1000
-    const records = requests * shape.recordsPerBatch
-    const appended = Math.max(...ends) - before - pipes.length * shape.recordsPerBatch
-    if (appended !== records) throw new Error(`${records} records were sent with acks=0, ${appended} are in the log`)
-    const bytes = records * shape.recordBytes
-    const wireBytes = requests * frames[0]!.length
-    return { seconds: took, requests, records, bytes, wireBytes, latency: null }
-  }
-  return { measure }
 }
 
 class IdempotentLane implements Lane {
@@ -285,7 +254,7 @@ export async function setUpIdempotent(scene: Scene, shape: ProduceShape): Promis
   const batch = batchOf({ ...shape, producerId, producerEpoch })
   const lanes = connections.addresses.flatMap(address => {
     const led = topic.leaders.flatMap((leader, index) => (leader === address ? [index] : []))
-    const made = { frame: produceFrame(topic.name, led, shape.acks, batch), batch }
+    const made = { frame: produceFrame(topic.name, led, -1, batch), batch }
     const sequences = led.map(() => 0)
     const pipe = connections.to(address)[0]!
     return Array.from({ length: shape.depth }, () => new IdempotentLane(pipe, made, sequences, shape))

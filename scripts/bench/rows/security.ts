@@ -1,4 +1,4 @@
-// The benchmark rows about TLS, logins, quotas and ACLs. Each row has brokers of its own (scripts/bench/subjects/secured-brokers.ts).
+// The benchmark rows about TLS, logins and ACLs. Each row has brokers of its own (scripts/bench/subjects/secured-brokers.ts).
 
 import { atRate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
@@ -7,7 +7,6 @@ import { Histogram } from '../histogram.ts'
 import type { Outcome, Row, Scene, SecuredBroker, Stage } from '../workload.ts'
 import { setUpComparison } from './acls.ts'
 import { setUpFetch } from './fetch.ts'
-import { setUpGreedy } from './greedy.ts'
 import { in64k, setUpProduce, single } from './produce.ts'
 
 const LOGINS_PER_SECOND = 100
@@ -81,32 +80,11 @@ export const SECURITY: readonly Row[] = [
     setUp: async scene => setUpLogins(await over('SASL_SSL', scene))
   },
   {
-    ...one,
-    name: 'greedy',
-    unit: 'requests',
-    what: 'latency at 1,000 records/s: alone, and beside a greedy producer with and without a quota',
-    goal: { label: 'p99 of a producer beside a greedy one' },
-    shows: [
-      { name: 'aloneP99Ms', unit: 'ms alone' },
-      { name: 'noQuotaP99Ms', unit: 'without a quota' },
-      { name: 'quotaP99Ms', unit: 'with a quota' }
-    ],
-    ratios: { rate: 'quotaP99Ms', cpu: 'cpuMicrosPerRequest' },
-    setUp: setUpGreedy
-  },
-  {
     ...compared,
     name: 'acls-produce',
     what: 'as small-5, with 10,000 ACLs, against a broker without an authorizer',
     goal: { label: 'small produce with 10,000 ACLs', within: { addedCpuPercent: 3 } },
     setUp: scene => setUpComparison(scene, each => setUpProduce(each, single))
-  },
-  {
-    ...compared,
-    name: 'acls-fetch',
-    what: 'fetches of 64 KiB with 10,000 ACLs, against a broker without an authorizer',
-    goal: { label: 'fetch of 64 KiB with 10,000 ACLs', within: { addedCpuPercent: 3 } },
-    setUp: scene => setUpComparison(scene, each => setUpFetch(each, { ...HOT_FETCH, partitionBytes: 1 << 16 }))
   },
   {
     ...compared,

@@ -1,10 +1,8 @@
 // Benchmark rows with small requests from 16 connections: empty fetches, Metadata, heartbeats and commits.
 import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
-import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
-import { Consumer } from '../client/consumer.ts'
 import { joinAlone, type Membership } from '../client/member.ts'
 import { type Lane, LanePool, paced, saturate, type Tally } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
@@ -14,7 +12,7 @@ import type { Scene, Stage } from '../workload.ts'
 import { fetchFrame, recordBytesOf } from './fetch.ts'
 import { untilAccepted } from './produce.ts'
 
-export type SmallKind = 'empty-fetch' | 'metadata' | 'heartbeat' | 'consumer-heartbeat' | 'offset-commit'
+export type SmallKind = 'empty-fetch' | 'metadata' | 'heartbeat' | 'offset-commit'
 
 export interface SmallShape {
   readonly kind: SmallKind
@@ -83,14 +81,6 @@ function beating({ group, memberId, generationId }: Membership): Sent {
   }
 }
 
-async function consumerBeating(member: Consumer): Promise<Sent> {
-  await member.join()
-  return {
-    frame: Buffer.concat(encodeRequest(consumerGroupHeartbeat, 1, 0, 'bench', member.identity)),
-    isRight: answer => decodeResponse(consumerGroupHeartbeat, 1, answer).body.errorCode === 0
-  }
-}
-
 function asking(topic: string): Sent {
   const body = { topics: [{ name: topic }], allowAutoTopicCreation: false }
   return {
@@ -129,10 +119,8 @@ export async function setUpSmall(scene: Scene, shape: SmallShape): Promise<Stage
     } else {
       const group = `${topic.name}-${index}`
       const pipe = await connect(await cluster.coordinator(group))
-      let sent: Sent
-      if (shape.kind === 'consumer-heartbeat') sent = await consumerBeating(new Consumer(pipe, group, topic.name))
-      else if (shape.kind === 'heartbeat') sent = beating(await joinAlone(pipe, group))
-      else sent = committing(topic.name, await joinAlone(pipe, group), index % PARTITIONS)
+      const member = await joinAlone(pipe, group)
+      const sent = shape.kind === 'heartbeat' ? beating(member) : committing(topic.name, member, index % PARTITIONS)
       lanes.push(() => new Repeat(pipe, sent.frame, sent.isRight))
     }
   }

@@ -1,6 +1,6 @@
 // Benchmark rows with consumers at the end of a log. They measure the time from a record's scheduled send time until
-// every consumer has received it. The rows differ in who reads: many consumers, one for each partition, one that
-// also waits for many idle partitions, or one while further consumers read an old topic from its beginning.
+// every consumer has received it. The rows differ in who reads: many consumers, one for each partition, or one
+// that also waits for many idle partitions.
 import { decodeResponse } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { baseOffset, lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
@@ -11,17 +11,15 @@ import { ask, ClusterAdmin, type Topic, tearDown, untilDone } from '../client/pr
 import { batchOf, produceFrame, Slot } from '../client/request.ts'
 import { Histogram } from '../histogram.ts'
 import { NO_WORK, type Outcome, type Scene, type Stage } from '../workload.ts'
-import { FETCH_VERSION, fetchFrame, fill, recordBytesOf } from './fetch.ts'
-import { checkProduced, in64k, untilAccepted } from './produce.ts'
+import { FETCH_VERSION, fetchFrame, recordBytesOf } from './fetch.ts'
+import { checkProduced, untilAccepted } from './produce.ts'
 
 const RECORD_BYTES = 1024
 const MAX_BYTES = 1 << 20
 const WAIT_MS = 500
-const KEEP_BYTES = 512
 /** A marker for finding the fetch offset in an encoded request: the request is encoded with this offset, and the bytes
  *  are then searched for the marker. */
 const PLACE_HOLDER = 0x0a0b0c0d0e0f
-const OLD_PARTITIONS = 4
 const LATE_MS = 10_000
 /** Positions in a request that `fetchFrame` has encoded, and in its response. */
 const SESSION_ID_AT = 36
@@ -255,105 +253,4 @@ export async function setUpOneBusy(scene: Scene, shape: { partitions: number; pe
     }
   }
   return { measure, close: () => closeAll(cluster, lines, topics) }
-}
-
-interface OldReader {
-  readonly pipe: Pipe
-  readonly asking: Asking
-  readonly slot: Slot
-  offset: number
-  isFree: boolean
-}
-
-/** Reads the partitions of the old topic from their beginning, at a limited rate. At the end of a partition, it starts
- *  again at the beginning. */
-class CatchUp {
-  readonly #readers: OldReader[]
-  readonly #endOffset: number
-  bytes = 0
-
-  constructor(pipes: readonly Pipe[], topic: string, endOffset: number) {
-    this.#endOffset = endOffset
-    this.#readers = pipes.map((pipe, partition) => ({
-      pipe,
-      asking: new Asking(topic, partition),
-      slot: new Slot(),
-      offset: 0,
-      isFree: true
-    }))
-  }
-
-  /** Reads until `ended` returns true. */
-  async read(bytesPerSecond: number, ended: () => boolean): Promise<void> {
-    const startedMs = performance.now()
-    let asked = 0
-    while (!ended()) {
-      const due = ((performance.now() - startedMs) / 1000) * bytesPerSecond
-      for (const reader of this.#readers) {
-        if (!reader.isFree || asked >= due) continue
-        asked += MAX_BYTES
-        this.#ask(reader)
-      }
-      await new Promise(resolve => setTimeout(resolve, 2))
-    }
-    while (this.#readers.some(each => !each.isFree)) await new Promise(resolve => setTimeout(resolve, 1))
-  }
-
-  #ask(reader: OldReader): void {
-    reader.isFree = false
-    reader.pipe.send(reader.slot.of(reader.asking.from(reader.offset), true), frame => {
-      reader.slot.check(frame)
-      const bytes = recordBytesOf(frame)
-      if (bytes === 0) throw new Error('the old topic had no records to read')
-      this.bytes += bytes
-      // The last batch in a response may be incomplete, so only whole batches count. All batches have the same number
-      // of records.
-      reader.offset += Math.floor(bytes / oldBatch().length) * in64k.recordsPerBatch
-      if (reader.offset >= this.#endOffset) reader.offset = 0
-      reader.isFree = true
-    })
-  }
-}
-
-let made: Buffer | null = null
-function oldBatch(): Buffer {
-  made ??= batchOf(in64k)
-  return made
-}
-
-export async function setUpCatchUp(scene: Scene, shape: { perSecond: number; bytesPerSecond: number }): Promise<Stage> {
-  const cluster = await ClusterAdmin.open(scene.bootstrap)
-  const old = await cluster.createTopic(OLD_PARTITIONS)
-  const pipes = await Promise.all(old.leaders.map(leader => Pipe.open(leader, KEEP_BYTES)))
-  const { recordsPerBatch } = in64k
-  const each = scene.oldBytes / OLD_PARTITIONS
-  const batch = oldBatch()
-  const ends = await Promise.all(
-    pipes.map((pipe, partition) => fill(pipe, { topic: old.name, partition, batch, recordsPerBatch, bytes: each }))
-  )
-  const topic = await cluster.createTopic(1, scene.configs)
-  const lines = [await lineOf(topic, 0, 1)]
-  const catchUp = new CatchUp(pipes, old.name, Math.min(...ends))
-  const measure = async (seconds: number): Promise<Outcome> => {
-    const quiet = await flow(lines, shape.perSecond, seconds)
-    let isEnded = false
-    const before = catchUp.bytes
-    const reading = catchUp.read(shape.bytesPerSecond, () => isEnded)
-    const beside = await flow(lines, shape.perSecond, seconds)
-    isEnded = true
-    await reading
-    const [quietP99Ms, besideP99Ms] = [quiet.latency?.at(0.99) ?? Number.NaN, beside.latency?.at(0.99) ?? Number.NaN]
-    const extra = {
-      quietP99Ms,
-      besideP99Ms,
-      besideByQuiet: besideP99Ms / quietP99Ms,
-      catchUpMegabytesPerSecond: (catchUp.bytes - before) / beside.seconds / 1e6
-    }
-    return { ...beside, extra }
-  }
-  const close = async () => {
-    for (const pipe of pipes) pipe.close()
-    await closeAll(cluster, lines, [topic, old])
-  }
-  return { measure, close }
 }

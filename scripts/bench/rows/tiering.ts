@@ -211,7 +211,7 @@ async function measureTail(place: Place): Promise<Record<string, number>> {
 
 /** The loads take turns. The p99 is the median of their slices, so that one stall of the machine does not decide. */
 async function tailFigures({ address }: Place, loads: Record<string, () => ReturnType<Load>>) {
-  const scene = { bootstrap: address, pids: [], isFloor: false, configs: {}, oldBytes: 0 }
+  const scene = { bootstrap: address, pids: [], isFloor: false, configs: {} }
   const stage = await setUpFanOut(scene, { readers: 1, perSecond: 1000 })
   const slices: { name: string; p99Ms: number; megabytes: number }[] = []
   for (let turn = 0; turn <= TAIL_TURNS; turn++) {
