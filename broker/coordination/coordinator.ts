@@ -2,6 +2,7 @@
 // the coordinator's internal topic on this broker. A shard leads or follows, like the broker's replica of that
 // partition.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { Limiter } from '../../storage/files/limiter.ts'
 import { partitionFor } from './placement.ts'
 import type { CoordinatorClock, CoordinatorLog } from './ports.ts'
 import type { InTurn, Shard, ShardPlace } from './shard.ts'
@@ -24,8 +25,8 @@ const SAVE_LIMIT_MS = 2_000
 export class Coordinator<S extends ShardRoles> {
   readonly #parts: CoordinatorOptions<S>
   protected readonly shards: Map<number, S> = new Map()
-  #loads = 0
-  readonly #queue: { readonly begin: () => void; readonly isUrgent: () => boolean }[] = []
+  /** With few partitions loading at a time, the first can answer requests earlier, and less memory is needed. */
+  readonly #loads = new Limiter(LOADS_AT_ONCE)
   #expiry: { cancel(): void } | null = null
   protected isClosed = false
   #hasStorageFailed = false
@@ -78,7 +79,7 @@ export class Coordinator<S extends ShardRoles> {
   }
 
   #shardAt(index: number, log: CoordinatorLog): S {
-    const inTurn: InTurn = (work, isUrgent) => this.#inTurn(work, isUrgent)
+    const inTurn: InTurn = (work, isUrgent) => this.#loads.run(work, { isUrgent })
     const shard = this.shards.get(index) ?? this.#parts.createShard({ index, log, inTurn })
     this.shards.set(index, shard)
     return shard
@@ -116,23 +117,6 @@ export class Coordinator<S extends ShardRoles> {
     const shards = [...this.shards.values()]
     if (shards.some(({ status }) => status === 'loading')) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     return shards.filter(({ status }) => status === 'active')
-  }
-
-  /** Limits how many partitions are loaded at the same time. The first partitions can then answer requests earlier, and
-   *  less memory is needed. */
-  async #inTurn<T>(work: () => Promise<T>, isUrgent: () => boolean): Promise<T> {
-    if (this.#loads >= LOADS_AT_ONCE) await new Promise<void>(begin => this.#queue.push({ begin, isUrgent }))
-    else this.#loads++
-    try {
-      return await work()
-    } finally {
-      // Pass the slot directly to the next waiting load, if there is one. In that case the number of running loads does
-      // not change.
-      const urgent = this.#queue.findIndex(each => each.isUrgent())
-      const [next] = this.#queue.splice(Math.max(0, urgent), 1)
-      if (next) next.begin()
-      else this.#loads--
-    }
   }
 
   #scheduleExpiry(): void {

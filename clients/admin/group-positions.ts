@@ -4,6 +4,7 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import { severalAtOnce } from '../../storage/files/limiter.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { lagOf, type Position, positionsOf } from '../remote/groups.ts'
@@ -116,16 +117,9 @@ export async function timesAt(
     positions.map(({ topic, partition }) => [keyOf({ topic, partition }), { topic, partition }])
   )
   const bounds = new Map((await boundsOf(remote, [...partitions.values()])).map(each => [keyOf(each), each]))
-  const times: (TimestampMs | null)[] = positions.map(() => null)
-  const left = [...positions.entries()]
-  const readNext = async (): Promise<void> => {
-    for (let next = left.shift(); next !== undefined; next = left.shift()) {
-      const [index, position] = next
-      times[index] = await unlessDenied(timeAt(remote, bounds.get(keyOf(position)) as Bounds, position.offset), null)
-    }
-  }
-  await Promise.all(Array.from({ length: READS_AT_ONCE }, readNext))
-  return times
+  const timeOf = (position: (typeof positions)[number]): Promise<TimestampMs | null> =>
+    unlessDenied(timeAt(remote, bounds.get(keyOf(position)) as Bounds, position.offset), null)
+  return await severalAtOnce(READS_AT_ONCE, positions, timeOf, { rejectsAtOnce: true })
 }
 
 /** Returns the time of the first record at or after `from`. Reads one batch after another until it finds a record,

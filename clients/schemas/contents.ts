@@ -2,6 +2,7 @@
 
 import { DEFAULT_CONTEXT, GLOBAL_SCOPE, scopeOf } from '../../broker/schemas/registry/subjects.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { severalAtOnce } from '../../storage/files/limiter.ts'
 import {
   type Config,
   isRecord,
@@ -32,37 +33,27 @@ export interface Contents {
 const FORMAT = 'moldau-schemas-1'
 const REQUESTS_AT_ONCE = 8
 
-/** Keeps the order of `items`. */
-export async function mapSomeAtOnce<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = []
-  let next = 0
-  const run = async (): Promise<void> => {
-    try {
-      for (let at = next++; at < items.length; at = next++) results[at] = await work(items[at] as T)
-    } finally {
-      next = items.length
-    }
-  }
-  await Promise.all(Array.from({ length: REQUESTS_AT_ONCE }, run))
-  return results
+/** Reads something of each item from a registry, with few requests at a time. Keeps the order of `items`. */
+export function readEach<T, R>(items: readonly T[], read: (item: T) => Promise<R>): Promise<R[]> {
+  return severalAtOnce(REQUESTS_AT_ONCE, items, read, { rejectsAtOnce: true })
 }
 
 /** No route lists the subjects that have a config or mode but no version, so only those in `further` are read. */
 export async function contentsOf(client: RegistryClient, further: readonly Scope[] = []): Promise<Contents> {
   const subjects = await client.subjects({ deleted: true })
-  const places = await mapSomeAtOnce(subjects, async subject => {
+  const places = await readEach(subjects, async subject => {
     const all = (await unlessMissing(client.versions(subject, { deleted: true }))) ?? []
     const live = new Set(await unlessMissing(client.versions(subject)))
     return all.map(version => ({ subject, version, deleted: !live.has(version) }))
   })
-  const versions = await mapSomeAtOnce(places.flat(), async ({ subject, version, deleted }) => {
+  const versions = await readEach(places.flat(), async ({ subject, version, deleted }) => {
     const found = await unlessMissing(client.version(subject, version, { deleted: true }))
     return found === null ? [] : [{ ...found, subject, deleted }]
   })
   const contexts = (await unlessUnknown(client.contexts())) ?? []
   const named = contexts.filter(each => each !== DEFAULT_CONTEXT).map(scopeOf)
   const scopes = new Set([null, ...(contexts.length > 0 ? [GLOBAL_SCOPE] : []), ...named, ...subjects, ...further])
-  const settings = await mapSomeAtOnce([...scopes], async scope => {
+  const settings = await readEach([...scopes], async scope => {
     return { scope, config: await unlessUnknown(client.config(scope)), mode: await unlessUnknown(client.mode(scope)) }
   })
   return { versions: versions.flat(), settings: settings.filter(each => each.config !== null || each.mode !== null) }

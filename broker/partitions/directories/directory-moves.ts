@@ -7,7 +7,7 @@ import type { TopicPartition } from '../../../protocol/types.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
 import { parseDirectoryName } from '../../../storage/catalog/directory/partition-names.ts'
 import { dropFuture, FutureLog } from '../../../storage/catalog/future-log.ts'
-import { Lane } from '../../../storage/files/lane.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import { Turns } from '../../../storage/files/slots.ts'
 import { ByteLimit } from '../../quotas/replication.ts'
 import type { Partition } from '../partition/partition.ts'
@@ -43,7 +43,7 @@ export class DirectoryMoves {
   /** The unfinished moves of each partition. Only the last can be active; the earlier moves are being cancelled. */
   readonly #moves = new Map<Partition, Move[]>()
   readonly #turns = new Turns()
-  readonly #copies: Lane
+  readonly #copies: Limiter
   /** Limits the combined byte rate of all moves. */
   readonly #limit: ByteLimit
   #isStopped = false
@@ -52,7 +52,9 @@ export class DirectoryMoves {
     this.#o = o
     this.#directories = directories
     this.#limit = new ByteLimit(o.clock, o.config.get('alter.log.dirs.replication.quota.window.size.seconds') * 1000)
-    this.#copies = new Lane(Math.max(1, o.config.get('num.replica.alter.log.dirs.threads') ?? o.catalog.members.length))
+    this.#copies = new Limiter(
+      Math.max(1, o.config.get('num.replica.alter.log.dirs.threads') ?? o.catalog.members.length)
+    )
   }
 
   /** Starts moving the replica to `target`, and cancels any move to a different directory. If the replica is already in

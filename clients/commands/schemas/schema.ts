@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type RegistryClient, RegistryError, unlessMissing, type VersionName } from '../../schemas/client.ts'
-import { mapSomeAtOnce } from '../../schemas/contents.ts'
+import { readEach } from '../../schemas/contents.ts'
 import { isFile } from '../../schemas/files.ts'
 import { parseVersion, versionNamed, versionsNamed, versionsText } from '../../schemas/names.ts'
 import { readableText } from '../../schemas/readable.ts'
@@ -80,7 +80,7 @@ interface ListFlags extends Flags {
 
 async function list(client: RegistryClient, { deleted = false, output }: ListFlags): Promise<void> {
   const live = new Set(await client.subjects())
-  const found = await mapSomeAtOnce(deleted ? await client.subjects({ deleted }) : [...live], async subject => {
+  const found = await readEach(deleted ? await client.subjects({ deleted }) : [...live], async subject => {
     const versions = (await unlessMissing(client.versions(subject, { deleted }))) ?? []
     const latest = await unlessMissing(client.version(subject, versions.at(-1) ?? 'latest', { deleted }))
     if (latest === null) return []
@@ -103,7 +103,7 @@ async function listVersions(
 ): Promise<void> {
   const numbers = await versionsNamed(client, subject, { deleted })
   const live = new Set(deleted ? await unlessMissing(client.versions(subject)) : numbers)
-  const versions = await mapSomeAtOnce(numbers, async version => {
+  const versions = await readEach(numbers, async version => {
     return { ...(await client.version(subject, version, { deleted })), deleted: !live.has(version) }
   })
   if (output === 'json') return printJson(versions)
@@ -214,12 +214,9 @@ async function explainRefusal(
   versions: readonly number[]
 ): Promise<never> {
   if (!(error instanceof RegistryError) || error.errorCode !== STILL_REFERENCED) throw error
-  const ids = await mapSomeAtOnce(
-    versions,
-    async each => (await unlessMissing(client.referrersOf(subject, each))) ?? []
-  )
+  const ids = await readEach(versions, async each => (await unlessMissing(client.referrersOf(subject, each))) ?? [])
   const named = [...new Set(ids.flat())].slice(0, REFERRERS_NAMED)
-  const found = await mapSomeAtOnce(named, async id => (await unlessMissing(client.versionsWithId(id, subject))) ?? [])
+  const found = await readEach(named, async id => (await unlessMissing(client.versionsWithId(id, subject))) ?? [])
   const names = found.flat().map(each => `${each.subject} version ${each.version}`)
   if (names.length === 0) throw error
   throw new MoldauError(error.code, `other schemas refer to ${subject}; delete them first: ${names.join(', ')}`)

@@ -2,21 +2,12 @@
 import { contextOf, qualify, scopeOf, split, topicOf } from '../../../../broker/schemas/registry/subjects.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { type RegistryClient, RegistryError, type SubjectVersion, type Version } from '../../../schemas/client.ts'
+import { readEach } from '../../../schemas/contents.ts'
 import { readableText } from '../../../schemas/readable.ts'
 import type { Compatibility, SchemaVersion, SubjectRow } from '../../contract/schemas.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 
-const CALLS_AT_ONCE = 8
 export const REFERRERS_MAX = 100
-
-/** Like Promise.all, with few calls at a time. */
-export async function eachOf<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = []
-  for (let at = 0; at < items.length; at += CALLS_AT_ONCE) {
-    results.push(...(await Promise.all(items.slice(at, at + CALLS_AT_ONCE).map(work))))
-  }
-  return results
-}
 
 /** Null for a part that has just been deleted, or that the caller may not read. */
 async function unlessHidden<T>(part: Promise<T>): Promise<T | null> {
@@ -56,7 +47,7 @@ export async function rowsOf(cluster: ClusterAccess, subjects: readonly string[]
     const topic = named !== null && topics.has(named) ? named : null
     return { subject, type, version, id, compatibility: await compatibilityOf(client, subject), topic }
   }
-  return (await eachOf(subjects, each => unlessHidden(rowOf(each)))).filter(each => each !== null)
+  return (await readEach(subjects, each => unlessHidden(rowOf(each)))).filter(each => each !== null)
 }
 
 export async function compatibilityOf(client: RegistryClient, subject: string): Promise<Compatibility> {
@@ -90,7 +81,7 @@ export async function referrersOf(
   const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}/referencedby`
   const answer = await unlessHidden(client.request('GET', path))
   const ids: number[] = Array.isArray(answer) ? answer.filter(Number.isSafeInteger) : []
-  const lists = await eachOf(ids.slice(0, REFERRERS_MAX), id => unlessHidden(client.versionsWithId(id, subject)))
+  const lists = await readEach(ids.slice(0, REFERRERS_MAX), id => unlessHidden(client.versionsWithId(id, subject)))
   const referrers = lists.flatMap(each => each ?? []).map(each => ({ subject: each.subject, version: each.version }))
   return {
     referrers: referrers.slice(0, REFERRERS_MAX),

@@ -1,11 +1,12 @@
 // Which topics use which subjects. A registry does not know that: it follows from the names of subjects, from their
 // references, and from the schemas that records name.
 import { isFailure } from '../../../../protocol/failure.ts'
+import { readEach } from '../../../schemas/contents.ts'
 import { versionsNamed } from '../../../schemas/names.ts'
 import type { SubjectsOfTopic, TopicsOfSubject } from '../../contract/schemas.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { findRecords } from '../records/records.ts'
-import { eachOf, referrersOf, rowsOf, subjectNames, topicNamedBy } from './subjects.ts'
+import { referrersOf, rowsOf, subjectNames, topicNamedBy } from './subjects.ts'
 
 export const RECORDS_READ = 20
 export const TOPICS_READ_MAX = 50
@@ -42,7 +43,7 @@ export async function topicsOfSubject(cluster: ClusterAccess, subject: string): 
   }
   const others = isNamedAfterTopic ? [] : all.filter(each => !found.has(each))
   const read = others.slice(0, TOPICS_READ_MAX)
-  const subjects = await eachOf(read, topic => subjectsInRecords(cluster, topic))
+  const subjects = await readEach(read, topic => subjectsInRecords(cluster, topic))
   for (const [index, topic] of read.entries()) if (subjects[index]?.has(subject)) add(topic, 'records')
   return { topics: [...found.values()], unread: others.length - read.length }
 }
