@@ -5,11 +5,11 @@
 import { findListedOffsets, storeStartOffsets } from '../../protocol/cluster/kafkajs-messages.ts'
 import { EARLIEST, LATEST, READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import type { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import type { RequestOf, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { grouped } from '../../replication/controller/decision.ts'
 import type { StoredStart } from '../groups/start-offsets.ts'
 import type { Client } from './clients/client.ts'
 import type { OtherBrokers } from './clients/other-brokers.ts'
@@ -82,7 +82,7 @@ export class StartOffsets {
     const sinceMs = this.#broker.clock.monotonicMs() - withinMs
     return [...this.#listed]
       .filter(([each]) => each.clientId === clientId && each.connection.requester.principal === principal)
-      .flatMap(([, noted]) => [...grouped([...noted], keyOf).values()])
+      .flatMap(([, noted]) => [...groupedBy([...noted], keyOf).values()])
       .filter(isOfConsumer)
       .flatMap(noted => noted.find(each => each.atMs >= sinceMs) ?? [])
   }
@@ -131,7 +131,7 @@ export class StartOffsets {
     const listed = [...here, ...elsewhere.flatMap(each => each?.offsets ?? [])].filter(
       each => partitions.has(keyOf(each)) && beginsAtEnd.get(each.topic) !== !each.isLatest
     )
-    return [...grouped(listed, keyOf).values()]
+    return [...groupedBy(listed, keyOf).values()]
   }
 
   /** A member that begins at the start of a log needs no stored start, but the lag of its group counts from there. */

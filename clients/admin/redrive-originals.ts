@@ -1,9 +1,9 @@
 // Finds the records that dead letters refer to. A dead letter never has the original headers, and by default it has
 // neither key nor value.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
-import { groupedBy } from '../remote/grouped.ts'
 import { type Bounds, boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'

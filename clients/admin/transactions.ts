@@ -4,6 +4,7 @@
 import { randomUUID } from 'node:crypto'
 import { TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import type { BrokerId, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
@@ -122,13 +123,7 @@ function placeOf(producerId: number, partition: TopicPartition): string {
 }
 
 function byProducer(all: readonly UndecidedRecords[]): Map<number, UndecidedRecords[]> {
-  const found = new Map<number, UndecidedRecords[]>()
-  for (const each of all) {
-    const others = found.get(each.producerId)
-    if (others) others.push(each)
-    else found.set(each.producerId, [each])
-  }
-  return found
+  return groupedBy(all, each => each.producerId)
 }
 
 /** Formats the producer of a transaction: "billing-1 (producer 12)". */

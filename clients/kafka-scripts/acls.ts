@@ -7,9 +7,9 @@ import {
   type ResourceKind,
   WILDCARD
 } from '../../protocol/acls.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { printLine } from '../commands/base/print.ts'
 import { type AclSelection, addAcls, listAcls, type NamedAcl, removeAcls, sorted } from '../remote/acls.ts'
-import { groupedBy } from '../remote/grouped.ts'
 import type { Remote } from '../remote/remote.ts'
 import { CONNECTION_FLAGS, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'

@@ -1,7 +1,7 @@
 // The locks that a worker has at one leader. Decides which acknowledgements and renewals the next request contains, and
 // what the leader's response means for each lock. Performs no I/O.
 import { ErrorCode, errorMessage, errorName, isRetriable } from '../../protocol/errors.ts'
-import { groupedBy } from '../remote/grouped.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { Lock, SharePartition } from './lock.ts'
 
 export interface Acknowledgements {

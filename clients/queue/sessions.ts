@@ -1,8 +1,8 @@
 // The share sessions of a worker, one for each leader. Sends the requests that are due, once in each turn of the event
 // loop, so that the acknowledgements of one turn share a request.
 import type { Timer } from '../../broker/runtime/clock.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { addressText } from '../remote/addresses.ts'
-import { groupedBy } from '../remote/grouped.ts'
 import { planFetches } from './fetch-plan.ts'
 import type { Routes } from './membership.ts'
 import { Session, type SessionOptions } from './session.ts'

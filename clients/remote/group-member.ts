@@ -10,6 +10,7 @@ import {
   encodeSubscription
 } from '../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../protocol/messages/leave-group.ts'
@@ -19,7 +20,6 @@ import { syncGroup } from '../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import { type MemberAssignment, RawMember } from '../raw/member.ts'
-import { groupedBy } from './grouped.ts'
 import { groupInfo } from './groups.ts'
 import { type Remote, ResponseError } from './remote.ts'
 

@@ -3,6 +3,7 @@
 // most one response per leader is buffered for the caller. So memory does not grow if the caller is slow.
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import {
   baseOffset,
@@ -138,7 +139,7 @@ class Fetches {
   /** Sends a fetch to each leader that has no open fetch. */
   async send(left: ReadonlySet<Progress>): Promise<void> {
     this.#leaders ??= await leadersOf(this.#remote, left)
-    for (const [leader, asked] of grouped(left, this.#leaders)) {
+    for (const [leader, asked] of unaskedByLeader(left, this.#leaders)) {
       if (this.#busy.has(leader)) continue
       this.#busy.add(leader)
       for (const each of asked) each.isAsked = true
@@ -174,15 +175,13 @@ class Fetches {
   }
 }
 
-function grouped(left: ReadonlySet<Progress>, leaders: ReadonlyMap<Progress, BrokerId>): Map<BrokerId, Progress[]> {
-  const groups = new Map<BrokerId, Progress[]>()
-  for (const each of left) {
-    // After a leader change, a fetch for this partition may still be in flight to the previous leader.
-    if (each.isAsked) continue
-    const leader = leaders.get(each) as BrokerId
-    groups.set(leader, [...(groups.get(leader) ?? []), each])
-  }
-  return groups
+function unaskedByLeader(
+  left: ReadonlySet<Progress>,
+  leaders: ReadonlyMap<Progress, BrokerId>
+): Map<BrokerId, Progress[]> {
+  // After a leader change, a fetch for a partition may still be in flight to the previous leader.
+  const unasked = [...left].filter(each => !each.isAsked)
+  return groupedBy(unasked, each => leaders.get(each) as BrokerId)
 }
 
 async function leadersOf(remote: Remote, left: ReadonlySet<Progress>): Promise<ReadonlyMap<Progress, BrokerId>> {

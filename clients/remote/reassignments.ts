@@ -1,10 +1,10 @@
 // Begins, cancels and lists reassignments of partitions (KIP-455), and elects leaders.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { alterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { listPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
-import { groupedBy } from './grouped.ts'
 import { type Requests, ResponseError } from './remote.ts'
 
 export interface Reassignment extends TopicPartition {

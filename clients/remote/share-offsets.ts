@@ -1,9 +1,9 @@
 // Reads and sets the start offsets of a share group. The group has finished all records before a start offset.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { groupedBy } from './grouped.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
 export interface ShareOffset extends TopicPartition {

@@ -4,10 +4,10 @@ import { editDistance } from '../../broker/config/settings/edit-distance.ts'
 import { CONSUMER_OFFSETS, METADATA_TOPIC, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
-import { groupedBy } from './grouped.ts'
 import { type Remote, type Requests, ResponseError } from './remote.ts'
 
 export interface PartitionInfo {

@@ -1,5 +1,6 @@
 // Transactions as their coordinators and the partition leaders describe them, and the two ways to abort one (KIP-664).
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { describeProducers } from '../../protocol/messages/describe-producers.ts'
 import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
@@ -95,9 +96,11 @@ async function askLeader(
   leader: BrokerId,
   asked: readonly TopicPartition[]
 ): Promise<UndecidedRecords[]> {
-  const byTopic = new Map<string, Set<number>>()
-  for (const { topic, partition } of asked) byTopic.set(topic, (byTopic.get(topic) ?? new Set<number>()).add(partition))
-  const request = { topics: Array.from(byTopic, ([name, indexes]) => ({ name, partitionIndexes: [...indexes] })) }
+  const topics = Array.from(
+    groupedBy(asked, each => each.topic),
+    ([name, partitions]) => ({ name, partitionIndexes: [...new Set(partitions.map(each => each.partition))] })
+  )
+  const request = { topics }
   const found: UndecidedRecords[] = []
   for (const { name: topic, partitions } of (await remote.to(leader, describeProducers, request)).topics) {
     for (const { partitionIndex: partition, activeProducers } of partitions) {

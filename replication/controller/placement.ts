@@ -2,9 +2,11 @@
 // different racks, as far as there are enough of them. Each topic is spread evenly over the brokers. Among equally good
 // brokers, the one with the fewest leaderships and the least load becomes the leader, and those with the fewest
 // replicas become followers.
+
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { Broker } from '../metadata/image.ts'
-import { type Chance, grouped, isCordoned } from './decision.ts'
+import { type Chance, isCordoned } from './decision.ts'
 
 export interface UsableBroker {
   readonly brokerId: BrokerId
@@ -146,7 +148,7 @@ export class Placement {
 /** Orders the partitions so that their leaders take turns, as in Kafka. A round-robin assignor then gives each member
  *  partitions on all brokers, without which kafkajs needs up to 5 s to follow a change. */
 function ledInTurn(partitions: readonly BrokerId[][]): BrokerId[][] {
-  return [...grouped(partitions, ([leader]) => String(leader)).values()]
+  return [...groupedBy(partitions, ([leader]) => String(leader)).values()]
     .flatMap(led => led.map((replicas, turn) => ({ replicas, turn })))
     .sort((a, b) => a.turn - b.turn)
     .map(each => each.replicas)

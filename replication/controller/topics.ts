@@ -4,6 +4,7 @@
 
 import { METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { createPartitions } from '../../protocol/messages/create-partitions.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { deleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -19,7 +20,6 @@ import {
   type Decision,
   DONE,
   defaultDirectory,
-  grouped,
   isActive,
   isCordoned,
   type Outcome,
@@ -66,7 +66,7 @@ export function decideCreateTopics(
   const records: MetadataRecord[] = []
   const taken = { byCollisionKey: collisionNames(image, request.topics), directories: new DirectoryNames(image) }
   const place = placerOf(image, rules)
-  const response = [...grouped(request.topics, topic => topic.name)].map(([name, [topic, twice]]) => {
+  const response = [...groupedBy(request.topics, topic => topic.name)].map(([name, [topic, twice]]) => {
     const made = twice
       ? refused(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
       : createOne(image, topic, taken, RECORDS_MAX - records.length, rules, place)
@@ -288,7 +288,7 @@ export function decideDeleteTopics(
   const records: MetadataRecord[] = []
   const make = recordFor(image)
   const doomed = new Set<Uuid>()
-  const response = [...grouped(topics, nameOrId).values()].map(([{ name, topicId }, isDuplicate]): DeletedTopic => {
+  const response = [...groupedBy(topics, nameOrId).values()].map(([{ name, topicId }, isDuplicate]): DeletedTopic => {
     const found = findTopic(image, name, topicId)
     const named = { name: name ?? ('errorCode' in found ? null : found.name), topicId }
     if (isDuplicate) return { ...named, ...refused(ErrorCode.INVALID_REQUEST, 'Duplicate topic name or id.') }
@@ -344,7 +344,7 @@ export function decideCreatePartitions(
   const place = placerOf(image, rules)
   const records: MetadataRecord[] = []
   const make = recordFor(image)
-  const response = [...grouped(request.topics, nameOf)].map(([name, [asked, twice]]): GrownTopic => {
+  const response = [...groupedBy(request.topics, nameOf)].map(([name, [asked, twice]]): GrownTopic => {
     if (twice) return { name, ...refused(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.') }
     if (isTooMany) return { name, ...TOO_MANY }
     const topic = image.topicsByName.get(name)

@@ -2,11 +2,11 @@
 // the whole response and join its group again. A follower that is in sync serves the consumer by itself
 // (fetch/nearest-replica.ts), so this is needed after a reassignment and around a restart.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { RequestOf, ResponseDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
-import { grouped } from '../../../replication/controller/decision.ts'
 import type { ResponseMemory } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import { recordBytesOf } from '../../quotas/metered-request.ts'
@@ -74,7 +74,7 @@ async function fetchMoved(
   const { clock, nodeId } = client.broker
   const startMs = clock.monotonicMs()
   const elsewhere = moved.filter(each => each.leader !== nodeId)
-  const byLeader = [...grouped(elsewhere, each => String(each.leader)).values()]
+  const byLeader = [...groupedBy(elsewhere, each => String(each.leader)).values()]
   const maxBytes = Math.ceil(Math.max(1, request.maxBytes - recordBytesOf(response)) / byLeader.length)
   await Promise.all(byLeader.map(each => fetchFromLeader(client, { ...request, maxBytes }, each, memory)))
   const unread = moved.filter(each => hasMoved(each.result))
@@ -95,7 +95,7 @@ async function fetchFromLeader(
   memory: ResponseMemory
 ): Promise<void> {
   const maxBytes = memory.ask(wanted, true)
-  const byTopic = grouped(moved, each => each.topic)
+  const byTopic = groupedBy(moved, each => each.topic)
   const topics = [...byTopic].map(([topic, all]) => ({ topic, partitions: all.map(each => each.asked) }))
   const request = { replicaId: CONSUMER, maxWaitMs: 0, maxBytes, isolationLevel, sessionEpoch: -1, topics }
   const fetched = await client.ask(moved[0].leader, fetch, request)

@@ -1,10 +1,10 @@
 // Tells the controller the log directories of this broker's replicas (AssignReplicasToDirs). One request runs at a
 // time, so that the controller gets the reports about a replica in order.
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { assignReplicasToDirs } from '../../../protocol/messages/assign-replicas-to-dirs.ts'
 import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
-import { grouped } from '../../../replication/controller/decision.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 
@@ -107,9 +107,9 @@ export class DirectoryReports {
 }
 
 function byDirectory(reports: readonly Report[]) {
-  return [...grouped(reports, each => each.directory)].map(([id, inDirectory]) => ({
+  return [...groupedBy(reports, each => each.directory)].map(([id, inDirectory]) => ({
     id,
-    topics: [...grouped(inDirectory, each => each.topicId)].map(([topicId, ofTopic]) => ({
+    topics: [...groupedBy(inDirectory, each => each.topicId)].map(([topicId, ofTopic]) => ({
       topicId,
       partitions: ofTopic.map(({ index }) => ({ partitionIndex: index }))
     }))

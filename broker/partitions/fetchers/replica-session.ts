@@ -2,6 +2,7 @@
 // new, changed and removed partitions. After a failure it is unknown whether the leader has received the request. The
 // next request then contains all partitions, and ends the old session by its id (FetchSessionHandler.java).
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { fetch } from '../../../protocol/messages/fetch.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
@@ -148,12 +149,7 @@ function partitionRequest({ index, sent, maxBytes, highWatermark }: SessionMembe
 /** Puts the partitions of each topic next to each other. A full fetch is not sorted like this, because the leader serves
  *  it in the order of the request. A topic can then appear several times. */
 function byTopic<T extends { readonly topicId: Uuid }>(members: Iterable<T>): T[] {
-  const topics = new Map<Uuid, T[]>()
-  for (const each of members) {
-    const others = topics.get(each.topicId)
-    if (others) others.push(each)
-    else topics.set(each.topicId, [each])
-  }
+  const topics = groupedBy(members, each => each.topicId)
   const sorted: T[] = []
   for (const ofTopic of topics.values()) for (const each of ofTopic) sorted.push(each)
   return sorted

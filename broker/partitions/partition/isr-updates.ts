@@ -4,6 +4,7 @@
 
 import { backoffMs } from '../../../protocol/backoff.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { alterPartition } from '../../../protocol/messages/alter-partition.ts'
 import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
@@ -137,12 +138,7 @@ export class IsrUpdates {
 
   #request(asked: Iterable<Pending>): RequestDraft<typeof alterPartition> {
     const brokerEpoch = this.#o.brokerEpoch()
-    const byTopic = new Map<Uuid, Pending[]>()
-    for (const each of asked) {
-      const others = byTopic.get(each.topicId)
-      if (others) others.push(each)
-      else byTopic.set(each.topicId, [each])
-    }
+    const byTopic = groupedBy(asked, each => each.topicId)
     const topics = [...byTopic].map(([topicId, partitions]) => ({
       topicId,
       partitions: partitions.map(({ index, proposal }) => ({

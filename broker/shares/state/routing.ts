@@ -1,6 +1,7 @@
 // Makes one attempt to run an operation on the share partition's coordinator, which may be on this broker or on another
 // broker.
 import { SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { deleteShareGroupState } from '../../../protocol/messages/delete-share-group-state.ts'
 import { initializeShareGroupState } from '../../../protocol/messages/initialize-share-group-state.ts'
 import { readShareGroupState } from '../../../protocol/messages/read-share-group-state.ts'
@@ -77,11 +78,7 @@ export class Routing {
         if (result && !this.#o.denials.note(api.name, result.errorCode)) results.set(item, { ...DONE, ...result })
       }
     }
-    const requests = new Map<string, Item[]>()
-    for (const item of items) {
-      const name = `${item.operation.kind} ${item.key.groupId}`
-      requests.set(name, [...(requests.get(name) ?? []), item])
-    }
+    const requests = groupedBy(items, item => `${item.operation.kind} ${item.key.groupId}`)
     await Promise.all(Array.from(requests.values(), request))
     return items.map(item => results.get(item) ?? null)
   }

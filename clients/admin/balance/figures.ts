@@ -1,6 +1,7 @@
 // The figures of a plan that the commands and the console show before it is carried out.
+
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import { addedBy, type Layout, type Move, nameOf, type PartitionFacts } from './layout.ts'
 
 export interface Share {

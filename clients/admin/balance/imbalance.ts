@@ -1,8 +1,9 @@
 // Measures how unevenly a cluster is used. Each broker gets a cost for its bytes, its load, its replica count, its
 // leader count, and its leader count in each topic. A cost is 0 near the cluster's average, and grows with the square
 // of the distance from the average.
+
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import type { PartitionFacts } from './layout.ts'
 
 /** A broker has no cost while its bytes and load are within this fraction of the average. */

@@ -1,8 +1,8 @@
 // Merges the reports of all brokers into one status for each mirror. Runs in the browser too.
 import type { BrokerMirrors, MirrorReport, PartitionReport, PartitionState } from '../../../broker/mirror/reports.ts'
 import type { Mirror, Stop } from '../../../protocol/cluster/mirror.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import { commandText } from '../../shell-command.ts'
 
 export interface Survey {

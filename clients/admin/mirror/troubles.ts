@@ -1,6 +1,6 @@
 // The partitions of a mirror that do not copy, in few lines. Runs in the browser too.
 import { someOf } from '../../../broker/mirror/reports.ts'
-import { groupedBy } from '../../remote/grouped.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { type MirrorStatus, type PartitionStatus, partitionsOf } from './status.ts'
 
 /** Partitions with the same state, reason and remedy. */

@@ -1,10 +1,10 @@
 // The log directories of brokers, and moves of replicas between the directories of one broker (KIP-113).
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import { keyOf } from '../../remote/topics.ts'
 

@@ -1,9 +1,9 @@
 // Where the records of tiered partitions are, as their leaders report it.
 import { isFailure } from '../../../protocol/failure.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { TopicInfo } from '../../remote/topics.ts'
 

@@ -2,11 +2,11 @@
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
-import { groupedBy } from '../../remote/grouped.ts'
 import { listedGroups } from '../../remote/groups.ts'
 import { boundsOf, offsetsOf, type Place } from '../../remote/places.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'

@@ -1,7 +1,8 @@
 // Where a member begins to read a partition. Without a commit, kafkajs asks for the end again after every rebalance, and so
 // skips what was written in between. Here the first position is committed before anything is read.
 import type { Logger } from 'kafkajs'
-import { byTopic, flatten, groupBy, keyOf, type Place } from '../by-topic.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
+import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
 import type { Member, Offsets } from '../internals.ts'
@@ -159,7 +160,7 @@ export class Positions {
     return (
       await Promise.all(
         Array.from(
-          groupBy(places, each => this.#cluster.leaderOf(each) ?? -1),
+          groupedBy(places, each => this.#cluster.leaderOf(each) ?? -1),
           ask
         )
       )

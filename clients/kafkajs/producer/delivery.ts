@@ -3,7 +3,8 @@
 // back the sequence numbers of batches that are stored.
 import type { Logger, RecordMetadata } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { byTopic, groupBy, keyOf, type Place } from '../by-topic.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
+import { byTopic, keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { MAIN, through, withErrors } from '../cluster/connections.ts'
 import { compressing, isOwnCodec } from '../codecs.ts'
@@ -68,7 +69,8 @@ export class Delivery {
       }
       const requestOf = ({ queue, topic, kind, stamp }: Batch): string =>
         `${queue.leader ?? `no ${topic}`} ${kind} ${stamp?.identity.getProducerId()}`
-      for (const together of [...groupBy(batches, requestOf).values()].flatMap(inRequests)) void this.#deliver(together)
+      for (const together of [...groupedBy(batches, requestOf).values()].flatMap(inRequests))
+        void this.#deliver(together)
     }
   }
 

@@ -1,7 +1,7 @@
 // send() and sendBatch(): chooses the partition of each record once, and hands the sends on in the order of their calls.
 // kafkajs chooses again at every retry, which loses some records without a key and doubles others.
 import type { ICustomPartitioner, Producer, ProducerBatch, RecordMetadata } from 'kafkajs'
-import { groupBy } from '../by-topic.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { kafkajs, plainSender } from '../internals.ts'
 import { ignore, Shared } from '../waiting.ts'
 import { Delivery, type Identities, type Surroundings } from './delivery.ts'
@@ -78,12 +78,12 @@ export class Sender {
   #handOn({ acks = -1, timeout, compression = 0, topicMessages = [] }: ProducerBatch): Outcomes {
     const { cluster, partitioner } = this.#options
     const send = { id: this.#sends++, acks, timeout, compression }
-    const parts = [...groupBy(topicMessages, each => each.topic)].flatMap(([topic, lists]) => {
+    const parts = [...groupedBy(topicMessages, each => each.topic)].flatMap(([topic, lists]) => {
       const partitionMetadata = cluster.partitionsOf(topic)
       if (partitionMetadata.length === 0)
         throw new kafkajs.KafkaJSTopicMetadataNotLoaded('The topic is gone', { topic })
       const all = lists.length === 1 ? lists[0]!.messages : lists.flatMap(each => each.messages)
-      return [...groupBy(all, message => checked(partitioner({ topic, partitionMetadata, message })))]
+      return [...groupedBy(all, message => checked(partitioner({ topic, partitionMetadata, message })))]
         .sort(([one], [other]) => one - other)
         .map(([partition, messages]) => ({ topic, partition, messages }))
     })

@@ -2,11 +2,12 @@
 // changes of one entity succeed or fail together, independently of the other entities in the request.
 import { addressOf } from '../../../protocol/address-ranges.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { type MetadataImage, quotaKeyOf } from '../../metadata/image.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
-import { type Decision, DONE, grouped, type Outcome, RECORDS_MAX, recordFor, refused } from '../decision.ts'
+import { type Decision, DONE, type Outcome, RECORDS_MAX, recordFor, refused } from '../decision.ts'
 
 type Request = RequestOf<typeof alterClientQuotas>
 type Entry = Request['entries'][number]
@@ -58,7 +59,7 @@ export function inAnswerOrder(entity: QuotaEntity): QuotaEntity {
 
 export function decideAlterClientQuotas(image: MetadataImage, request: Request): Decision<AlteredEntity[]> {
   const records: MetadataRecord[] = []
-  const entries = [...grouped(request.entries, ({ entity }) => quotaKeyOf(entity)).values()]
+  const entries = [...groupedBy(request.entries, ({ entity }) => quotaKeyOf(entity)).values()]
   const response = entries.map(([entry, twice]): AlteredEntity => {
     const entity = inAnswerOrder(entry.entity)
     const refusal = twice ? 'the request names this entity more than once' : refusalOf(entry)

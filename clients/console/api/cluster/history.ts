@@ -2,10 +2,10 @@
 import { quantile } from '../../../../broker/metrics/recent.ts'
 import { REQUEST_BUCKETS_MS } from '../../../../broker/runtime/measures.ts'
 import { HISTORY_MS, INTERVAL_MS } from '../../../../broker/runtime/traffic-history.ts'
+import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
-import { groupedBy } from '../../../remote/grouped.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
 

@@ -1,8 +1,9 @@
 // The moves that are in progress, between brokers and between disks, with the bytes that they have copied.
+
+import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
 import { nameOf } from '../../../admin/balance/layout.ts'
-import { groupedBy } from '../../../remote/grouped.ts'
 import { type Reassignment, reassignmentsOf } from '../../../remote/reassignments.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import type { Moves } from '../../contract/cluster.ts'

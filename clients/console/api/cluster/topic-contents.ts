@@ -1,11 +1,11 @@
 // The number of records and the cleanup policy of the topics in a list. Nothing is retried, so that the list appears
 // while a broker is down.
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeConfigs } from '../../../../protocol/messages/describe-configs.ts'
 import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../../protocol/types.ts'
 import { RESOURCE_TYPES } from '../../../remote/configs.ts'
-import { groupedBy } from '../../../remote/grouped.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { askInParts, END, keyOf, START, type TopicInfo } from '../../../remote/topics.ts'
 import type { TopicRow } from '../../contract/contract.ts'

@@ -1,5 +1,6 @@
 // Models and checkers identify a partition by a key of the form `topic-partition`. This file converts between these
 // keys and the partition lists in requests.
+import { groupedBy } from '../../../../protocol/grouped.ts'
 
 export interface TopicPartitions {
   readonly topic: string
@@ -15,11 +16,9 @@ export function allKeysOf(topic: string, count: number): string[] {
 }
 
 export function byTopic(keys: readonly string[]): TopicPartitions[] {
-  const topics = new Map<string, number[]>()
-  for (const key of keys) {
-    const dash = key.lastIndexOf('-')
-    const topic = key.slice(0, dash)
-    topics.set(topic, [...(topics.get(topic) ?? []), Number(key.slice(dash + 1))])
-  }
-  return Array.from(topics, ([topic, partitions]) => ({ topic, partitions }))
+  const topics = groupedBy(keys, key => key.slice(0, key.lastIndexOf('-')))
+  return Array.from(topics, ([topic, own]) => ({
+    topic,
+    partitions: own.map(key => Number(key.slice(topic.length + 1)))
+  }))
 }
