@@ -34,9 +34,3 @@ export function ageText(ms: number): string {
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`
 }
-
-/** Formats a list as "orders-0, orders-1 and 5 more". */
-export function listed(names: readonly string[], most = 4): string {
-  if (names.length <= most + 1) return names.join(', ')
-  return `${names.slice(0, most).join(', ')} and ${names.length - most} more`
-}

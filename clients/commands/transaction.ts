@@ -1,7 +1,8 @@
 // moldau transaction: list, abort.
 import { type Command, InvalidArgumentError } from 'commander'
 import { MoldauError } from '../../protocol/failure.ts'
-import { ageText, listed } from '../admin/quantities.ts'
+import { listed } from '../../protocol/listing.ts'
+import { ageText } from '../admin/quantities.ts'
 import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../admin/transactions.ts'
 import type { Remote } from '../remote/remote.ts'
 import { abortRecords, fence } from '../remote/transactions.ts'

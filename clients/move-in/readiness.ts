@@ -1,5 +1,6 @@
 // Decides in which order the nodes change their program, and whether the next one may stop now.
-import { listed } from '../admin/quantities.ts'
+
+import { listed } from '../../protocol/listing.ts'
 import type { PartitionInfo } from '../remote/topics.ts'
 import { type Cluster, type Node, nodesText, type Remark, type Topic } from './cluster.ts'
 

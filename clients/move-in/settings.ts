@@ -10,7 +10,7 @@ import { dynamicRefusal, keyOfListener, shownKey, underlyingKey } from '../../br
 import { STORE_TYPES } from '../../broker/security/certificates/stores.ts'
 import { MECHANISMS } from '../../broker/security/sasl/mechanism.ts'
 import { isFailure } from '../../protocol/failure.ts'
-import { listed } from '../admin/quantities.ts'
+import { listed } from '../../protocol/listing.ts'
 import { type Cluster, type Node, nodesText, type Remark } from './cluster.ts'
 
 const PROTECTING_CLASSES: readonly string[] = [

@@ -2,6 +2,7 @@
 // the subjects that get versions are put into the mode IMPORT, and they get their earlier mode back even after a failure.
 
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { firstLines } from '../../protocol/listing.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { type RegistryClient, RegistryError, type Scope } from './client.ts'
 import { type Contents, contentsOf, type StoredVersion } from './contents.ts'
@@ -19,8 +20,7 @@ export async function prepareImport(client: RegistryClient, wanted: Contents): P
     if (!(await isSameSchema(client, one, present))) conflicts.push(conflictOfIds(one, present))
   }
   if (conflicts.length === 0) return plan
-  const more = conflicts.length > CONFLICTS_SHOWN ? [`and ${conflicts.length - CONFLICTS_SHOWN} more`] : []
-  const lines = ['the ids cannot be kept in this registry:', ...conflicts.slice(0, CONFLICTS_SHOWN), ...more]
+  const lines = ['the ids cannot be kept in this registry:', ...firstLines(conflicts, CONFLICTS_SHOWN)]
   throw new MoldauError('ERR_REQUEST_FAILED', lines.join('\n  '))
 }
 

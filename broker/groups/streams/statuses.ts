@@ -1,7 +1,7 @@
 // The problems that a successful StreamsGroupHeartbeat reports, and the creation of missing internal topics.
 import type { Context } from '../assigned/context.ts'
 import type { Member, StreamsGroup } from './group.ts'
-import { type InternalTopic, listed, type Status, StatusCode } from './topology.ts'
+import { type InternalTopic, namesText, type Status, StatusCode } from './topology.ts'
 
 /** Creates topics with the rights of the heartbeat's sender. Resolves with the reason of a failure, or with null. */
 export type TopicCreator = (topics: readonly InternalTopic[]) => Promise<string | null>
@@ -56,7 +56,7 @@ export function statusesOf(
     .get('streams.rack.aware.assignment.tags')
     .filter(tag => !member.clientTags.some(({ key }) => key === tag))
   if (tags.length > 0 && apiVersion >= CLIENT_TAGS_SINCE) {
-    add(StatusCode.MISSING_CLIENT_TAGS, `The member lacks these client tags: ${listed(tags)}`)
+    add(StatusCode.MISSING_CLIENT_TAGS, `The member lacks these client tags: ${namesText(tags)}`)
   }
   return statuses
 }

@@ -1,6 +1,7 @@
 // Compares the topology of a Kafka Streams application with the topics of the cluster. Derives the number of tasks and
 // the partition counts of the internal topics (InternalTopicManager.java, KIP-1071).
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { listed } from '../../../protocol/listing.ts'
 import { invalid, Refusal, type Topics } from '../assigned/context.ts'
 import type { ValueOf } from '../assigned/table.ts'
 
@@ -87,7 +88,7 @@ export function layoutOf({ subtopologies }: Topology, { byName }: Pick<Topics, '
   })
   const absent = subtopologies.flatMap(each => each.sourceTopics).filter(name => !byName.has(name))
   if (absent.length > 0)
-    return unusable(StatusCode.MISSING_SOURCE_TOPICS, `Source topics ${listed(absent)} are missing.`)
+    return unusable(StatusCode.MISSING_SOURCE_TOPICS, `Source topics ${namesText(absent)} are missing.`)
   const counts = partitionCounts(subtopologies, name => byName.get(name)?.partitions.length ?? 0)
   const conflict = copartition(subtopologies, counts)
   if (conflict !== null) return unusable(StatusCode.INCORRECTLY_PARTITIONED_TOPICS, conflict)
@@ -101,7 +102,7 @@ export function layoutOf({ subtopologies }: Topology, { byName }: Pick<Topics, '
       return unusable(StatusCode.INCORRECTLY_PARTITIONED_TOPICS, detail)
     }
   }
-  const statusDetail = `Internal topics are missing: ${listed(missing.keys())}`
+  const statusDetail = `Internal topics are missing: ${namesText(missing.keys())}`
   return {
     blockingStatus: missing.size === 0 ? null : { statusCode: StatusCode.MISSING_INTERNAL_TOPICS, statusDetail },
     subtopologies: new Map(sized.map(each => [each.subtopologyId, each])),
@@ -154,7 +155,7 @@ function copartition(subtopologies: readonly Subtopology[], counts: Map<string, 
         ...internal.filter(each => each.partitions > 0).map(each => each.name)
       ]
       if (new Set(fixed.map(name => counts.get(name))).size > 1) {
-        return `These topics need the same number of partitions: ${listed(fixed.map(name => `${name} (${counts.get(name)})`))}`
+        return `These topics need the same number of partitions: ${namesText(fixed.map(name => `${name} (${counts.get(name)})`))}`
       }
       const count = largest(fixed.length > 0 ? fixed : free, counts)
       for (const name of free) counts.set(name, count)
@@ -191,7 +192,6 @@ function largest(names: readonly string[], counts: ReadonlyMap<string, number>):
 const LISTED_MAX = 10
 
 /** Joins names for a status message. A long list is truncated, because the length of a status is limited. */
-export function listed(names: Iterable<string>): string {
-  const all = [...new Set(names)].sort()
-  return all.slice(0, LISTED_MAX).join(', ') + (all.length > LISTED_MAX ? ` and ${all.length - LISTED_MAX} more` : '')
+export function namesText(names: Iterable<string>): string {
+  return listed([...new Set(names)].sort(), LISTED_MAX)
 }

@@ -12,7 +12,13 @@ import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
 import { describeStreams } from '../../groups/streams/describe.ts'
 import { StreamsGroup } from '../../groups/streams/group.ts'
 import { streamsHeartbeat, streamsRefusal } from '../../groups/streams/heartbeat.ts'
-import { type InternalTopic, invalidTopology, listed, type Topology, topicsIn } from '../../groups/streams/topology.ts'
+import {
+  type InternalTopic,
+  invalidTopology,
+  namesText,
+  type Topology,
+  topicsIn
+} from '../../groups/streams/topology.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
 import { on } from '../base/check.ts'
@@ -60,7 +66,7 @@ async function create(
   const names = missing.map(({ name }) => name)
   if (!authorizer.wouldAllow(caller, 'CREATE', 'CLUSTER', CLUSTER_NAME)) {
     const denied = names.filter(name => !authorizer.allows(caller, 'CREATE', 'TOPIC', name, streamsGroupHeartbeat.name))
-    if (denied.length > 0) return `${caller.principal} may not create ${listed(denied)}`
+    if (denied.length > 0) return `${caller.principal} may not create ${namesText(denied)}`
   }
   const mutations = quotas.mutationsOf(caller, 'strict')
   const admitted = missing.filter(({ partitions }) => mutations.admits(partitions))

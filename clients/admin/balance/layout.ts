@@ -1,4 +1,6 @@
 // The planner's input (the current replica assignment and the goal) and its output (the moves).
+
+import { listed } from '../../../protocol/listing.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 
 export interface BrokerFacts {
@@ -75,6 +77,5 @@ export function nameOf({ topic, partition }: TopicPartition): string {
 
 /** Lists the first few partitions for a message. */
 export function namesText(partitions: readonly TopicPartition[]): string {
-  const names = partitions.slice(0, 5).map(nameOf)
-  return names.join(', ') + (partitions.length > names.length ? ` and ${partitions.length - names.length} more` : '')
+  return listed(partitions, 5, nameOf)
 }

@@ -1,8 +1,10 @@
 // Turns a survey into the causes of an outage, each before its consequences. Pure. `moldau doctor`, `moldau cluster` and
 // the console begin with these findings.
+
+import { listed } from '../../../protocol/listing.ts'
 import { addressText } from '../../remote/addresses.ts'
 import { listenerProblem } from '../../remote/what-answers.ts'
-import { bytesText, listed } from '../quantities.ts'
+import { bytesText } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
 import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
 import { ROOM_ADVICE } from './disks.ts'

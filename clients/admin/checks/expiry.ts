@@ -1,6 +1,7 @@
 // Findings about certificates that have expired or expire soon.
 import { type CertificateInUse, EXPIRY_WARNING_MS } from '../../../broker/security/security.ts'
-import { ageText, listed } from '../quantities.ts'
+import { listed } from '../../../protocol/listing.ts'
+import { ageText } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 

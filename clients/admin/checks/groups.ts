@@ -3,11 +3,12 @@
 
 import { decodeOffsetsRecord } from '../../../protocol/cluster/offsets.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
+import { listed } from '../../../protocol/listing.ts'
 import { boundsOf, offsetsOf } from '../../remote/places.ts'
 import { readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
-import { listed, plural } from '../quantities.ts'
+import { plural } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 import { type MemberChange, returningClients } from './returning-members.ts'
 

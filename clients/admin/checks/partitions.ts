@@ -1,11 +1,12 @@
 // Checks for partitions that refuse requests now, or would refuse them after one more failure.
 
+import { listed } from '../../../protocol/listing.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type PartitionInfo, type TopicInfo, topicsOf } from '../../remote/topics.ts'
-import { listed, plural } from '../quantities.ts'
+import { plural } from '../quantities.ts'
 import { isOut, type NodeState, type Nodes } from './conditions.ts'
 import { type Finding, unchecked } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'

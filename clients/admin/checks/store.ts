@@ -1,6 +1,8 @@
 // Checks the object store by what the brokers have reported in the survey.
+
+import { listed } from '../../../protocol/listing.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { ageText, bytesText, listed, plural } from '../quantities.ts'
+import { ageText, bytesText, plural } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 import type { Status } from './observations.ts'
 

@@ -1,8 +1,10 @@
 // Reports the groups that are stuck or have lost records, each with its cause.
+
+import { listed } from '../../../protocol/listing.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { allVerdicts } from '../group-troubles/verdicts.ts'
 import type { NamedTrouble } from '../group-troubles/wording.ts'
-import { listed, plural } from '../quantities.ts'
+import { plural } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 
 const GROUPS_SHOWN = 20

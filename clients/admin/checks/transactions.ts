@@ -1,7 +1,9 @@
 // Checks for transactions that keep consumers with read_committed from reading.
+
+import { listed } from '../../../protocol/listing.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { ageText, listed } from '../quantities.ts'
+import { ageText } from '../quantities.ts'
 import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../transactions.ts'
 import type { Finding } from './finding.ts'
 

@@ -1,7 +1,8 @@
 // Says what a trouble of a group is, and what to change in the application.
 import type { Trouble, TroubledPartition, TroubleKind } from '../../../broker/groups/troubles/facts.ts'
+import { listed } from '../../../protocol/listing.ts'
 import { commandText } from '../../shell-command.ts'
-import { ageText, listed, plural } from '../quantities.ts'
+import { ageText, plural } from '../quantities.ts'
 
 interface Words {
   readonly text: string

@@ -1,4 +1,6 @@
 // Prints the plan of moldau cluster balance, drain and replace.
+
+import { andMore } from '../../../protocol/listing.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../admin/balance/figures.ts'
 import { addedBy, bytesToCopy, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
@@ -28,7 +30,7 @@ export function printPlan(plan: Plan, rate: number): void {
     ]
   })
   printTable(['TOPIC', 'PARTITION', 'REPLICAS', 'LEADER', 'COPIES'], cells)
-  if (moves.length > largest.length) printLine(`and ${moves.length - largest.length} more (-o json lists all)`)
+  if (moves.length > largest.length) printLine(`${andMore(moves.length - largest.length)} (-o json lists all)`)
   const time = Number.isFinite(rate)
     ? `, about ${ageText((busiestBytes(moves) / rate) * 1000)} at ${bytesText(rate)}/s for each broker`
     : ''

@@ -1,5 +1,6 @@
 // moldau group describe: the positions of a group, or the state of a queue, its troubles, and the causes of rebalances.
 import type { Command } from 'commander'
+import { andMore } from '../../../protocol/listing.ts'
 import { type DeadLetterStatus, isProgressGroup } from '../../admin/dead-letters.ts'
 import { type GroupReport, groupReport, type QueueReport } from '../../admin/group-report.ts'
 import { ageText, plural } from '../../admin/quantities.ts'
@@ -143,7 +144,7 @@ function printRanges(ranges: readonly QueueRange[], members: readonly GroupMembe
   })
   printLine('')
   printTable(['TOPIC', 'PARTITION', 'OFFSETS', 'DELIVERIES', 'STATE', 'MEMBER'], cells)
-  if (ranges.length > RANGES_SHOWN) printLine(`-o json shows ${ranges.length - RANGES_SHOWN} more`)
+  if (ranges.length > RANGES_SHOWN) printLine(`${andMore(ranges.length - RANGES_SHOWN)} (-o json lists all)`)
 }
 
 function stateText({ state, inWorkMs, dueMs }: QueueRange): string {

@@ -1,5 +1,6 @@
 // moldau group redrive: sends the dead letters of a queue back to their topics.
 import type { Command } from 'commander'
+import { andMore } from '../../../protocol/listing.ts'
 import { plural } from '../../admin/quantities.ts'
 import { type RedriveResult, redrive } from '../../admin/redrive.ts'
 import {
@@ -52,7 +53,7 @@ function printResult({ isChanged, deadLetterTopic, sent, unavailable, examples, 
     })
     printTable(['TOPIC', 'PARTITION', 'OFFSET', 'DELIVERIES', 'REASON', 'VALUE'], cells)
     const more = sent + unavailable - examples.length
-    if (more > 0) printLine(`and ${more} more`)
+    if (more > 0) printLine(andMore(more))
   }
   printLine(`${isChanged ? 'sent' : 'would send'} ${plural(sent, 'record')} back from ${deadLetterTopic}`)
   for (const line of notes) printLine(line)

@@ -1,6 +1,7 @@
 // moldau topic elect: returns leaderships to the preferred replicas, or elects a replica that lacks records.
 import type { Command } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { andMore } from '../../../protocol/listing.ts'
 import { nameOf, namesText } from '../../admin/balance/layout.ts'
 import {
   type ChosenPartition,
@@ -97,6 +98,6 @@ async function uncleanQuestion(remote: Remote, due: readonly ChosenPartition[], 
       return `${nameOf(each)}: nothing is lost if you start broker ${complete.join(' or ')} instead`
     })
   )
-  if (due.length > lines.length) lines.push(`and ${due.length - lines.length} more`)
+  if (due.length > lines.length) lines.push(andMore(due.length - lines.length))
   return { lines, question: `Lose the records that the running replicas lack, in ${clusterText(remote, flags)}?` }
 }
