@@ -4,6 +4,7 @@
 import { backoffMs } from '../../protocol/backoff.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
+import { pause } from '../../storage/files/pause.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -97,7 +98,7 @@ export class Preparations {
           hasFailed = true
         }
         const waitMs = backoffMs(tries, SHORTEST_BACKOFF_MS, LONGEST_BACKOFF_MS)
-        if (isNeeded()) await new Promise<void>(resolve => clock.after(waitMs, resolve))
+        if (isNeeded()) await pause(clock, waitMs)
       }
     }
   }

@@ -15,6 +15,7 @@ import { metadataBatches, type SnapshotId, snapshotName, snapshotRecords } from 
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import type { Input } from '../../replication/quorum/inputs.ts'
 import { fetchingDirectory, type Quorum } from '../../replication/quorum/state.ts'
+import { pause } from '../../storage/files/pause.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
@@ -340,9 +341,7 @@ export class QuorumFollower {
 
   #pause(failures: number): Promise<void> {
     const ms = backoffMs(failures, SHORTEST_BACKOFF_MS, LONGEST_BACKOFF_MS)
-    return new Promise(resolve => {
-      this.#o.clock.after(ms, resolve)
-    })
+    return pause(this.#o.clock, ms)
   }
 }
 

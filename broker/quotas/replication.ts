@@ -5,6 +5,7 @@
 // clients cannot use up a limit.
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { pause } from '../../storage/files/pause.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { readList } from '../config/settings/setting.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -62,7 +63,7 @@ export class ByteLimit {
       if (left === 0 || !Number.isFinite(this.perSecond)) return
       const reserved = this.reserve(left)
       left -= reserved
-      if (reserved === 0) await wait(new Promise<void>(resolve => this.#clock.after(this.waitMs, resolve)))
+      if (reserved === 0) await wait(pause(this.#clock, this.waitMs))
     }
   }
 

@@ -4,6 +4,7 @@
 import { backoffMs } from '../../protocol/backoff.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { pause } from '../../storage/files/pause.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardPlace } from '../coordination/shard.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
@@ -153,7 +154,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
         for (const resume of ending.held) resume()
         return
       }
-      await new Promise<void>(resolve => clock.after(backoffMs(attempt, RETRY_MS, RETRY_MS_MAX), resolve))
+      await pause(clock, backoffMs(attempt, RETRY_MS, RETRY_MS_MAX))
     }
   }
 

@@ -1,5 +1,4 @@
 // Connects a script to its cluster. Like Kafka's clients, it waits for a broker that is still starting.
-import { setTimeout as pause } from 'node:timers/promises'
 import { jaasFileVariable } from '../../broker/config/sources/environment.ts'
 import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { jaasText, type LoginModule, parseJaasFile } from '../../broker/security/sasl/jaas.ts'
@@ -7,6 +6,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import { networkOf, readClientProperties } from '../commands/base/connection-flags.ts'
 import { note } from '../commands/base/print.ts'
 import { readInputFile } from '../input-file.ts'
+import { pause } from '../pause.ts'
 import { parseAddresses } from '../remote/addresses.ts'
 import { Remote } from '../remote/remote.ts'
 import { timeLimits } from '../remote/time-limits.ts'

@@ -1,6 +1,6 @@
 // cub, the program with which init steps of Confluent's images wait for Kafka and for the services around it.
-import { setTimeout as pause } from 'node:timers/promises'
 import { MoldauError } from '../../protocol/failure.ts'
+import { pause } from '../pause.ts'
 import type { Remote } from '../remote/remote.ts'
 import { CONNECTION_FLAGS, RETRY_MS, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'

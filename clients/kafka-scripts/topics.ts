@@ -1,11 +1,11 @@
 // kafka-topics: lists, describes, creates, enlarges and deletes topics.
-import { setTimeout as pause } from 'node:timers/promises'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { addPartitions, createEach, deleteEach, type TopicDraft } from '../admin/topics.ts'
 import { printLine } from '../commands/base/print.ts'
+import { pause } from '../pause.ts'
 import { ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import { hasErrorCode, type Remote, ResponseError } from '../remote/remote.ts'
 import { topicsOf } from '../remote/topics.ts'

@@ -1,5 +1,6 @@
 // When to try again, when to ask another broker, and when to give up.
 import type { RetryOptions } from 'kafkajs'
+import { pause } from '../pause.ts'
 import { type Failure, kafkajs, RETRY_DEFAULTS } from './internals.ts'
 
 /** After this time without a response, the other brokers are asked whether the cluster has moved on. */
@@ -12,7 +13,6 @@ const FAILOVER_MS = 30_000
 const ENDING_MS = 5000
 
 export const ignore = (): undefined => undefined
-export const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 export const isRetriable = (error: unknown): boolean => (error as Failure).retriable === true
 
 export interface Failures {

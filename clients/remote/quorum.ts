@@ -1,7 +1,6 @@
 // The metadata quorum of a cluster: its state, and changes of its voters (KIP-853). The controller id in Metadata and
 // DescribeCluster responses is ignored, because Apache Kafka names a random broker there.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -11,6 +10,7 @@ import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { UPGRADE_WITH_DEAD_VOTERS, updateFeatures } from '../../protocol/messages/update-features.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { pause } from '../pause.ts'
 import { type Remote, ResponseError, type SendOptions } from './remote.ts'
 
 type Described = ResponseOf<typeof describeApi>

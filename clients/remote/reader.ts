@@ -18,6 +18,7 @@ import {
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../protocol/types.ts'
+import { pause } from '../pause.ts'
 import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
 
@@ -291,5 +292,5 @@ async function recover(remote: Remote, progress: Progress, error: Error, options
     return
   }
   if (error instanceof ResponseError && !isRetriable(error.errorCode)) throw error
-  await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+  await pause(PAUSE_MS)
 }

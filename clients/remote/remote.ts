@@ -13,6 +13,7 @@ import { metadata } from '../../protocol/messages/metadata.ts'
 import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { pause } from '../pause.ts'
 import { addressText } from './addresses.ts'
 import { missingLogin } from './listener-security.ts'
 import { type Listener, listenerProblem, watchedForSilence, whatAnswers } from './what-answers.ts'
@@ -202,7 +203,7 @@ export class Remote {
       } catch (error) {
         if (!mayPass(error) || performance.now() + RETRY_MS > endMs) throw error
         if (performance.now() - startMs > WAIT_NOTED_MS) this.noteWait((error as Error).message)
-        await new Promise(resolve => setTimeout(resolve, RETRY_MS))
+        await pause(RETRY_MS)
       }
     }
   }

@@ -6,6 +6,7 @@ import { systemCode } from '../../broker/net/network.ts'
 import { type ClientTls, connectTlsTo, tlsReason } from '../../broker/net/tls.ts'
 import type { CallRegistry, RegistryRequest, RegistryResponse } from '../../broker/schemas/registry/calls.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { pause } from '../pause.ts'
 
 const PREFIX = 'schema.registry.'
 export const REGISTRY_URL = `${PREFIX}url`
@@ -136,7 +137,7 @@ async function callAny(servers: Server[], request: RegistryRequest): Promise<Reg
     }
     if (busy === null) throw new MoldauError('ERR_DISCONNECTED', `the schema registry at ${reasons.join('; ')}`)
     if (round === PAUSES_MS.length) return busy
-    await new Promise(resolve => setTimeout(resolve, PAUSES_MS[round]))
+    await pause(PAUSES_MS[round]!)
   }
 }
 

@@ -7,12 +7,12 @@ import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { chromium, type Page } from 'playwright-core'
 import { createEach } from '../../clients/admin/topics.ts'
 import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../clients/launch/processes/layout.ts'
+import { pause } from '../../clients/pause.ts'
 import { parseAddresses } from '../../clients/remote/addresses.ts'
 import { Remote } from '../../clients/remote/remote.ts'
 import { RecordWriter } from '../../clients/remote/writer.ts'
@@ -59,7 +59,7 @@ async function withBroker(measure: (scene: Scene) => Promise<void>): Promise<voi
     const writer = await RecordWriter.open(remote, { compression: 'none' })
     const address = `http://127.0.0.1:${nodes[0]?.consolePort}`
     // The HTTP listener opens after the Kafka listener.
-    await sleep(3000)
+    await pause(3000)
     await measure({ remote, writer, address, pid: cluster.process(1).pid ?? Number.NaN })
     remote.close()
   } finally {
@@ -110,7 +110,7 @@ async function scrape({ remote, writer, address, pid }: Scene): Promise<void> {
   for (const topic of topics) await createEach(remote, [topic])
   for (const { name } of topics) await writer.write({ ...RECORD, topic: name })
   await writer.flush()
-  await sleep(3000)
+  await pause(3000)
   const once = () => download(`${address}/metrics`)
   const before = cpuSecondsOf(pid)
   const times: number[] = []
@@ -134,9 +134,9 @@ async function scrape({ remote, writer, address, pid }: Scene): Promise<void> {
 async function idle({ address, pid }: Scene, page: Page): Promise<void> {
   for (const hash of [null, '#/', '#/topics/orders?view=live']) {
     if (hash !== null) await page.goto(`${address}/${hash}`)
-    await sleep(15_000)
+    await pause(15_000)
     const before = cpuSecondsOf(pid)
-    const seconds = (await timeOf(() => sleep(30_000))) / 1000
+    const seconds = (await timeOf(() => pause(30_000))) / 1000
     report(`idle broker with ${hash === null ? 'no page' : `the page ${hash}`}, % of a core`, [
       ((cpuSecondsOf(pid) - before) / seconds) * 100
     ])

@@ -12,6 +12,7 @@ import { type Browser, chromium } from 'playwright-core'
 import { createEach } from '../../clients/admin/topics.ts'
 import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../clients/launch/processes/layout.ts'
+import { pause } from '../../clients/pause.ts'
 import { parseAddresses } from '../../clients/remote/addresses.ts'
 import { GroupMember } from '../../clients/remote/group-member.ts'
 import { boundsOf } from '../../clients/remote/places.ts'
@@ -78,7 +79,7 @@ async function busy(remote: Remote): Promise<() => Promise<void>> {
   const producing = (async () => {
     while (!isOver) {
       for (let i = 0; i < 40; i++) await write(i % 5 === 0 ? 'orders' : 'page-views', Date.now())
-      await new Promise(resolve => setTimeout(resolve, 60))
+      await pause(60)
     }
     await writer.flush()
   })()
@@ -98,7 +99,7 @@ async function follow(remote: Remote, member: GroupMember, offset: number | null
       const bounds = await boundsOf(remote, partitions)
       for (const { topic, partition, end } of bounds) member.position({ topic, partition, offset: offset ?? end })
       await member.commit()
-      await new Promise(resolve => setTimeout(resolve, 300))
+      await pause(300)
     }
   }
 }

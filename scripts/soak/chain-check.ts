@@ -1,13 +1,13 @@
 // The checks of the exactly-once chain at the end of a soak. A consumer with read_committed must find each offset of the
 // input once and in order, in the same partition of each output. No transaction may stay open.
 import type { LocalCluster } from '../../clients/launch/processes/cluster.ts'
+import { pause } from '../../clients/pause.ts'
 import { committedBatchesOf } from '../../clients/simulate/models/committed-reader.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { listTransactions } from '../../protocol/messages/list-transactions.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Chain } from './chain.ts'
 import { withNode } from './check.ts'
-import { pause } from './faults.ts'
 
 /** How long to wait for open transactions to end. It exceeds the programs' transaction timeout plus the interval at
  *  which the coordinator checks for timeouts. */

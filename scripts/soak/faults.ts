@@ -2,6 +2,7 @@
 // disks. Each fault ends after a while. Several faults may overlap, but a node or a link never has two faults at the
 // same time.
 import type { LocalCluster } from '../../clients/launch/processes/cluster.ts'
+import { pause } from '../../clients/pause.ts'
 import type { Dice } from '../../clients/simulate/world/random.ts'
 import type { SmallDisk } from './disk.ts'
 import type { LinkProxy } from './link-proxy.ts'
@@ -218,8 +219,4 @@ export class Faults {
     this.#diskExplainsUntil = performance.now() + GIVE_UP_MS
     if (this.#o.cluster.process(disk.nodeId).isDown) await this.#start(disk.nodeId)
   }
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

@@ -6,12 +6,13 @@ import { type Consumer, Kafka, logLevel } from 'kafkajs'
 import { nodeNetwork } from '../../broker/net/network.ts'
 import { systemClock } from '../../broker/runtime/clock.ts'
 import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
-import { Courier, sleep } from '../../clients/simulate/world/courier.ts'
+import { Courier } from '../../clients/simulate/world/courier.ts'
 import type { Dice } from '../../clients/simulate/world/random.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { pause } from '../../storage/files/pause.ts'
 
 export const TOPIC = 'soak'
 export const GROUP = 'soak-group'
@@ -128,7 +129,7 @@ export class SoakProducer {
       const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
       const answer = await courier.ask(courier.anyNode(), initProducerId, 4, request, RESPONSE_TIMEOUT_MS)
       if (answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE) return answer.response
-      await sleep(systemClock, 100)
+      await pause(systemClock, 100)
     }
   }
 
@@ -148,7 +149,7 @@ export class SoakProducer {
       const bytes = buildBatch({ ...id, baseSequence: sequence, records })
       if (!(await this.#deliver(partition, bytes, firstId, count))) return
       sequence = (sequence + count) % 2 ** 31
-      await sleep(systemClock, 20 + random.below(120))
+      await pause(systemClock, 20 + random.below(120))
     }
   }
 
@@ -158,7 +159,7 @@ export class SoakProducer {
     for (;;) {
       const leader = this.#courier.leaderOf(TOPIC, partition)
       if (leader === null) {
-        await sleep(systemClock, 20 + random.below(50))
+        await pause(systemClock, 20 + random.below(50))
         await this.#courier.refresh()
         continue
       }
@@ -181,7 +182,7 @@ export class SoakProducer {
         }
       } else if (answer.kind === 'lost') notes.unknown++
       this.#courier.forgetLeader(TOPIC, partition)
-      await sleep(systemClock, 10 + random.below(50))
+      await pause(systemClock, 10 + random.below(50))
     }
   }
 }
@@ -252,13 +253,13 @@ export class SoakConsumer {
 
   /** Does not wait forever: if a kafkajs consumer has failed, its disconnect may never resolve. */
   async #leave(): Promise<void> {
-    await Promise.race([this.#consumer.disconnect().catch(() => {}), sleep(systemClock, LEAVE_MS)])
+    await Promise.race([this.#consumer.disconnect().catch(() => {}), pause(systemClock, LEAVE_MS)])
   }
 
   async #beginAnew(): Promise<void> {
     await this.#leave()
     while (!this.#isStopping) {
-      await sleep(systemClock, 500)
+      await pause(systemClock, 500)
       this.#consumer = this.#create()
       const failure = await this.start().then(
         () => null,

@@ -4,6 +4,7 @@
 import { systemClock } from '../../broker/runtime/clock.ts'
 import { type Job, queue } from '../../clients/index.ts'
 import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
+import { pause } from '../../clients/pause.ts'
 import { Deliveries, type QueueRules } from '../../clients/simulate/checkers/groups/deliveries.ts'
 import { demandSoon } from '../../clients/simulate/checkers/groups/settled.ts'
 import { createOwnTopic, deliver } from '../../clients/simulate/models/delivery.ts'
@@ -26,7 +27,6 @@ import type { Courier } from '../../clients/simulate/world/courier.ts'
 import type { Dice } from '../../clients/simulate/world/random.ts'
 import { demand } from '../../clients/simulate/world/violation.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { pause } from './faults.ts'
 import { courierOf } from './load.ts'
 
 const PARTITIONS = 4

@@ -1,7 +1,7 @@
 // What a stopping broker tells the others, for stopping-brokers.ts and stale-producers.ts. Their responses show whether
 // enough nodes stay to serve the clients.
 import { stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
-import { pause } from '../../runtime/waiting.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Client } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { knowsKafkajs, type Surroundings } from '../clients/surroundings.ts'

@@ -1,6 +1,7 @@
 // The time that a stopping broker has for its kafkajs clients. Every wait of the stop ends when it is used up.
+
+import { pause } from '../../../storage/files/pause.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { pause } from '../../runtime/waiting.ts'
 import { RETRY_MS } from '../clients/surroundings.ts'
 
 // These four are counted from the beginning of the stop. Members send a heartbeat every 3 s, or every 5 s without

@@ -9,6 +9,7 @@ import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import type { Api, ResponseDraft } from '../../../protocol/schema.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Connection, OnFrame } from '../../net/connection.ts'
 import type { Response } from '../../net/slot.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -177,7 +178,7 @@ export class ServerSession {
     this.#hasFailed = true
     const { clock, failureDelayMs, onFailed } = this.#o
     onFailed(failure)
-    if (failureDelayMs > 0) await new Promise<void>(resolve => clock.after(failureDelayMs, resolve))
+    if (failureDelayMs > 0) await pause(clock, failureDelayMs)
   }
 }
 

@@ -2,6 +2,7 @@
 // plan is stored. A later run continues by planning again, and takes over the reassignments that are still in progress.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type Reassignment, reassignmentsOf } from '../../remote/reassignments.ts'
 import type { Requests } from '../../remote/remote.ts'
 import { cordon } from './cordons.ts'
@@ -9,7 +10,7 @@ import { Execution, type MoveProgress } from './execution.ts'
 import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf, namesText } from './layout.ts'
 import { planMoves } from './plan.ts'
 import { beginRun, endRun, runStateOf } from './run-state.ts'
-import { type ClusterAccess, type Loads, measureLoads, pause, surveyLayout } from './survey.ts'
+import { type ClusterAccess, type Loads, measureLoads, surveyLayout } from './survey.ts'
 
 export interface Plan {
   readonly layout: Layout

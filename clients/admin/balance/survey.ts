@@ -7,6 +7,7 @@ import { groupedBy } from '../../../protocol/grouped.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
 import { type BrokerFacts, type Layout, nameOf, type PartitionFacts } from './layout.ts'
@@ -29,19 +30,6 @@ interface Disks {
 const NO_DISKS: Disks = { freeBytes: 0, volumes: [], replicas: [] }
 const IDLE = { load: 0, bytesIn: 0 }
 const OF_ONE_BROKER = { timeoutMs: 5000 }
-
-/** Resolves after `ms`, or when the signal is aborted. */
-export function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    const done = (): void => {
-      timer.cancel()
-      signal?.removeEventListener('abort', done)
-      resolve()
-    }
-    const timer = clock.after(signal?.aborted ? 0 : ms, done)
-    signal?.addEventListener('abort', done)
-  })
-}
 
 /** Measures the load of each partition by reading the counters of all brokers twice, `ms` apart. If `ms` is 0, the
  *  result is empty. */

@@ -1,12 +1,12 @@
 // Asks every broker at the same time how it sees the cluster. A survey needs no controller, and ends after about a
 // second however many nodes are dead or paused.
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Address } from '../../../broker/net/network.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
+import { pause } from '../../pause.ts'
 import { settingsOf } from '../../remote/configs.ts'
 import { metadataQuorum } from '../../remote/quorum.ts'
 import { NoBrokerError, type Remote, type RemoteOptions } from '../../remote/remote.ts'

@@ -1,5 +1,4 @@
 // Asks brokers about mirrors. Each broker knows only its own share of a mirror's work, so a survey asks all of them.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { BrokerMirrors, MirrorRequest, Preview } from '../../../broker/mirror/reports.ts'
 import { AclOperation } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -7,6 +6,7 @@ import { FAILURES, type FailureCode, isFailure, MoldauError } from '../../../pro
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
+import { pause } from '../../pause.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import type { Survey } from './status.ts'
 
@@ -23,7 +23,7 @@ export interface MirrorCluster {
 
 type Time = Pick<MirrorCluster, 'sleep' | 'nowMs'>
 
-const REAL_TIME: Time = { sleep: ms => sleep(ms), nowMs: () => performance.now() }
+const REAL_TIME: Time = { sleep: ms => pause(ms), nowMs: () => performance.now() }
 
 export function mirrorCluster(remote: Pick<Requests, 'to' | 'metadata'>, time: Time = REAL_TIME): MirrorCluster {
   return {

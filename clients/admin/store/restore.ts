@@ -1,12 +1,12 @@
 // Leads a cluster through a restore: a broker creates the topics, their leaders take the records from the store, the
 // offsets of the groups are committed from here, and a broker adds the users and rights. All of it can be repeated.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { FinishedRestore, GroupOffsets, RestoreOptions, RestoreReport } from '../../../broker/backup/reports.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../pause.ts'
 import { hasErrorCode, mayPass, type Remote, ResponseError } from '../../remote/remote.ts'
 import { setShareOffsets } from '../../remote/share-offsets.ts'
 import { END, keyOf, offsetsAt } from '../../remote/topics.ts'
@@ -79,7 +79,7 @@ async function endsOnceLed(
           'ERR_REMOTE_CORRUPT',
           `${damage}; put the object back, or add --accept-losses to restore the rest`
         )
-      await sleep(PAUSE_MS)
+      await pause(PAUSE_MS)
     }
   } finally {
     impatient.close()

@@ -1,8 +1,8 @@
 // The flag --wait: repeats an attempt until the cluster is in the state that a command needs.
-import { setTimeout as pause } from 'node:timers/promises'
 import { Option } from 'commander'
 import { parseAge } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { pause } from '../../pause.ts'
 import { note } from './print.ts'
 import { parsed } from './record-flags.ts'
 

@@ -1,5 +1,4 @@
 // moldau disk: lists the log directories of brokers, and moves replicas between those of one broker.
-import { setTimeout } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
@@ -17,6 +16,7 @@ import {
   stateOfMoves
 } from '../../admin/partitions/directories.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
+import { pause } from '../../pause.ts'
 import { mayPass, type Remote } from '../../remote/remote.ts'
 import { keyOf } from '../../remote/topics.ts'
 import {
@@ -183,7 +183,7 @@ async function carryOut(
   const line = new Progress(() => `${bytesText(state.copiedBytes)} of ${bytes}`)
   try {
     while (state.running.length > 0 && !interrupt.signal.aborted) {
-      await setTimeout(POLL_MS)
+      await pause(POLL_MS)
       state = await look()
     }
   } finally {

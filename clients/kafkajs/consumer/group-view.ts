@@ -2,12 +2,13 @@
 // size only during a join.
 import type { Logger, PartitionMetadata } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { pause } from '../../pause.ts'
 import { byTopic, flatten } from '../by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type Broker, through } from '../cluster/connections.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
 import { type Exchange, errorOf, type Failure, kafkajs } from '../internals.ts'
-import { ignore, isRetriable, type Patience, pause } from '../waiting.ts'
+import { ignore, isRetriable, type Patience } from '../waiting.ts'
 import { Polls, TURN_MS } from './polls.ts'
 import { Positions } from './positions.ts'
 

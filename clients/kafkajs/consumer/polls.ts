@@ -2,12 +2,13 @@
 // only between two fetches. So a fetch returns to it after a short turn, while the poll stays open for the next turn.
 import type { PartitionMetadata } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { pause } from '../../pause.ts'
 import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { FETCHES, through, withErrors } from '../cluster/connections.ts'
 import { decompressing } from '../codecs.ts'
 import { errorOf, type Fetched, type FetchRequest, type FetchResponse, kafkajs } from '../internals.ts'
-import { ignore, isRetriable, pause, within } from '../waiting.ts'
+import { ignore, isRetriable, within } from '../waiting.ts'
 import type { Positions } from './positions.ts'
 
 export const TURN_MS = 100

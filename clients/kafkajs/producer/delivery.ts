@@ -4,12 +4,13 @@
 import type { Logger, RecordMetadata } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
+import { pause } from '../../pause.ts'
 import { byTopic, keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { MAIN, through, withErrors } from '../cluster/connections.ts'
 import { compressing, isOwnCodec } from '../codecs.ts'
 import { errorOf, type Failure, type Identity, type ProduceResponse } from '../internals.ts'
-import { ignore, isRetriable, type Patience, pause, pauseMsAfter, Shared, whileSilent } from '../waiting.ts'
+import { ignore, isRetriable, type Patience, pauseMsAfter, Shared, whileSilent } from '../waiting.ts'
 import { aloneKindOf, type Batch, bytesOf, type Part, PartitionQueue } from './partition-queue.ts'
 
 /** Where an idempotent producer gets its id. */

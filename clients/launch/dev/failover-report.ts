@@ -1,6 +1,8 @@
 // Reports how the cluster reacts when a node is stopped or started: how many partitions the node led, when all these
 // partitions have a new leader, and when all replicas are in sync again. The remaining nodes are asked over separate
 // connections. No command waits for these reports, because some of these events may never happen.
+
+import { pause } from '../../pause.ts'
 import type { LocalCluster } from '../processes/cluster.ts'
 import type { NodeProcess } from '../processes/node-process.ts'
 import type { ClusterView, Watch } from '../processes/watch.ts'
@@ -80,7 +82,7 @@ export class Story {
         this.#say(`: not yet after ${GIVE_UP_MS / 1000} s: ${what}; status shows more`)
         break
       }
-      await new Promise(resolve => setTimeout(resolve, POLL_MS))
+      await pause(POLL_MS)
     }
     this.end()
   }

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import type { Kafka, KafkaConfig } from 'kafkajs'
 import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
+import { pause } from '../../pause.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
 import { freePorts } from '../processes/free-ports.ts'
 import { becomesInSync, type PartitionsOfNode } from '../processes/in-sync.ts'
@@ -193,7 +194,7 @@ async function untilNotController(nodeId: number, nodes: readonly InProcessNode[
   const namesIt = ({ state, broker }: InProcessNode): boolean =>
     state === 'running' && broker?.services.controller.activeControllerId === nodeId
   for (let round = 0; round < NOTICE_ROUNDS && nodes.some(namesIt); round++) {
-    await new Promise(resolve => setTimeout(resolve, NOTICE_PAUSE_MS))
+    await pause(NOTICE_PAUSE_MS)
   }
 }
 

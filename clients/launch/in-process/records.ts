@@ -9,6 +9,7 @@ import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
+import { pause } from '../../pause.ts'
 import { type TopicRecord, topicRecord } from '../../records/topic-record.ts'
 import { groupInfo, positionsOf } from '../../remote/groups.ts'
 import { boundsOf } from '../../remote/places.ts'
@@ -139,7 +140,7 @@ async function waitFor(remote: Remote, group: string, timeoutMs: number): Promis
       const what = left === null ? 'it has neither members nor offsets' : left.join(', ')
       throw new Error(`group ${group} did not catch up within ${timeoutMs} ms: ${what}`)
     }
-    await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+    await pause(PAUSE_MS)
   }
 }
 

@@ -6,6 +6,7 @@ import { CONDITIONAL_CLIENT_ID } from '../../../broker/partitions/conditional-ap
 import { APIS } from '../../../protocol/apis.ts'
 import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
 import type { Api, Fields } from '../../../protocol/schema.ts'
+import { pause } from '../../pause.ts'
 import { API_NAMES, type ApiName } from './api-names.ts'
 import { COUNT, checkName, checkOptions, checkValue, MILLISECONDS, type Rule, refuse, TEXT } from './arguments.ts'
 import { type Body, refusalOf } from './fault-responses.ts'
@@ -125,6 +126,6 @@ function namesTopic(body: Body, name: string, id: unknown): boolean {
 }
 
 async function after<T>(ms: number, work: () => Promise<T>): Promise<T> {
-  await new Promise(resolve => setTimeout(resolve, ms))
+  await pause(ms)
   return await work()
 }

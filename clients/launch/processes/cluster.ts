@@ -2,6 +2,7 @@
 // through this file. The code here prints nothing.
 
 import type { Network } from '../../../broker/net/network.ts'
+import { pause } from '../../pause.ts'
 import { becomesInSync } from './in-sync.ts'
 import type { NodeLayout } from './layout.ts'
 import { NodeProcess } from './node-process.ts'
@@ -127,6 +128,6 @@ export async function until(isSo: () => Promise<boolean>, limitMs: number, what:
   const end = performance.now() + limitMs
   while (!(await isSo())) {
     if (performance.now() > end) throw new Error(`waited ${limitMs} ms for ${what}`)
-    await new Promise(resolve => setTimeout(resolve, POLL_MS))
+    await pause(POLL_MS)
   }
 }

@@ -2,6 +2,7 @@
 // Until then a partition may be below min.insync.replicas, and refuses writes. If that hits a SyncGroup request, kafkajs
 // joins again as a new member, and the group waits a whole session timeout for the old one. So a cluster that is started
 // as a whole counts as ready only when its replicas are in sync.
+import { pause } from '../../pause.ts'
 
 export interface Replicas {
   readonly replicas: readonly number[]
@@ -27,7 +28,7 @@ export async function becomesInSync(
   const end = performance.now() + limitMs
   while (!(await askNodes()).every(isInSync)) {
     if (performance.now() > end) return false
-    await new Promise(resolve => setTimeout(resolve, POLL_MS))
+    await pause(POLL_MS)
   }
   return true
 }

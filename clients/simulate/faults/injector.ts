@@ -3,7 +3,7 @@
 // again. If two of three copies were damaged, acknowledged records could be lost.
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import { sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type Fault, type FaultKind, isOfStore, LOSES_A_COPY } from '../world/fault-kinds.ts'
 import { OF_DISKS } from '../world/log-lines.ts'
 import type { Struck } from '../world/statistics.ts'
@@ -205,7 +205,7 @@ export class Injector {
         return this.#everyNode(each => this.#restart(each, ms))
       case 'reset':
         this.#arena.reset(node)
-        await sleep(this.#clock, SHOCK_MS)
+        await pause(this.#clock, SHOCK_MS)
         return true
       case 'unclean-election':
         return this.#killInTurn(ms)
@@ -292,14 +292,14 @@ export class Injector {
 
   async #during(ms: number, { begin, end }: { begin: () => void; end: () => void }): Promise<true> {
     begin()
-    await sleep(this.#clock, ms)
+    await pause(this.#clock, ms)
     end()
     return true
   }
 
   async #failSync(node: number, ms: number): Promise<boolean> {
     const end = this.#arena.failSync(node)
-    await sleep(this.#clock, ms)
+    await pause(this.#clock, ms)
     return end()
   }
 
@@ -324,7 +324,7 @@ export class Injector {
     const pair = this.#arena.uncleanPair()
     if (pair === null) return false
     const returned = this.#die(pair.follower, 'kill', ms + RESTART_MS / 10)
-    await sleep(this.#clock, ms)
+    await pause(this.#clock, ms)
     return (await Promise.all([returned, this.#die(pair.leader, 'kill', ms + RESTART_MS)])).includes(true)
   }
 
@@ -348,7 +348,7 @@ export class Injector {
   }
 
   #stayDead(node: number, ms: number): Promise<void> {
-    return this.#busy.has(node) ? sleep(this.#clock, ms) : this.#bringBack(node, ms)
+    return this.#busy.has(node) ? pause(this.#clock, ms) : this.#bringBack(node, ms)
   }
 
   async #restart(node: number, ms: number): Promise<boolean> {
@@ -356,7 +356,7 @@ export class Injector {
     this.#busy.add(node)
     const isStopped = await Promise.race([
       this.#arena.stop(node).then(() => true),
-      sleep(this.#clock, GRACEFUL_MS).then(() => false)
+      pause(this.#clock, GRACEFUL_MS).then(() => false)
     ])
     // A broker that does not stop in time is killed. Service managers do the same.
     if (!isStopped) this.#arena.kill(node, 'kill')
@@ -367,7 +367,7 @@ export class Injector {
 
   async #bringBack(node: number, ms: number): Promise<void> {
     this.#busy.add(node)
-    await sleep(this.#clock, ms)
+    await pause(this.#clock, ms)
     for (let failures = 0; !(await this.#start(node)); failures++) {
       if (failures >= HOPELESS_AFTER && this.#bent.has(node)) {
         this.#damage(node, 0)
@@ -375,7 +375,7 @@ export class Injector {
         this.#wipe(node)
         this.disksReplaced++
       }
-      await sleep(this.#clock, RESTART_MS)
+      await pause(this.#clock, RESTART_MS)
     }
     this.#busy.delete(node)
   }

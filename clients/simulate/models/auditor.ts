@@ -3,7 +3,8 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Group } from './group.ts'
 import type { Load } from './load.ts'
 
@@ -37,7 +38,7 @@ export class Auditor {
     const { clock, random } = courier.room
     while (!this.#isStopping) {
       const isBusy = load.restMs(clock.monotonicMs()) === 0
-      await sleep(clock, isBusy ? 50 + random.below(900) : 3000)
+      await pause(clock, isBusy ? 50 + random.below(900) : 3000)
       await this.#ask()
     }
     courier.close()

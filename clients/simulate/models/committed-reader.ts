@@ -10,10 +10,11 @@ import { batchesOf, isControl, lastOffset, producerId } from '../../../protocol/
 import { decodeRecords, type LogRecord } from '../../../protocol/records/records.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { checkFetched } from '../checkers/answers.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Transactions } from '../checkers/transactions.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 
 const FETCH_VERSION = 12
@@ -78,7 +79,7 @@ export class CommittedReader {
     while (!this.#isStopping) {
       const from = random.below(4) === 0 ? random.below(position) : position
       position = Math.max(position, this.#deliver(from, await this.#fetch(from), []))
-      await sleep(clock, random.below(400))
+      await pause(clock, random.below(400))
     }
   }
 
@@ -139,7 +140,7 @@ export async function fetchCommitted(
       const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
       if (fetched?.errorCode === ErrorCode.NONE) return fetched
     }
-    await sleep(clock, 50 + random.below(800))
+    await pause(clock, 50 + random.below(800))
     await courier.refresh()
   }
 }

@@ -7,7 +7,8 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import type { Courier } from '../world/courier.ts'
 
 const PRODUCE_VERSION = 9
 const CREATE_VERSION = 6
@@ -28,7 +29,7 @@ export async function deliver(
     const leader = courier.leaderOf(topic, partition)
     if (leader === null) {
       await courier.refresh()
-      await sleep(clock, 50 + random.below(300))
+      await pause(clock, 50 + random.below(300))
       continue
     }
     const topicData = [{ name: topic, partitionData: [{ index: partition, records: Buffer.from(batch) }] }]
@@ -37,7 +38,7 @@ export async function deliver(
     const told = answer.kind === 'answered' ? answer.response.responses[0]?.partitionResponses[0] : undefined
     if (told?.errorCode === ErrorCode.NONE) return told.baseOffset
     courier.forgetLeader(topic, partition)
-    await sleep(clock, 50 + random.below(300))
+    await pause(clock, 50 + random.below(300))
   }
   return null
 }
@@ -76,6 +77,6 @@ export async function askUntil<A extends Api>(
   for (;;) {
     const answer = await courier.ask(courier.anyNode(), api, version, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind === 'answered' && isDone(answer.response)) return
-    await sleep(courier.room.clock, 200)
+    await pause(courier.room.clock, 200)
   }
 }

@@ -4,7 +4,8 @@
 import type { ByteStream } from '../../../broker/net/network.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
-import { type Room, sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import type { Room } from '../world/courier.ts'
 
 const REQUESTS = 3
 const METADATA_VERSION = 12
@@ -26,7 +27,7 @@ export class IdleClient {
     const { clock, random, bootstrap } = this.#room
     while (!this.#isStopping) {
       for (const nodeId of bootstrap.keys()) if (!this.#streams.has(nodeId)) this.#open(nodeId)
-      await sleep(clock, 2000 + random.below(3000))
+      await pause(clock, 2000 + random.below(3000))
     }
     for (const stream of this.#streams.values()) stream.resetAndDestroy()
   }

@@ -8,8 +8,9 @@ import { batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { History } from '../checkers/replicas/history.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 import { createOwnTopic, deliver } from './delivery.ts'
 import type { Load } from './load.ts'
@@ -61,7 +62,7 @@ export class KeyedWriter {
     const { clock, random } = this.#courier.room
     await createOwnTopic(this.#courier, KEYED_TOPIC, SETTINGS)
     while (!this.#isStopping) {
-      await sleep(clock, Math.min(this.#load.restMs(clock.monotonicMs()), 5000) + 500 + random.below(5000))
+      await pause(clock, Math.min(this.#load.restMs(clock.monotonicMs()), 5000) + 500 + random.below(5000))
       await this.#write()
     }
   }
@@ -113,7 +114,7 @@ export class KeyedWriter {
       const told = await this.#fetch(position)
       if (told === null) {
         await this.#courier.refresh()
-        await sleep(this.#courier.room.clock, 200)
+        await pause(this.#courier.room.clock, 200)
         continue
       }
       if (position >= told.highWatermark) return newest

@@ -7,7 +7,7 @@ import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Known } from './group.ts'
 import { type MemberOptions, type Membership, memberOf } from './joining.ts'
 import { fetchOnce } from './reader.ts'
@@ -37,7 +37,7 @@ export class Member {
     while (!this.#isStopping) {
       const membership = await memberOf(this.#o, memberId)
       if (membership === null) {
-        await sleep(clock, 50 + random.below(300))
+        await pause(clock, 50 + random.below(300))
         continue
       }
       memberId = membership.memberId
@@ -104,7 +104,7 @@ export class Member {
     const { courier, group } = this.#o
     const { nodeId, generationId, memberId } = membership
     while (!generation.isOver) {
-      await sleep(courier.room.clock, HEARTBEAT_MS)
+      await pause(courier.room.clock, HEARTBEAT_MS)
       if (this.#isStopping) generation.isOver = true
       if (generation.isOver) return
       const request = { groupId: group.groupId, generationId, memberId }
@@ -128,7 +128,7 @@ export class Member {
       const at = { topic, partition, from: position, maxBytes: 500 + random.below(50_000) }
       const next = await fetchOnce(courier, name, ledgers[partition]!, at)
       if (next === null) {
-        await sleep(clock, 50 + random.below(400))
+        await pause(clock, 50 + random.below(400))
         await courier.refresh()
       } else if (next > position) {
         position = next

@@ -3,7 +3,8 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import type { Courier } from '../world/courier.ts'
 import { CoordinatorLink } from './coordinator-link.ts'
 import type { Group } from './group.ts'
 
@@ -24,7 +25,7 @@ export async function moveTwice(o: MoverOptions): Promise<void> {
   await move(o, first)
   const hasCommitted = (): boolean => first.some((offset, partition) => o.group.positionOf(partition).atLeast > offset)
   const { clock } = o.courier.room
-  while (!hasCommitted()) await sleep(clock, LOOK_MS)
+  while (!hasCommitted()) await pause(clock, LOOK_MS)
   await move(o, o.choose())
   o.courier.close()
 }
@@ -49,6 +50,6 @@ export async function seek(
   for (;;) {
     const response = await new CoordinatorLink(courier, groupId).ask(offsetCommit, COMMIT_VERSION, request)
     if (response?.topics[0]?.partitions.every(({ errorCode }) => errorCode === ErrorCode.NONE)) return
-    await sleep(courier.room.clock, RETRY_MS)
+    await pause(courier.room.clock, RETRY_MS)
   }
 }

@@ -5,11 +5,12 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Protocol } from '../../raw/producer.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { fingerprintAt } from '../checkers/replicas/rows.ts'
 import type { Attempt, Transactions } from '../checkers/transactions.ts'
-import { Courier, sleep } from '../world/courier.ts'
+import { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 import { fetchOnce } from './reader.ts'
 import { coordinatorOf, TransactionalProducer } from './transactional-producer.ts'
@@ -224,7 +225,7 @@ export class Processor {
   }
 
   #pause(mostMs: number): Promise<void> {
-    return sleep(this.#o.courier.room.clock, this.#o.dice.between(1, mostMs))
+    return pause(this.#o.courier.room.clock, this.#o.dice.between(1, mostMs))
   }
 }
 

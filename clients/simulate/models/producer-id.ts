@@ -1,9 +1,10 @@
 // Asks brokers for the id of an idempotent producer, until one of them returns an id.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { checkProducerId } from '../checkers/answers.ts'
 import type { History } from '../checkers/replicas/history.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 
 export interface ProducerId {
   readonly producerId: number
@@ -27,7 +28,7 @@ export async function requestProducerId(
       checkProducerId(history, courier.clientId, answer.response)
       return answer.response
     }
-    await sleep(clock, 50 + random.below(200))
+    await pause(clock, 50 + random.below(200))
   }
   return null
 }

@@ -4,9 +4,10 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { checkFetched } from '../checkers/answers.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import { Violation } from '../world/violation.ts'
 
 const FETCH_VERSION = 12
@@ -115,7 +116,7 @@ export class Reader {
         this.#earlier = isAtEnd && random.below(FETCHES_AT_THE_END) === 0 ? random.below(next) : null
       } else {
         this.failingSinceMs ??= beganMs
-        await sleep(clock, 50 + random.below(400))
+        await pause(clock, 50 + random.below(400))
         await courier.refresh()
       }
     }

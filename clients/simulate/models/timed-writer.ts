@@ -8,7 +8,8 @@ import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { NO_TIMESTAMP } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 import { createOwnTopic, deliver } from './delivery.ts'
 import type { Load } from './load.ts'
@@ -48,7 +49,7 @@ export class TimedWriter {
     const settings = { 'retention.ms': String(RETENTION_MS), 'segment.ms': '20000' }
     await createOwnTopic(this.#courier, TIMED_TOPIC, settings)
     while (!this.#isStopping) {
-      await sleep(clock, Math.min(this.#load.restMs(clock.monotonicMs()), 5000) + 1000 + random.below(9000))
+      await pause(clock, Math.min(this.#load.restMs(clock.monotonicMs()), 5000) + 1000 + random.below(9000))
       await this.#write()
     }
   }
@@ -116,7 +117,7 @@ export class TimedWriter {
         this.#courier.forgetLeader(TIMED_TOPIC, 0)
       }
       await this.#courier.refresh()
-      await sleep(this.#courier.room.clock, 200)
+      await pause(this.#courier.room.clock, 200)
     }
   }
 }

@@ -4,8 +4,9 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import type { Api } from '../../../protocol/schema.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type Call, firstError, type Protocol, RawProducer, type Target } from '../../raw/producer.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 
 const FIND_VERSION = 3
@@ -90,7 +91,7 @@ export class TransactionalProducer extends RawProducer<boolean> {
         )
       }
       this.#nodes.delete(target.key)
-      await sleep(clock, 20 + random.below(600))
+      await pause(clock, 20 + random.below(600))
     }
     return false
   }

@@ -4,11 +4,12 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { checkAck, checkRefusal } from '../checkers/answers.ts'
 import { type History, outcomeOf, type Send } from '../checkers/replicas/history.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { fingerprintAt } from '../checkers/replicas/rows.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Load } from './load.ts'
 import { type ProducerId, requestProducerId } from './producer-id.ts'
 
@@ -78,10 +79,10 @@ export class Writer {
     while (!this.#isStopping) {
       const restMs = load.restMs(clock.monotonicMs())
       if (restMs > 0) {
-        await sleep(clock, Math.min(restMs, 5000) + random.below(100))
+        await pause(clock, Math.min(restMs, 5000) + random.below(100))
         continue
       }
-      await sleep(clock, (30 + random.below(random.below(4) === 0 ? 200 : 4000)) * load.pauseFactor())
+      await pause(clock, (30 + random.below(random.below(4) === 0 ? 200 : 4000)) * load.pauseFactor())
       if (id.producerId >= 0 && random.below(TURNS_OF_A_LIFE) === 0) {
         id = await this.#newProducerId()
         sequence = 0
@@ -194,6 +195,6 @@ export class Writer {
 
   #pause(): Promise<void> {
     const { clock, random } = this.#o.courier.room
-    return sleep(clock, 50 + random.below(200))
+    return pause(clock, 50 + random.below(200))
   }
 }

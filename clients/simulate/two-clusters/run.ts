@@ -2,12 +2,13 @@
 // promotion begins while there are still faults. With an even seed it waits for the source, and must lose nothing. With an
 // odd seed it is forced while the source's clients go on.
 
+import { pause } from '../../../storage/files/pause.ts'
 import { MirroredTopics } from '../checkers/mirrored-topics.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { chosen, EVERY_MS, type RunOptions, type RunResult } from '../run-options.ts'
 import { SKEW_MS, settingsFor } from '../workloads/run-settings.ts'
-import { type Room, sleep } from '../world/courier.ts'
+import type { Room } from '../world/courier.ts'
 import { drawFaults, type Fault, kindsWith, LEAST_FOR_LOSS, LOSES_A_COPY } from '../world/fault-kinds.ts'
 import { BROKER_PORT, layoutOf } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
@@ -150,7 +151,7 @@ export class TwoClusters {
   async #operate(untilMs: number, acceptsLosses: boolean): Promise<void> {
     const { clock, random } = this.#room
     while (this.#world.nowMs < untilMs) {
-      await sleep(clock, random.below(Math.min(15_000, untilMs - this.#world.nowMs)) + 1)
+      await pause(clock, random.below(Math.min(15_000, untilMs - this.#world.nowMs)) + 1)
       await this.#target.tryToWrite()
       await this.#target.mend(acceptsLosses)
     }

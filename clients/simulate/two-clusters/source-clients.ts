@@ -7,10 +7,11 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch, type RecordDraft } from '../../../protocol/records/builder.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type MirroredTopics, TOPICS, type Topic } from '../checkers/mirrored-topics.ts'
 import { CoordinatorLink } from '../models/coordinator-link.ts'
 import { TransactionalProducer } from '../models/transactional-producer.ts'
-import { Courier, type Room, sleep } from '../world/courier.ts'
+import { Courier, type Room } from '../world/courier.ts'
 
 export const GROUP = 'readers'
 const TIMEOUT_MS = 3000
@@ -93,7 +94,7 @@ export class SourceClients {
   }
 
   #rest(averageMs: number): Promise<void> {
-    return sleep(this.#room.clock, 1 + this.#room.random.below(2 * averageMs))
+    return pause(this.#room.clock, 1 + this.#room.random.below(2 * averageMs))
   }
 
   async #write(topic: Topic): Promise<void> {

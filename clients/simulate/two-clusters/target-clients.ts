@@ -9,13 +9,14 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { promote } from '../../admin/mirror/promotion.ts'
 import { askAny, type MirrorCluster, mirrorCluster, surveyMirrors } from '../../admin/mirror/requests.ts'
 import { type MirroredTopics, OWN_VALUE, type Topic } from '../checkers/mirrored-topics.ts'
 import { requestsOf } from '../models/admin/balancer.ts'
 import { committedBatchesOf } from '../models/committed-reader.ts'
 import { CoordinatorLink } from '../models/coordinator-link.ts'
-import { Courier, type Room, sleep } from '../world/courier.ts'
+import { Courier, type Room } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 import { GROUP, write } from './source-clients.ts'
 
@@ -83,7 +84,7 @@ export class TargetClients {
 
   async writeOwn(topic: Topic): Promise<void> {
     while ((await write(this.#courier, topic, this.#records(OWN_VALUE))) === null)
-      await sleep(this.#courier.room.clock, RETRY_MS)
+      await pause(this.#courier.room.clock, RETRY_MS)
   }
 
   /** Reads with read_committed up to the first value of `writeOwn`, which an open transaction would hold back. */
@@ -97,7 +98,7 @@ export class TargetClients {
       const answer = leader && (await courier.ask(leader.nodeId, fetch, 12, request, TIMEOUT_MS))
       const fetched = answer?.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
       if (fetched?.errorCode !== ErrorCode.NONE) {
-        await Promise.all([courier.refresh(), sleep(courier.room.clock, RETRY_MS)])
+        await Promise.all([courier.refresh(), pause(courier.room.clock, RETRY_MS)])
         continue
       }
       for (const { next, isDelivered, records } of committedBatchesOf(fetched)) {
@@ -112,7 +113,7 @@ export class TargetClients {
 
   async groupOffset(): Promise<Offset> {
     const link = new CoordinatorLink(this.#courier, GROUP)
-    for (; ; await sleep(this.#courier.room.clock, RETRY_MS)) {
+    for (; ; await pause(this.#courier.room.clock, RETRY_MS)) {
       const response = await link.ask(offsetFetch, 7, {
         groupId: GROUP,
         topics: [{ name: 'plain', partitionIndexes: [0] }],
@@ -125,7 +126,7 @@ export class TargetClients {
 
   get #cluster(): MirrorCluster {
     const { clock } = this.#courier.room
-    return mirrorCluster(requestsOf(this.#courier), { sleep: ms => sleep(clock, ms), nowMs: () => clock.monotonicMs() })
+    return mirrorCluster(requestsOf(this.#courier), { sleep: ms => pause(clock, ms), nowMs: () => clock.monotonicMs() })
   }
 
   #records(value: string) {
@@ -135,6 +136,6 @@ export class TargetClients {
   }
 
   async #persist(work: () => Promise<unknown>): Promise<void> {
-    while ((await work().catch(ignoreFailure)) === null) await sleep(this.#courier.room.clock, RETRY_MS)
+    while ((await work().catch(ignoreFailure)) === null) await pause(this.#courier.room.clock, RETRY_MS)
   }
 }

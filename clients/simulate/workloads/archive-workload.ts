@@ -1,12 +1,14 @@
 // The clients of the archives: tiered topics with a total retention, unclean elections and an administrator who deletes
 // records and topics, moves replicas, and turns tiering off and on.
+
+import { pause } from '../../../storage/files/pause.ts'
 import type { Protocol } from '../../raw/producer.ts'
 import { ARCHIVE_PREFIX, type Tiers } from '../checkers/tiers/tiers.ts'
 import type { Archive } from '../models/archives/archive.ts'
 import { ArchiveAdmin, type Settings } from '../models/archives/archive-admin.ts'
 import { writePlainly, writeTransactions } from '../models/archives/archive-writers.ts'
 import { Replayer } from '../models/archives/replayer.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 
 /** With two replicas, of which one is enough for a write, unclean elections are frequent. */
@@ -58,7 +60,7 @@ export class ArchiveWorkload {
     const lasting = [await this.#add({ isUnclean: true }), await this.#add({ isUnclean: false })]
     let changing = await this.#add({ isUnclean: dice.isOneIn(2), isChanging: true })
     while (!this.#isStopping) {
-      await sleep(this.#courier.room.clock, Math.min(dice.below(6000) * rest, 30_000))
+      await pause(this.#courier.room.clock, Math.min(dice.below(6000) * rest, 30_000))
       const [act, archive] = [dice.below(12), dice.pick([...lasting, changing])]
       if (act < 6) await this.#admin.move(archive)
       else if (act < 7) await this.#admin.deleteRecords(archive)

@@ -1,12 +1,13 @@
 // The consumer and streams groups of one run, and an administrator that changes the groups' topics and moves their
 // offsets. These clients use only the Kafka protocol, so the soak with real processes runs them too.
 
+import { pause } from '../../../storage/files/pause.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
 import type { CommitListeners } from '../faults/at-commit.ts'
 import { ChangingGroup, type GroupCounts, type GroupId } from '../models/groups/changing-group.ts'
 import { FEED_CHANGES, Feeds } from '../models/groups/feeds.ts'
 import { HEARTBEAT_MS, SESSION_MS } from '../models/groups/group-protocol.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 
 /** The broker settings on which the members rely. */
@@ -62,7 +63,7 @@ export class GroupWorkload {
     while (!this.#isStopping) {
       if (this.#feeds.version < changes && dice.isOneIn(15)) await this.#feeds.change()
       if (dice.isOneIn(20)) await dice.pick(this.#groups).seek()
-      await sleep(this.#admin.room.clock, 1000)
+      await pause(this.#admin.room.clock, 1000)
     }
   }
 

@@ -1,12 +1,12 @@
 // An application with the real kafkajs, and an administrator who makes planned changes meanwhile. At the end the
 // application's topics are read back.
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { ApplicationHistory, type Logs } from '../checkers/application.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
 import { committedBatchesOf, fetchCommitted } from '../models/committed-reader.ts'
 import { Application, GROUP, type Library } from '../models/kafkajs/application.ts'
 import { PlannedChanges, type PlannedChangesOptions } from '../models/kafkajs/planned-changes.ts'
-import { sleep } from '../world/courier.ts'
 import type { Statistics } from '../world/statistics.ts'
 
 export interface KafkajsWorkloadOptions extends Omit<PlannedChangesOptions, 'application' | 'history'> {
@@ -44,9 +44,9 @@ export class KafkajsWorkload {
     const { courier, onFailed } = this.#o
     const { clock } = courier.room
     await this.#changes.createTopics()
-    await sleep(clock, READY_MS)
+    await pause(clock, READY_MS)
     this.#application.consume()
-    while (this.#history.isLossless && !this.#application.isReading) await sleep(clock, POLL_MS)
+    while (this.#history.isLossless && !this.#application.isReading) await pause(clock, POLL_MS)
     this.#history.allowJoinsUntil(clock.monotonicMs())
     const producing = this.#application.produce().catch(onFailed)
     await this.#changes.run()

@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { Deliveries, type QueueClocks, type QueueRules } from '../checkers/groups/deliveries.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
 import type { CommitListeners } from '../faults/at-commit.ts'
@@ -22,7 +23,7 @@ import {
 } from '../models/queue/jobs.ts'
 import type { WorkerParts } from '../models/queue/share-session.ts'
 import { Worker } from '../models/queue/worker.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 
 const WORKERS = 4
@@ -87,7 +88,7 @@ export class QueueWorkload {
       if (batch === lettersFrom) await createDeadLetterTopic(admin)
       if (batch === growthAt) await addPartitions(admin, JOBS_TOPIC, ++this.#partitionCount)
       await this.#produce(dice.below(this.#partitionCount), hasDelays)
-      await sleep(admin.room.clock, dice.below(500 * rest))
+      await pause(admin.room.clock, dice.below(500 * rest))
     }
     await createDeadLetterTopic(admin)
     // Writes a last record to each partition, because the coordinator reports no lag for a partition until the

@@ -5,9 +5,10 @@ import type { RegistryResponse } from '../../../broker/schemas/registry/calls.ts
 import { Rights } from '../../../broker/schemas/registry/rights.ts'
 import { Registry } from '../../../broker/schemas/topic/registry.ts'
 import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type Registered, SchemaLedger } from '../checkers/schemas.ts'
 import { createOwnTopic } from '../models/delivery.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import { BROKER_PORT } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { SimProcess } from '../world/process.ts'
@@ -73,7 +74,7 @@ export class SchemaWorkload {
           acting.finally(() => busy.delete(client))
         )
       }
-      await sleep(courier.room.clock, dice.below(2 * ROUND_MS * rest))
+      await pause(courier.room.clock, dice.below(2 * ROUND_MS * rest))
     }
     await Promise.all(busy.values())
   }
@@ -84,7 +85,7 @@ export class SchemaWorkload {
     for (const node of world.brokers) {
       let response: RegistryResponse | null = null
       for (let attempt = 0; attempt < LAST_ATTEMPTS && response?.status !== 200; attempt++) {
-        await sleep(courier.room.clock, attempt * 1000)
+        await pause(courier.room.clock, attempt * 1000)
         const body = { schema: schemaOf(`last${node.id}`) }
         response = await this.#ask(node, 'POST', `/subjects/last${node.id}/versions`, body)
       }
@@ -152,7 +153,7 @@ export class SchemaWorkload {
     const found = Promise.all(this.#o.world.brokers.slice(0, 5).map(find))
     found.catch(this.#o.onFailed)
     // A broker that is cut off answers late, and the client goes on meanwhile.
-    await Promise.race([found, sleep(this.#o.courier.room.clock, ROUND_MS)])
+    await Promise.race([found, pause(this.#o.courier.room.clock, ROUND_MS)])
   }
 
   async #findById(node: SimNode, { id }: Registered): Promise<void> {

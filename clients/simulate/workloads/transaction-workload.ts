@@ -2,6 +2,7 @@
 // for each output. At the end all outputs are read from the beginning and compared with the input.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Protocol } from '../../raw/producer.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { shown } from '../checkers/replicas/rows.ts'
@@ -10,7 +11,7 @@ import type { Watch } from '../checkers/watch.ts'
 import { CommittedReader, type Delivered } from '../models/committed-reader.ts'
 import { askUntil, createOwnTopic } from '../models/delivery.ts'
 import { OUTPUTS, Processor, STATE_TOPIC, stateKeyOf } from '../models/processor.ts'
-import { type Courier, sleep } from '../world/courier.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 import { demand } from '../world/violation.ts'
 
@@ -98,7 +99,7 @@ export class TransactionWorkload {
       while (stable.open.size > 0) {
         const open = (): string => Array.from(stable.open.values(), shown).join(' and ')
         demand(clock.monotonicMs() < untilMs, 'transactions-end', () => `${name}: no marker follows ${open()}`)
-        await sleep(clock, 200)
+        await pause(clock, 200)
       }
     }
   }

@@ -6,6 +6,7 @@ import { SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import type { LeaderEpoch } from '../../../protocol/types.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Protocol } from '../../raw/producer.ts'
 import { Operations } from '../checkers/operations.ts'
 import type { History } from '../checkers/replicas/history.ts'
@@ -35,7 +36,7 @@ import { JOBS_TOPIC } from '../models/queue/jobs.ts'
 import { type Nearest, Reader } from '../models/reader.ts'
 import { TIMED_TOPIC, TimedWriter } from '../models/timed-writer.ts'
 import { Writer } from '../models/writer.ts'
-import { Courier, type Room, sleep } from '../world/courier.ts'
+import { Courier, type Room } from '../world/courier.ts'
 import { BROKER_PORT, RACKS } from '../world/layout.ts'
 import { EPOCH_MS } from '../world/process.ts'
 import type { Dice } from '../world/random.ts'
@@ -166,7 +167,7 @@ export class Workload {
       const answer = await courier.ask(courier.anyNode(), createTopics, CREATE_VERSION, request, 12_000)
       const errorCode = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : -1
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return
-      await sleep(courier.room.clock, 200)
+      await pause(courier.room.clock, 200)
     }
   }
 

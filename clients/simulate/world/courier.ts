@@ -6,6 +6,7 @@ import type { Address, Network } from '../../../broker/net/network.ts'
 import type { Clock, Random } from '../../../broker/runtime/clock.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { type Connection, connect } from '../../connection.ts'
 
 /** The environment that a model client gets from its simulated machine. */
@@ -29,10 +30,6 @@ export type Answer<A extends Api> =
 export interface Leader {
   readonly nodeId: number
   readonly leaderEpoch: number
-}
-
-export function sleep(clock: Clock, ms: number): Promise<void> {
-  return new Promise(resolve => clock.after(ms, resolve))
 }
 
 const TOO_LATE = Symbol('too late')
@@ -92,7 +89,7 @@ export class Courier {
   async topicNameOf(topicId: string): Promise<string> {
     for (let pauseMs = 0; ; pauseMs = 200) {
       for (const [name, id] of this.#topicIds) if (id === topicId) return name
-      await sleep(this.room.clock, pauseMs)
+      await pause(this.room.clock, pauseMs)
       await this.refresh()
     }
   }

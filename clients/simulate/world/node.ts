@@ -8,6 +8,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import type { MemoryFacts } from '../../../broker/config/process-memory.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Agenda } from './agenda.ts'
 import { SimDisk } from './disk.ts'
 import { DATA_DIRECTORY, hostOf, type Layout, type NodePlan, placeOf } from './layout.ts'
@@ -172,7 +173,7 @@ export class SimNode {
   /** Stops a failing broker in the same way as `moldau start` does. */
   async #giveUp(process: SimProcess, reason: Error): Promise<void> {
     this.#failure ??= reason
-    const limit = new Promise<void>(resolve => void process.clock.after(GIVE_UP_MS, resolve))
+    const limit = pause(process.clock, GIVE_UP_MS)
     await Promise.race([this.#broker?.stop().catch(() => {}), limit])
     this.#failed(reason)
   }

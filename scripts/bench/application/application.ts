@@ -5,12 +5,13 @@
 //   quiet PARTITION    one record goes to this partition of the quiet topic
 //   new PARTITION      a service starts, sends to this partition of the quiet topic, and ends
 import { type ChildProcess, spawn } from 'node:child_process'
+import { pause } from '../../../clients/pause.ts'
 import { readSpans } from '../../../clients/remote/reader.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { END, keyOf, offsetsAt, topicsOf } from '../../../clients/remote/topics.ts'
 import { onLines } from '../../kafka/process.ts'
 import { dropTopic, makeTopic } from '../client/gap.ts'
-import { pause, untilDone } from '../client/preparation.ts'
+import { untilDone } from '../client/preparation.ts'
 import { atWorst, ended } from '../subjects/launch.ts'
 import type { Nodes } from '../workload.ts'
 import type { Client } from './clients.ts'

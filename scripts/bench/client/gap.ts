@@ -5,6 +5,7 @@
 import type { Connection } from '../../../clients/connection.ts'
 import { connect } from '../../../clients/connection.ts'
 import type { Place } from '../../../clients/launch/processes/watch.ts'
+import { pause } from '../../../clients/pause.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
@@ -13,7 +14,7 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Nodes } from '../workload.ts'
-import { pause, untilDone } from './preparation.ts'
+import { untilDone } from './preparation.ts'
 
 const ASK_EVERY_MS = 10
 const PACE_MS = 5

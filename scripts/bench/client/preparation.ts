@@ -1,5 +1,7 @@
 // The requests that prepare a benchmark row: they find leaders and coordinators, and create and delete topics. They
 // work with any cluster, because each request goes to the broker that Metadata names.
+
+import { pause } from '../../../clients/pause.ts'
 import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
@@ -12,8 +14,6 @@ import { Pipe } from './pipe.ts'
 const TIMEOUT_MS = 60_000
 const IN_SYNC_MS = 180_000
 export const COORDINATOR_ERRORS = new Set([14, 15, 16])
-
-export const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 
 /** Sends one request and decodes its response. */
 export function ask<A extends Api>(pipe: Pipe, api: A, version: number, body: RequestDraft<A>): Promise<ResponseOf<A>> {

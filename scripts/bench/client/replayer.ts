@@ -1,6 +1,7 @@
 // A consumer that reads a partition from its beginning, 1 MiB at a time as Kafka's clients do. As a program, it replays
 // again and again for each order of its parent, so that it does not delay the parent's measurements.
-import { setTimeout } from 'node:timers/promises'
+
+import { pause } from '../../../clients/pause.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { Pipe } from './pipe.ts'
@@ -45,7 +46,7 @@ export async function replay(order: Replay): Promise<Replayed> {
     bytes += batches * batch.bytes
     fetchOffset += batches * batch.records
     const aheadMs = (bytes / bytesPerSecond) * 1000 - elapsedMs()
-    if (aheadMs > 0) await setTimeout(aheadMs)
+    if (aheadMs > 0) await pause(aheadMs)
   }
   pipe.close()
   return { bytes, seconds: elapsedMs() / 1000, firstRecordMs, nextOffset: fetchOffset }

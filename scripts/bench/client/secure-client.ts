@@ -2,6 +2,7 @@
 // it for each login would cost the load process more than the whole login costs the broker.
 import { randomUUID } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import { pause } from '../../../clients/pause.ts'
 import { alterUserScramCredentials } from '../../../protocol/messages/alter-user-scram-credentials.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { describeUserScramCredentials } from '../../../protocol/messages/describe-user-scram-credentials.ts'
@@ -10,7 +11,7 @@ import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { clientKeyOf, MIN_ITERATIONS, SCRAM, saltPassword, scramHmac, storedKeyOf } from '../../../protocol/scram.ts'
 import type { SecuredBroker } from '../workload.ts'
 import { Pipe } from './pipe.ts'
-import { ask, pause, untilDone } from './preparation.ts'
+import { ask, untilDone } from './preparation.ts'
 
 export const CIPHER = 'TLS_AES_256_GCM_SHA384'
 export const MECHANISM = 'SCRAM-SHA-512'

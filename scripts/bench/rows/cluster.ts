@@ -1,10 +1,12 @@
 // Benchmark rows with three brokers, three replicas and acks=all: throughput, latency, and how long partitions accept no
 // records or a group accepts no commits after a fault.
+
+import { pause } from '../../../clients/pause.ts'
 import { accountsOf } from '../accounts.ts'
 import { coordinatorOf, dropTopic, gapsOf, makeTopic } from '../client/gap.ts'
 import { LanePool, paced, saturate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
-import { pause, untilDone, untilInSync } from '../client/preparation.ts'
+import { untilDone, untilInSync } from '../client/preparation.ts'
 import { batchOf, produceFrame } from '../client/request.ts'
 import { NO_WORK, type Nodes, type Row, type Stage } from '../workload.ts'
 import { APPLICATION } from './application.ts'

@@ -1,9 +1,10 @@
 // Measures how long 100 consumers take to form one group. The time begins with the first JoinGroup request. It ends
 // when all consumers are members of the same generation.
 
+import { pause } from '../../../clients/pause.ts'
 import { isStable, type Joined, join } from '../client/member.ts'
 import { Pipe } from '../client/pipe.ts'
-import { ClusterAdmin, pause } from '../client/preparation.ts'
+import { ClusterAdmin } from '../client/preparation.ts'
 import type { Outcome, Scene, Stage } from '../workload.ts'
 
 /** The interval between two heartbeats. A heartbeat tells a member that it has to join again. */

@@ -2,12 +2,13 @@
 // crash with a large log. The measured time begins when the process is started, and ends when the broker has accepted
 // the first record. Each measurement uses a new directory.
 import { rmSync, statfsSync } from 'node:fs'
+import { pause } from '../../../clients/pause.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { accountsOf } from '../accounts.ts'
 import { saturate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
-import { ClusterAdmin, pause, untilDone } from '../client/preparation.ts'
+import { ClusterAdmin, untilDone } from '../client/preparation.ts'
 import { batchOf, PRODUCE_VERSION, produceFrame } from '../client/request.ts'
 import { CannotRun, type Life, type LifeScene, type Outcome } from '../workload.ts'
 import { setUpKafkajs } from './kafkajs.ts'

@@ -1,6 +1,8 @@
 // Benchmark rows with consumers at the end of a log. They measure the time from a record's scheduled send time until
 // every consumer has received it. The rows differ in who reads: many consumers, one for each partition, or one
 // that also waits for many idle partitions.
+
+import { pause } from '../../../clients/pause.ts'
 import { decodeResponse } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { baseOffset, lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
@@ -192,7 +194,7 @@ async function flow(lines: readonly Line[], perSecond: number, seconds: number):
   const endMs = performance.now() + LATE_MS
   while (readers.some(each => each.nextOffset < each.due!.nextOffset)) {
     if (performance.now() > endMs) throw new Error('a reader did not get all records')
-    await new Promise(resolve => setTimeout(resolve, 1))
+    await pause(1)
   }
   const took = (performance.now() - startedMs) / 1000
   const latency = new Histogram()

@@ -1,12 +1,13 @@
 // Benchmark rows with transactions. One transaction counts as one request.
 
+import { pause } from '../../../clients/pause.ts'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { batchesOf, isControl, lastOffset } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { Pipe } from '../client/pipe.ts'
-import { ask, ClusterAdmin, pause, tearDown, untilDone } from '../client/preparation.ts'
+import { ask, ClusterAdmin, tearDown, untilDone } from '../client/preparation.ts'
 import { batchOf } from '../client/request.ts'
 import { RECORD_BYTES, succeeded, TransactionalProducer } from '../client/transactional-producer.ts'
 import { Histogram } from '../histogram.ts'

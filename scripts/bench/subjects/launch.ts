@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { pause } from '../../../clients/pause.ts'
 import { CannotRun, type Lives } from '../workload.ts'
 
 /** How to start brokers of one kind. */
@@ -142,7 +143,7 @@ export class KafkaHome {
   /** Ends the first node. It is not a child of this process, so there is no exit event. Poll until it has exited. */
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (this.isRunning) process.kill(this.pid, signal)
-    while (this.isRunning) await new Promise(done => setTimeout(done, 5))
+    while (this.isRunning) await pause(5)
     this.#pids.delete(1)
   }
 

@@ -2,11 +2,12 @@
 // disk-stories.test.ts plays them with the program as it is, and with the bug that each is meant to find.
 import assert from 'node:assert/strict'
 import { createOwnTopic, deliver } from '../../../clients/simulate/models/delivery.ts'
-import { type Courier, sleep } from '../../../clients/simulate/world/courier.ts'
+import type { Courier } from '../../../clients/simulate/world/courier.ts'
 import { DATA_DIRECTORY, layoutOf } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { RESERVE_FILE } from '../../../storage/files/reserve-file.ts'
 import { create, LIMIT_MS, partitionOf, play, write } from './stories.ts'
 
@@ -41,7 +42,7 @@ export function fullDiskAtStop(how: 'stop' | 'kill'): Promise<string[]> {
     for (let count = 0; count < 4; count++) await writeTo(courier, 'bulk', 0, 900_000)
     await Promise.all(Array.from({ length: 60 }, (_, index) => writeTo(courier, 'orders', index, 10)))
     node.disk.fill(0)
-    await sleep(courier.room.clock, 1100)
+    await pause(courier.room.clock, 1100)
     if (how === 'kill') node.kill()
     const seen = [`${how}: ${await node.stop()}`]
     node.disk.fill(0)
@@ -84,10 +85,10 @@ export function fullDiskInCluster(): Promise<string[]> {
     node.kill()
     node.disk.fill(0)
     const seen = [`start: ${await node.start()}`, `write: ${await write(courier, 'orders')}`]
-    await sleep(courier.room.clock, 5000)
+    await pause(courier.room.clock, 5000)
     seen.push(isr())
     node.disk.makeRoom()
-    await sleep(courier.room.clock, 5000)
+    await pause(courier.room.clock, 5000)
     return [...seen, isr()]
   })
 }
@@ -103,7 +104,7 @@ export function journalLostInCluster(): Promise<{ alone: string; copied: number;
     node.crash('drop')
     node.disk.replaceAtStart(`${DATA_DIRECTORY}/unreplayed-journal`)
     assert.equal(await node.start(), 'up')
-    await sleep(courier.room.clock, 5000)
+    await pause(courier.room.clock, 5000)
     const alone = partitionOf(node, 'alone')
     return {
       alone: alone ? `${alone.logEndOffset} records` : 'offline',
@@ -148,11 +149,11 @@ export function pairMeetsFoldedCase(): Promise<{ before: number[]; taken: number
     node.kill()
     node.disk.wipe('macos')
     assert.equal(await node.start(), 'up')
-    await sleep(courier.room.clock, 5000)
+    await pause(courier.room.clock, 5000)
     const before = topics.map(topic => recordsOf(node, topic))
     const taken = world.heard.get('log-name-taken') ?? 0
     await remove(courier, 'orders')
-    await sleep(courier.room.clock, 5000)
+    await pause(courier.room.clock, 5000)
     return { before, taken, after: recordsOf(node, 'Orders') }
   })
 }

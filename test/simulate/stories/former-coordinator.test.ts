@@ -5,10 +5,10 @@ import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
 import { coordinatorOf, TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
-import { sleep } from '../../../clients/simulate/world/courier.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { LIMIT_MS, play } from './stories.ts'
 
 const TOPIC = 'orders'
@@ -27,14 +27,14 @@ function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void> {
     const offset = { partitionIndex: 0, committedOffset: 1, committedMetadata: null }
     assert((await producer.init(LIMIT_MS)) && (await producer.addOffsets(KEYS.group)))
     assert((await producer.txnOffsetCommit(KEYS.group, TOPIC, offset)) && (await producer.endTxn(true)))
-    await sleep(clock, 1000)
+    await pause(clock, 1000)
     const former = world.node((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? -1)
     for (const { host } of world.nodes.filter(each => each !== former)) {
       world.network.cut(former.host, host)
       world.network.cut(host, former.host)
     }
     while (((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? former.id) === former.id)
-      await sleep(clock, 500)
+      await pause(clock, 500)
     await ask(producer, former.id)
   })
 }

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { askUntil, deliver } from '../../../clients/simulate/models/delivery.ts'
 import { TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
-import { Courier, sleep } from '../../../clients/simulate/world/courier.ts'
+import { Courier } from '../../../clients/simulate/world/courier.ts'
 import { BROKER_PORT, layoutOf } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../../clients/simulate/world/world.ts'
@@ -18,6 +18,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { System } from '../../../storage/files/files-memory.ts'
+import { pause } from '../../../storage/files/pause.ts'
 
 export const LIMIT_MS = 120_000
 const REJECT = 3
@@ -105,7 +106,7 @@ export function deletionUnderLoad(system: System): Promise<number | null | strin
     await courier.ask(1, deleteTopics, 5, { topicNames: ['orders'], timeoutMs: 9000 }, LIMIT_MS)
     isDeleted = true
     await writing
-    await sleep(courier.room.clock, 1000)
+    await pause(courier.room.clock, 1000)
     if (hasFailed()) return 'the broker has failed'
     await create(courier, 'Orders')
     return await write(courier, 'Orders')
@@ -136,13 +137,13 @@ export function lateWrite(): Promise<{ error: string; isStable: boolean }> {
     ] as const) {
       world.network.cut(node.host, world.node(5).host)
       world.network.cut(world.node(5).host, node.host)
-      await sleep(clock, pauseMs)
+      await pause(clock, pauseMs)
     }
-    for (let isAborted = false; !isAborted; await sleep(clock, 20)) {
+    for (let isAborted = false; !isAborted; await pause(clock, 20)) {
       const ended = await courier.ask(next.id, endTxn, 3, { ...producer.identity, committed: false }, LIMIT_MS)
       isAborted = ended.kind === 'answered' && ended.response.errorCode === ErrorCode.NONE
     }
-    while (partitionOf(leader, 'invoices')?.highWatermark !== 1) await sleep(clock, 20)
+    while (partitionOf(leader, 'invoices')?.highWatermark !== 1) await pause(clock, 20)
     const topicData = [{ name: 'invoices', partitionData: [{ index: 0, records }] }]
     const answer = await courier.ask(
       leader.id,
@@ -183,12 +184,12 @@ export function deadLetterWithoutWorkers(brokers: number): Promise<number | unde
     }
     first.kill()
     if (brokers === 1) await first.start()
-    await sleep(clock, 3000)
+    await pause(clock, 3000)
     await create(courier, 'dlq.jobs', [last.id], {
       'errors.deadletterqueue.group.enable': 'true',
       'min.insync.replicas': '1'
     })
-    await sleep(clock, 10_000)
+    await pause(clock, 10_000)
     return partitionOf(last, 'dlq.jobs')?.highWatermark
   })
 }
@@ -207,12 +208,12 @@ export function logWithoutMajority(): Promise<string[]> {
             [host, alone.host]
           ] as const
       )
-    await sleep(clock, 1000)
+    await pause(clock, 1000)
     world.lines.length = 0
     for (const [from, to] of links) world.network.cut(from, to)
-    await sleep(clock, 60_000)
+    await pause(clock, 60_000)
     for (const [from, to] of links) world.network.heal(from, to)
-    await sleep(clock, 20_000)
+    await pause(clock, 20_000)
     return world.lines
       .filter(each => each.nodeId === alone.id && each.msg.startsWith('metadata-quorum'))
       .map(each => each.msg)

@@ -2,6 +2,7 @@
 // opening more pages adds no load on the broker. A feed reads the newest records at most once a second. If a topic
 // grows faster than a page can show, the feed skips records and reports how many it has skipped.
 import type { Offset } from '../../../../protocol/types.ts'
+import { pause } from '../../../pause.ts'
 import type { Filter } from '../../../records/filter/filter.ts'
 import type { Forms } from '../../../records/forms.ts'
 import type { Remote } from '../../../remote/remote.ts'
@@ -98,7 +99,7 @@ class Feed {
 
   async #read(remote: Remote): Promise<Tick> {
     const restMs = this.#readMs + INTERVAL_MS - performance.now()
-    if (restMs > 0) await new Promise(resolve => setTimeout(resolve, restMs))
+    if (restMs > 0) await pause(restMs)
     this.#readMs = performance.now()
     const { topic, partitions, filters = [] } = this.#question
     const bounds = await boundsFor(remote, topic, partitions)

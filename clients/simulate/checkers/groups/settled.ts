@@ -2,7 +2,7 @@
 // when the faults have ended and its members no longer change.
 
 import type { Clock } from '../../../../broker/runtime/clock.ts'
-import { sleep } from '../../world/courier.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { demand, type Invariant } from '../../world/violation.ts'
 import { byTopic } from './partition-keys.ts'
 
@@ -49,6 +49,6 @@ export async function demandSoon(
   const untilMs = clock.monotonicMs() + LIMIT_MS
   for (let lack = await lackOf(); lack !== null; lack = await lackOf()) {
     demand(clock.monotonicMs() < untilMs, invariant, () => `after ${LIMIT_MS / 1000} s without faults, ${lack}`)
-    await sleep(clock, 500)
+    await pause(clock, 500)
   }
 }

@@ -1,9 +1,10 @@
 // Runs the code of `moldau cluster balance` against a simulated cluster without faults.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { rebalance } from '../../../admin/balance/run.ts'
 import type { Requests } from '../../../remote/remote.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 
 const RESPONSE_TIMEOUT_MS = 10_000
 const ATTEMPTS = 20
@@ -30,7 +31,7 @@ export function requestsOf(courier: Courier): Requests {
           return await operation()
         } catch (error) {
           if (attempt === ATTEMPTS) throw error
-          await sleep(courier.room.clock, 200)
+          await pause(courier.room.clock, 200)
         }
       }
     }

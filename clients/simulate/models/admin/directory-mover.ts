@@ -4,9 +4,10 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../../protocol/messages/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import { unixPath } from '../../../../storage/files/files-memory.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { demandSoon } from '../../checkers/groups/settled.ts'
 import { checkOperation } from '../../checkers/operations.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 
 const VERSIONS = { alter: 2, describe: 4 }
 const RESPONSE_TIMEOUT_MS = 3000
@@ -38,7 +39,7 @@ export class DirectoryMover {
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
     while (!this.#isStopping) {
-      await sleep(clock, Math.min(random.below(2000) * this.#rest, 30_000))
+      await pause(clock, Math.min(random.below(2000) * this.#rest, 30_000))
       const nodeId = this.#courier.anyNode()
       const chosen = (await this.#replicasOn(nodeId))?.filter(() => random.below(3) === 0) ?? []
       await this.#move(nodeId, chosen, this.#anyDirectory())

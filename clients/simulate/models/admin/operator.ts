@@ -10,8 +10,9 @@ import { electLeaders } from '../../../../protocol/messages/elect-leaders.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import { listPartitionReassignments } from '../../../../protocol/messages/list-partition-reassignments.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { checkOperation, type Operations } from '../../checkers/operations.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 
 const VERSIONS = { alter: 1, create: 6, delete: 5, elect: 2, configs: 1, list: 0, metadata: 12 }
 const TIMEOUT_MS = 4000
@@ -56,10 +57,10 @@ export class Operator {
     const { courier, rest } = this.#o
     const { clock, random } = courier.room
     while (!this.#isStopping) {
-      await sleep(clock, Math.min(2000 + random.below(10_000) * rest, 60_000))
+      await pause(clock, Math.min(2000 + random.below(10_000) * rest, 60_000))
       if (!this.#isStopping) await this.#act()
     }
-    while (!(await this.#isSettled())) await sleep(clock, 500)
+    while (!(await this.#isSettled())) await pause(clock, 500)
     courier.close()
   }
 

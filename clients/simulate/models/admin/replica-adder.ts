@@ -6,8 +6,9 @@ import { alterPartitionReassignments } from '../../../../protocol/messages/alter
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { checkOperation } from '../../checkers/operations.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 
 export const PAIRS_TOPIC = 'pairs'
 /** The minimum number of brokers. With fewer, no broker would be left for a third replica. */
@@ -37,9 +38,9 @@ export class ReplicaAdder {
 
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
-    while (!this.#isStopping && !(await this.#create())) await sleep(clock, 200)
+    while (!this.#isStopping && !(await this.#create())) await pause(clock, 200)
     while (!this.#isStopping) {
-      await sleep(clock, Math.min((1000 + random.below(1000)) * this.#rest, 5000))
+      await pause(clock, Math.min((1000 + random.below(1000)) * this.#rest, 5000))
       await this.#look()
     }
     this.#courier.close()

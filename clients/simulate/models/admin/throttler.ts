@@ -2,8 +2,9 @@
 // between a value below the produce rate, at which moves cannot catch up, and a value at which they can finish.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { checkOperation } from '../../checkers/operations.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 import { askUntil } from '../delivery.ts'
 
 const RESOURCE = { topic: 2, broker: 4 }
@@ -38,7 +39,7 @@ export class Throttler {
     while (!this.#isStopping) {
       for (const rate of Object.values(BYTES_PER_SECOND)) {
         await this.#set(RESOURCE.broker, '', RATES, String(rate))
-        await sleep(clock, 2000 + random.below(5000))
+        await pause(clock, 2000 + random.below(5000))
       }
     }
   }

@@ -4,11 +4,12 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { addRaftVoter } from '../../../../protocol/messages/add-raft-voter.ts'
 import { removeRaftVoter } from '../../../../protocol/messages/remove-raft-voter.ts'
 import { updateFeatures } from '../../../../protocol/messages/update-features.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { demandSoon } from '../../checkers/groups/settled.ts'
 import { checkOperation } from '../../checkers/operations.ts'
 import { directoryOfVoter, idOfVoter, type VoterKey } from '../../checkers/replicas/voter-keys.ts'
 import type { Voters } from '../../checkers/voters.ts'
-import { type Answer, type Courier, sleep } from '../../world/courier.ts'
+import type { Answer, Courier } from '../../world/courier.ts'
 import { LEAST_FOR_LOSS } from '../../world/fault-kinds.ts'
 import { CONTROLLER_PORT, hostOf } from '../../world/layout.ts'
 import type { SimNode } from '../../world/node.ts'
@@ -68,7 +69,7 @@ export class VoterChanger {
     while (!this.#isStopping) {
       if (random.below(6) === 0) this.#changeRole()
       await Promise.all(couriers.slice(random.below(2)).map(courier => this.#change(courier)))
-      await sleep(clock, Math.min(200 + random.below(3000) * rest, 30_000))
+      await pause(clock, Math.min(200 + random.below(3000) * rest, 30_000))
     }
   }
 

@@ -9,7 +9,8 @@ import { electLeaders } from '../../../../protocol/messages/elect-leaders.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import type { Api, RequestDraft } from '../../../../protocol/schema.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import { pause } from '../../../../storage/files/pause.ts'
+import type { Courier } from '../../world/courier.ts'
 import { askUntil } from '../delivery.ts'
 import type { Archive } from './archive.ts'
 
@@ -32,7 +33,7 @@ export class ArchiveAdmin {
     const request = { topics: [{ name, numPartitions: 1, replicationFactor, configs }], timeoutMs: TIMEOUT_MS }
     await askUntil(courier, createTopics, 6, request, ({ topics }) => isDone(topics, ErrorCode.TOPIC_ALREADY_EXISTS))
     for (await courier.refresh(); courier.leaderOf(name, 0) === null; await courier.refresh()) {
-      await sleep(courier.room.clock, 200)
+      await pause(courier.room.clock, 200)
     }
     return courier.topicIdOf(name)
   }

@@ -6,9 +6,10 @@ import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { batchesOf, checkBatch } from '../../../../protocol/records/batch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { Offset } from '../../../../protocol/types.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { type Row, rowAt, shown } from '../../checkers/replicas/rows.ts'
 import type { LeaderLog } from '../../checkers/tiers/leader-log.ts'
-import { type Courier, type Leader, sleep } from '../../world/courier.ts'
+import type { Courier, Leader } from '../../world/courier.ts'
 import { demand } from '../../world/violation.ts'
 import { committedBatchesOf } from '../committed-reader.ts'
 import type { Archive } from './archive.ts'
@@ -32,7 +33,7 @@ export class Replayer {
     for (let position = 0; !isStopping() && !this.#archive.watched.isDeleted; ) {
       const { next, isAtEnd } = await this.#read(position, random.below(2))
       position = !isAtEnd ? next : random.below(2) * random.below(next + 1)
-      await sleep(clock, Math.min(random.below(isAtEnd ? 3000 : 600) * rest, 20_000))
+      await pause(clock, Math.min(random.below(isAtEnd ? 3000 : 600) * rest, 20_000))
     }
     if (this.#archive.watched.isDeleted) this.#courier.close()
   }
@@ -70,7 +71,7 @@ export class Replayer {
         () => `${log.name} begins at ${log.startOffset}, and answers ${fetchOffset} with error ${fetched?.errorCode}`
       )
     }
-    await sleep(clock, 50 + random.below(400))
+    await pause(clock, 50 + random.below(400))
     await courier.refresh()
     return { next: position, isAtEnd: false }
   }

@@ -1,10 +1,11 @@
 // A group whose members start, leave and crash all the time. Two of its four members are static. In the migrating group,
 // the members change between the classic and the consumer protocol, so that the group is converted in both directions.
 
+import { pause } from '../../../../storage/files/pause.ts'
 import { Ownership } from '../../checkers/groups/ownership.ts'
 import { unsettledIn } from '../../checkers/groups/settled.ts'
 import type { CommitListeners } from '../../faults/at-commit.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { seek } from '../mover.ts'
@@ -132,7 +133,7 @@ export class ChangingGroup {
       while (isCalm() ? !this.#isStopping && !mustRestart() : this.#nowMs() < endMs) await member.step()
       await member.end(isCalm() || !dice.isOneIn(6))
       this.#members.delete(member)
-      if (!isCalm()) await sleep(courier.room.clock, dice.below(dice.isOneIn(5) ? 2 * SESSION_MS : 1000))
+      if (!isCalm()) await pause(courier.room.clock, dice.below(dice.isOneIn(5) ? 2 * SESSION_MS : 1000))
     }
   }
 

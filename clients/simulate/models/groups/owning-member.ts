@@ -4,9 +4,9 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { Owner, type Ownership } from '../../checkers/groups/ownership.ts'
 import { byTopic } from '../../checkers/groups/partition-keys.ts'
-import { sleep } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { demand } from '../../world/violation.ts'
 import type { CoordinatorLink } from '../coordinator-link.ts'
@@ -73,10 +73,10 @@ export class OwningMember {
     this.settledAtMs = Number.NEGATIVE_INFINITY
     if (beat === 'lost') this.#lose()
     this.#unanswered = beat === 'retry' ? this.#unanswered + 1 : 0
-    if (typeof beat === 'string') return await sleep(clock, dice.below(link.nodeId < 0 ? 800 : 200))
+    if (typeof beat === 'string') return await pause(clock, dice.below(link.nodeId < 0 ? 800 : 200))
     await this.#follow(beat, sentMs)
     const isStalled = !isCalm() && dice.isOneIn(120)
-    await sleep(clock, isStalled ? dice.below(2 * SESSION_MS) : dice.between(HEARTBEAT_MS / 2, HEARTBEAT_MS))
+    await pause(clock, isStalled ? dice.below(2 * SESSION_MS) : dice.between(HEARTBEAT_MS / 2, HEARTBEAT_MS))
     if (isStalled || dice.isOneIn(3)) await this.#commit()
     if (protocol instanceof ConsumerProtocol && !isCalm() && dice.isOneIn(40)) {
       protocol.resubscribe()

@@ -2,8 +2,9 @@
 // with many records in a send, and a group of two that begins at the ends of the logs.
 import type { Socket } from 'node:net'
 import type * as KafkaJs from 'kafkajs'
+import { pause } from '../../../../storage/files/pause.ts'
 import type { ApplicationHistory } from '../../checkers/application.ts'
-import { type Room, sleep } from '../../world/courier.ts'
+import type { Room } from '../../world/courier.ts'
 import { simulatedRequire } from '../../world/simulated-require.ts'
 
 export const LIBRARIES = ['kafkajs', 'moldau/kafkajs'] as const
@@ -90,7 +91,7 @@ export class Application {
   hurry({ ms, speed }: { ms: number; speed: number }): Promise<void> {
     const { clock } = this.#o.room
     this.#hurry = { untilMs: clock.monotonicMs() + NAP_MS + ms, speed }
-    return sleep(clock, NAP_MS)
+    return pause(clock, NAP_MS)
   }
 
   /** A service starts, and so knows of added partitions, sends one record and ends. */
@@ -159,7 +160,7 @@ export class Application {
     for (let leftMs = ms; leftMs > 0 && !this.#isStopping; ) {
       const speed = clock.monotonicMs() < this.#hurry.untilMs ? this.#hurry.speed : 1
       const napMs = Math.min(NAP_MS, Math.ceil(leftMs / speed))
-      await sleep(clock, napMs)
+      await pause(clock, napMs)
       leftMs -= napMs * speed
     }
   }
@@ -198,7 +199,7 @@ export class Application {
       })
       if (await succeeds(this.#run(consumer, member))) await gaveUp
       else void consumer.disconnect()
-      await sleep(this.#o.room.clock, 1000)
+      await pause(this.#o.room.clock, 1000)
     }
   }
 

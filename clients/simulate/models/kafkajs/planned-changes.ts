@@ -2,9 +2,10 @@
 // reassignments and added partitions.
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { reassign, requestElections } from '../../../remote/reassignments.ts'
 import { type ApplicationHistory, REBALANCE_MS } from '../../checkers/application.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 import { EPOCH_MS } from '../../world/process.ts'
 import type { Dice } from '../../world/random.ts'
 import { requestsOf } from '../admin/balancer.ts'
@@ -65,14 +66,14 @@ export class PlannedChanges {
     const { courier, dice, cluster, application } = this.#o
     const { clock } = courier.room
     for (;;) {
-      await sleep(clock, dice.between(POLL_MS, 5000))
-      while (cluster.isPlanned && !cluster.isWhole()) await sleep(clock, POLL_MS)
+      await pause(clock, dice.between(POLL_MS, 5000))
+      while (cluster.isPlanned && !cluster.isWhole()) await pause(clock, POLL_MS)
       if (this.#isStopping) return
       await application.hurry(dice.pick(AT_A_CHANGE))
       await this.#change().catch(error => {
         if (!isFailure(error)) throw error
       })
-      await sleep(clock, dice.below(1500))
+      await pause(clock, dice.below(1500))
       await this.#sendOnce(QUIET, this.#quietSends++ % this.sizes.get(QUIET)!)
     }
   }
@@ -118,7 +119,7 @@ export class PlannedChanges {
       this.#note(`a move to ${length} replicas`)
       await reassign(remote, moves)
       await requestElections(remote, 'preferred', chosen)
-      if (length < replicationFactor) await sleep(courier.room.clock, dice.between(POLL_MS, 6000))
+      if (length < replicationFactor) await pause(courier.room.clock, dice.between(POLL_MS, 6000))
     }
   }
 
@@ -134,7 +135,7 @@ export class PlannedChanges {
     await addPartitions(courier, topic, size)
     this.sizes.set(topic, size)
     // kafkajs drops a record for a partition that its metadata lacks, so every broker must know them.
-    await sleep(clock, 1000)
+    await pause(clock, 1000)
     await this.#sendOnce(topic, size - 1)
   }
 

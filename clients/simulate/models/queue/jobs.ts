@@ -8,8 +8,9 @@ import { batchesOf } from '../../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import type { DeadLetter, QueueRules } from '../../checkers/groups/deliveries.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { askUntil, createOwnTopic } from '../delivery.ts'
@@ -133,6 +134,6 @@ async function readAll(courier: Courier, topic: string, partition: number): Prom
     if (fetched?.errorCode === ErrorCode.NONE) {
       for (const record of recordsIn(fetched.records)) records.push(record)
       if (records.length >= fetched.highWatermark) return records
-    } else await sleep(courier.room.clock, 200)
+    } else await pause(courier.room.clock, 200)
   }
 }

@@ -6,9 +6,10 @@ import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledg
 import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import type { Deliveries, Lock, Verdict } from '../../checkers/groups/deliveries.ts'
 import type { CommitListeners } from '../../faults/at-commit.ts'
-import { type Courier, sleep } from '../../world/courier.ts'
+import type { Courier } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { demand } from '../../world/violation.ts'
 import {
@@ -90,12 +91,12 @@ export class ShareSession {
     const { clock } = courier.room
     const partitions = assigned.filter(each => courier.leaderOf(JOBS_TOPIC, each)?.nodeId === this.#nodeId)
     const isSlow = !isCalm() && dice.isOneIn(this.#jobs.some(job => 'verdict' in job) ? 5 : 20)
-    if (this.#jobs.length > 0) await sleep(clock, dice.below(isSlow ? 1.5 * lockMs : 100))
+    if (this.#jobs.length > 0) await pause(clock, dice.below(isSlow ? 1.5 * lockMs : 100))
     const acknowledgements = this.#decide()
     const isSeparate = partitions.length === 0 || acknowledgements.some(isRenewal) || dice.isOneIn(2)
     if (acknowledgements.length > 0 && isSeparate) await this.#acknowledge(acknowledgements)
     else if (partitions.length > 0) await this.#fetch(partitions, acknowledgements)
-    else await sleep(clock, 400)
+    else await pause(clock, 400)
   }
 
   async close(): Promise<void> {

@@ -1,8 +1,8 @@
 // A member of a share group (KIP-932), with a share session for each broker. From time to time it leaves or crashes, and
 // starts again with a new member id.
 import { shareGroupHeartbeat } from '../../../../protocol/messages/share-group-heartbeat.ts'
+import { pause } from '../../../../storage/files/pause.ts'
 import { byTopic } from '../../checkers/groups/partition-keys.ts'
-import { sleep } from '../../world/courier.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { HEARTBEAT_MS, HeartbeatProtocol, type HeartbeatResult, NOTHING } from '../groups/group-protocol.ts'
 import { JOBS_TOPIC, QUEUE_GROUP } from './jobs.ts'
@@ -74,6 +74,6 @@ export class Worker {
     if (beat === 'lost') this.partitions = []
     else if (beat !== 'retry') this.partitions = byTopic(beat.active)[0]?.partitions ?? []
     if (this.partitions.some(each => courier.leaderOf(JOBS_TOPIC, each) === null)) await courier.refresh()
-    await sleep(courier.room.clock, HEARTBEAT_MS)
+    await pause(courier.room.clock, HEARTBEAT_MS)
   }
 }

@@ -12,7 +12,7 @@ import {
   runStateOf,
   stopRun
 } from '../../../../clients/admin/balance/run-state.ts'
-import { measureLoads, pause } from '../../../../clients/admin/balance/survey.ts'
+import { measureLoads } from '../../../../clients/admin/balance/survey.ts'
 import { parseAddresses } from '../../../../clients/remote/addresses.ts'
 import { ALL_BROKERS, alterSettings, ofTopic, settingsOf } from '../../../../clients/remote/configs.ts'
 import { reassign, reassignmentsOf } from '../../../../clients/remote/reassignments.ts'
