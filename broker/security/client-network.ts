@@ -157,7 +157,7 @@ async function logIn({ mechanism, client }: Credentials, send: Send): Promise<nu
 /** Returns null for a failure of the network, after which another attempt may succeed. */
 function refusalIn({ code, message, cause }: MoldauError, { host, port }: Address): MoldauError | null {
   const refusal = (what: string, why: string) =>
-    new MoldauError('ERR_AUTHENTICATION', `${what} ${host}:${port} failed: ${why}`)
+    new MoldauError('ERR_AUTHENTICATION', `${what} ${host}:${port} failed: ${why}`, { cause })
   if (code === 'ERR_AUTHENTICATION' || code === 'ERR_CONFIG') return refusal('the login at', message)
   const tlsCode = systemCode(cause) ?? ''
   if (!/^(ERR_SSL_|ERR_TLS_|EPROTO$|UNABLE_TO_|INVALID_(CA|PURPOSE))|CERT/.test(tlsCode)) return null

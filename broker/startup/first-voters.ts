@@ -11,6 +11,8 @@ export interface FirstVoterFlags {
   readonly standalone: boolean
   /** `id@host:port:directory-id,...`, or false for --no-initial-controllers. */
   readonly initialControllers?: string | false | undefined
+  /** What messages call that list, if it does not come from the flag. */
+  readonly origin?: string
 }
 
 const INITIAL = '--initial-controllers'
@@ -22,7 +24,7 @@ const WITH_DIRECTORY = /^(.*):([\w-]{21}[AQgw])$/
 
 /** Returns null if the directory gets no voters. Throws ERR_CONFIG. */
 export function firstVotersOf(
-  { standalone, initialControllers }: FirstVoterFlags,
+  { standalone, initialControllers, origin = INITIAL }: FirstVoterFlags,
   config: BrokerConfig,
   random: Random
 ): Voter[] | null {
@@ -37,9 +39,9 @@ export function firstVotersOf(
     if (isStatic || !config.isController || !config.hasOtherNodes) return null
     fail(`a controller without controller.quorum.voters needs ${flags}`)
   }
-  const flag = standalone ? '--standalone' : INITIAL
+  const flag = standalone ? '--standalone' : origin
   if (isStatic) fail(`${flag}: controller.quorum.voters names the controllers already`)
-  if (initialControllers !== undefined) return listedVoters(initialControllers, config)
+  if (initialControllers !== undefined) return listedVoters(initialControllers, origin, config)
   if (!config.isController) fail(`${flag}: process.roles does not contain controller`)
   // A voter in the log needs an address. A node without a controller listener stays a single static voter.
   const endpoints = advertisedControllers(
@@ -49,23 +51,26 @@ export function firstVotersOf(
   return endpoints.length === 0 ? null : [voterOf(config.nodeId, random.uuid(), endpoints)]
 }
 
-function listedVoters(list: string, { controllerListener: name, isController, nodeId }: BrokerConfig): Voter[] | null {
+function listedVoters(
+  list: string,
+  origin: string,
+  { controllerListener: name, isController, nodeId }: BrokerConfig
+): Voter[] | null {
   const entries = list.split(',').map(text => {
     const [, address = '', directoryId = ZERO_UUID] = WITH_DIRECTORY.exec(text.trim()) ?? []
     if (directoryId !== ZERO_UUID) return { address, directoryId }
-    return fail(`${INITIAL}: '${text}' must be id@host:port:directory-id; 'moldau random-uuid' prints a directory id`)
+    return fail(`${origin}: '${text}' must be id@host:port:directory-id; 'moldau random-uuid' prints a directory id`)
   })
   const texts = entries.map(each => each.address)
-  const addresses = votersOf(texts, INITIAL)
-  checkReachable(addresses, texts, INITIAL)
+  const addresses = votersOf(texts, origin)
+  checkReachable(addresses, texts, origin)
   if (new Set(entries.map(each => each.directoryId)).size < entries.length)
-    fail(`${INITIAL}: each node needs a directory id of its own`)
+    fail(`${origin}: each node needs a directory id of its own`)
   const isListed = addresses.some(each => each.nodeId === nodeId)
-  if (isListed && !isController)
-    fail(`${INITIAL}: it contains this node, but process.roles does not contain controller`)
+  if (isListed && !isController) fail(`${origin}: it contains this node, but process.roles does not contain controller`)
   if (!isController) return null
-  if (!isListed) fail(`${INITIAL}: it must contain this node, whose node.id is ${nodeId}`)
-  if (name === '') fail(`${INITIAL}: controller.listener.names must be set`)
+  if (!isListed) fail(`${origin}: it must contain this node, whose node.id is ${nodeId}`)
+  if (name === '') fail(`${origin}: controller.listener.names must be set`)
   return addresses.map((each, index) =>
     voterOf(each.nodeId, entries[index]?.directoryId ?? ZERO_UUID, [{ ...each, name }])
   )

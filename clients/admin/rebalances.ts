@@ -1,4 +1,6 @@
 // The rebalances of a group, from the changes of its state.
+
+import { lateMembersIn } from '../../protocol/cluster/group-history.ts'
 import type { StateChange } from '../remote/group-types.ts'
 
 export interface Rebalance {
@@ -29,7 +31,7 @@ export function rebalancesOf(history: readonly StateChange[]): readonly Rebalanc
       found.push({ atMs, cause: causeOf(reason), generation: generationId, tookMs: null, note: null })
     } else if (last !== undefined && last.tookMs === null) {
       last.generation = generationId
-      last.note ??= /; (did not rejoin .+)$/.exec(reason)?.[1] ?? null
+      last.note ??= lateMembersIn(reason)
       if (!MIDDLE_STATES.includes(state)) last.tookMs = atMs - last.atMs
     } else if (state === 'Empty' && last !== undefined) {
       // A non-classic group goes straight to Empty when its last member leaves, without a rebalancing state.

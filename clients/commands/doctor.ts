@@ -1,8 +1,7 @@
 // moldau doctor: connects as a client does, and reports what is wrong and what to do.
 import type { Command } from 'commander'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { examine } from '../admin/checks/index.ts'
-import { listenerProblem } from '../remote/what-answers.ts'
+import { NoBrokerError } from '../remote/remote.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from './base/connection-flags.ts'
 import { type PatienceFlags, printFinding, withImpatientRemote, withPatience } from './base/findings.ts'
 import { printJson } from './base/print.ts'
@@ -21,7 +20,7 @@ async function report(flags: ConnectionFlags & OutputFlags & PatienceFlags): Pro
 }
 
 function withStartHint(error: unknown): never {
-  if (!isFailure(error, 'ERR_DISCONNECTED') || !error.message.includes(listenerProblem('refused'))) throw error
+  if (!(error instanceof NoBrokerError) || !error.listeners.includes('refused')) throw error
   const hint = 'a node that was started keeps this port closed until a majority of the voters run, and its log says so'
-  throw new MoldauError(error.code, `${error.message}; ${hint}`)
+  throw error.withAdvice(hint)
 }

@@ -90,15 +90,16 @@ function noneIfUnsupported(error: unknown): readonly Described[] {
 }
 
 /** Like `groupInfo`, but throws if the group does not exist. The message suggests a similar name if a group with a
- *  similar name exists. */
-export async function knownGroup(remote: Remote, groupId: string): Promise<GroupInfo> {
+ *  similar name exists. `withoutGroups` ends the message in a cluster that has no group at all. */
+export async function knownGroup(
+  remote: Remote,
+  groupId: string,
+  withoutGroups = '; start a consumer with this group id first'
+): Promise<GroupInfo> {
   const info = await groupInfo(remote, groupId)
   if (info.state !== 'Dead') return info
   const names = await groupNames(remote)
-  const hint =
-    names.length === 0
-      ? '; start a consumer with this group id first'
-      : hintFor(groupId, names) || "; 'moldau group list' shows all groups"
+  const hint = names.length === 0 ? withoutGroups : hintFor(groupId, names) || "; 'moldau group list' shows all groups"
   throw new MoldauError('ERR_UNKNOWN_NAME', `there is no group '${groupId}'${hint}`)
 }
 

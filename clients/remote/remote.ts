@@ -356,11 +356,20 @@ export class Remote {
 export class NoBrokerError extends MoldauError {
   /** What was found at each address. */
   readonly listeners: readonly Listener[]
+  readonly #found: readonly Miss[]
+  readonly #advice: readonly string[]
 
-  constructor(found: readonly Miss[]) {
+  constructor(found: readonly Miss[], advice: readonly string[] = []) {
     const problems = found.map(({ address, listener }) => `${addressText(address)}: ${listenerProblem(listener)}`)
-    super('ERR_DISCONNECTED', `no broker responds at ${problems.join('; ')}`)
+    super('ERR_DISCONNECTED', `no broker responds at ${[...problems, ...advice].join('; ')}`)
     this.listeners = found.map(each => each.listener)
+    this.#found = found
+    this.#advice = advice
+  }
+
+  /** The result is of this class too, so that the next caller can still see what was found. */
+  withAdvice(advice: string): NoBrokerError {
+    return new NoBrokerError(this.#found, [...this.#advice, advice])
   }
 }
 

@@ -1,6 +1,8 @@
 // The phases of a rebalance: it starts, the members join, the next generation begins, and the leader sends the
 // assignment. The rules are those of Kafka's classic groups (GroupMetadataManager.java: prepareRebalance,
 // completeClassicGroupJoin, expirePendingSync).
+
+import { lateMembersSuffix } from '../../../protocol/cluster/group-history.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { checkBy, hasAllJoined, NO_ASSIGNMENT, type Returning, rebalanceTimeoutMs, selectProtocol } from './group.ts'
 import {
@@ -152,7 +154,7 @@ function nextGeneration(context: StepContext, late: readonly string[]): void {
   group.pendingSyncs.clear()
   group.protocolName = group.members.size > 0 ? selectProtocol(group) : null
   refreshSubscription(group)
-  const missing = late.length > 0 ? `; did not rejoin in time: ${late.join(', ')}` : ''
+  const missing = lateMembersSuffix(late)
   if (group.members.size === 0) {
     changeState(context, 'Empty', `no members are left${missing}`)
     store(context, { purpose: 'empty' }, new Map())

@@ -9,6 +9,7 @@ import {
   readNamedFile,
   valueIn
 } from '../../config/security-properties.ts'
+import { systemCode } from '../../net/network.ts'
 import { type ClientTls, nodeTls, type SecureContextOptions, tlsReason } from '../../net/tls.ts'
 import { leadsToAuthority, withSharedName } from '../certificates/chain-check.ts'
 import { readKeyStore, readTrustStore } from '../certificates/stores.ts'
@@ -98,7 +99,7 @@ export async function loadTlsMaterial({ properties, keyStore, trustStore }: TlsS
     }
   } catch (error) {
     const reason = tlsReason(error as Error)
-    const advice = /too (weak|small)/.test(reason) ? `; ${STRONG_ENOUGH}` : ''
+    const advice = /_TOO_(WEAK|SMALL)$/.test(systemCode(error) ?? '') ? `; ${STRONG_ENOUGH}` : ''
     return failSetting(`${(keyStore ?? trustStore)?.name ?? 'ssl.cipher.suites'}: ${reason}${advice}`)
   }
 }

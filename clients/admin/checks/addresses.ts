@@ -19,7 +19,7 @@ export function addressCauses(survey: Survey, { nodes }: Nodes, kind: 'rejected'
   return named('addresses', findings)
 }
 
-function findingOf({ id, address, reach, rejection = '' }: Visit, survey: Survey): Finding | null {
+function findingOf({ id, address, reach, rejection }: Visit, survey: Survey): Finding | null {
   const problem = (text: string, advice: string): Finding => ({ level: 'problem', text, advice })
   const advertises = `broker ${id} advertises ${addressText(address)}`
   switch (reach) {
@@ -35,7 +35,10 @@ function findingOf({ id, address, reach, rejection = '' }: Visit, survey: Survey
             `the certificate of broker ${id} has expired, so new connections to ${addressText(address)} fail`,
             RENEWAL_ADVICE
           )
-        : problem(`broker ${id}: ${rejection}`, `check the certificate and the security settings of broker ${id}`)
+        : problem(
+            `broker ${id}: ${rejection?.message}`,
+            `check the certificate and the security settings of broker ${id}`
+          )
     case 'another cluster':
       return problem(
         `${advertises}, where a broker of another cluster responds`,

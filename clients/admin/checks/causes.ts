@@ -8,7 +8,7 @@ import { bytesText } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
 import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
 import { ROOM_ADVICE } from './disks.ts'
-import { certificatesOf, expiryFindings, hasExpired, RENEWAL_ADVICE } from './expiry.ts'
+import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } from './expiry.ts'
 import { type Finding, type NamedFinding, named } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
@@ -187,7 +187,7 @@ function rejectedByBrokers(survey: Survey, { nodes }: Nodes): readonly Finding[]
     const own = probes.filter(each => each.nodeId === id)
     const rejection = own.find(each => each.outcome === 'rejected')
     if (rejection === undefined || isExplained(id) || own.some(each => each.outcome === 'answered')) return []
-    if (hasExpired(rejection.reason)) {
+    if (isReportedAsExpired(rejection.reason)) {
       const text = `the certificate of node ${id} has expired, so the other nodes cannot connect to ${rejection.address}`
       return [{ level: 'problem', text, advice: RENEWAL_ADVICE }]
     }

@@ -1,4 +1,6 @@
 // Findings about certificates that have expired or expire soon.
+
+import { systemCode } from '../../../broker/net/network.ts'
 import { type CertificateInUse, EXPIRY_WARNING_MS } from '../../../broker/security/security.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { ageText } from '../quantities.ts'
@@ -11,8 +13,13 @@ export const RENEWAL_ADVICE =
   'replace the certificate in the key store or trust store; the broker reloads it without a restart'
 
 /** Whether a failed TLS handshake blames the server's certificate for its age. */
-export function hasExpired(message: string): boolean {
-  return message.includes('certificate has expired')
+export function hasExpired(error: unknown): boolean {
+  return error instanceof Error && (systemCode(error) === 'CERT_HAS_EXPIRED' || hasExpired(error.cause))
+}
+
+/** The same for a handshake between two nodes, of which the node reports only OpenSSL's words. */
+export function isReportedAsExpired(reason: string): boolean {
+  return reason.includes('certificate has expired')
 }
 
 /** The certificates that the brokers have reported for all their listeners. */

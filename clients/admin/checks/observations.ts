@@ -22,7 +22,7 @@ export interface Visit {
   readonly address: Address
   /** `rejected`: the TLS handshake or the login has failed. */
   readonly reach: 'answered' | 'rejected' | 'another cluster' | Listener
-  readonly rejection?: string
+  readonly rejection?: Error
   /** Null unless the broker has answered. */
   readonly view: View | null
 }

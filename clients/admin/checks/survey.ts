@@ -104,7 +104,7 @@ async function visitOf(remote: Remote, id: BrokerId, address: Address, clusterId
   const view = await askAt(remote, { addresses: [address], silenceMs }, silenceMs * SLOW_FACTOR, own => viewOf(own, id))
   if (!isFailure(view)) return view.clusterId === clusterId ? visit('answered', { view }) : visit('another cluster')
   if (view instanceof NoBrokerError) return visit(view.listeners[0] ?? 'unknown')
-  return view.code === 'ERR_AUTHENTICATION' ? visit('rejected', { rejection: view.message }) : visit('silent')
+  return view.code === 'ERR_AUTHENTICATION' ? visit('rejected', { rejection: view }) : visit('silent')
 }
 
 async function viewOf(remote: Remote, id: BrokerId): Promise<View> {

@@ -9,9 +9,8 @@ import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { readInputFile } from '../../input-file.ts'
 import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'
-import { Remote, type RemoteOptions } from '../../remote/remote.ts'
+import { NoBrokerError, Remote, type RemoteOptions } from '../../remote/remote.ts'
 import { timeLimits } from '../../remote/time-limits.ts'
-import { listenerProblem } from '../../remote/what-answers.ts'
 import { hint, note } from './print.ts'
 import { PROFILE_VARIABLE, Profiles } from './profiles.ts'
 
@@ -124,15 +123,14 @@ export function clusterText(remote: Remote, flags: ConnectionFlags): string {
 
 /** Rethrows the error, with advice added if no broker listens at the address. Other errors already contain advice. */
 function withAdvice(error: unknown, profile: ChosenProfile | null): never {
-  if (!isFailure(error, 'ERR_DISCONNECTED')) throw error
-  const isAbsent = (['refused', 'unresolved', 'unreachable', 'unknown'] as const).some(each =>
-    error.message.endsWith(listenerProblem(each))
-  )
+  if (!(error instanceof NoBrokerError)) throw error
+  const last = error.listeners.at(-1)
+  const isAbsent = last === 'refused' || last === 'unresolved' || last === 'unreachable' || last === 'unknown'
   if (!isAbsent) throw error
   const advice = profile
     ? `the profile is ${profile.name}, and 'moldau profile list' shows the others`
     : "name a broker with -b HOST:PORT, or run 'moldau start'"
-  throw new MoldauError('ERR_DISCONNECTED', `${error.message}; ${advice}`)
+  throw error.withAdvice(advice)
 }
 
 /** A flag has priority over the file, and the file has priority over the environment. With a file, the default address

@@ -36,11 +36,9 @@ export async function withImpatientRemote<T>(
 }
 
 function withAdvice(error: unknown): never {
-  if (!isFailure(error)) throw error
-  const advise = (advice: string) => new MoldauError(error.code, `${error.message}; ${advice}`)
-  if (hasExpired(error.message)) throw advise(RENEWAL_ADVICE)
+  if (isFailure(error) && hasExpired(error)) throw new MoldauError(error.code, `${error.message}; ${RENEWAL_ADVICE}`)
   const isSilent = error instanceof NoBrokerError && error.listeners.at(-1) === 'silent'
-  throw isSilent ? advise('name other brokers with -b, or wait longer with --patience 10s') : error
+  throw isSilent ? error.withAdvice('name other brokers with -b, or wait longer with --patience 10s') : error
 }
 
 export function printFinding({ level, text, advice }: Finding): void {

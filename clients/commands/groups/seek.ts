@@ -85,10 +85,10 @@ async function seek(name: string, flags: Flags, command: Command): Promise<void>
 /** A group is created only on request, because a misspelt name would otherwise look like a success. */
 async function groupToMove(remote: Remote, name: string, { create, queue, to }: Flags): Promise<GroupInfo> {
   if (!create) {
-    return await knownGroup(remote, name).catch(error => {
-      if (!isFailure(error, 'ERR_UNKNOWN_NAME') || to === undefined) throw error
-      const message = error.message.replace(/; start a consumer.*/, '')
-      throw new MoldauError(error.code, `${message} (--create gives a new group its first position)`)
+    if (to === undefined) return await knownGroup(remote, name)
+    return await knownGroup(remote, name, '').catch(error => {
+      if (!isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
+      throw new MoldauError(error.code, `${error.message} (--create gives a new group its first position)`)
     })
   }
   const info = await groupInfo(remote, name)

@@ -119,14 +119,12 @@ async function produce(topic: string | null, flags: Flags): Promise<void> {
 /** Checks the topic before any input is read, so that no input is lost if the name is wrong. */
 async function checkTopic(remote: Remote, name: string, partition: number | undefined): Promise<void> {
   checkWritable(name)
-  try {
-    const [topic] = await topicsOf(remote, [name])
-    if (topic !== undefined && partition !== undefined) partitionOf(topic, partition)
-  } catch (error) {
-    if (!isFailure(error, 'ERR_UNKNOWN_NAME') || error.message.includes('partition')) throw error
+  const [topic] = await topicsOf(remote, [name]).catch(error => {
+    if (!isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
     const hint = `to create it: ${commandText(['topic', 'create'], [name])}`
     throw new MoldauError('ERR_UNKNOWN_NAME', `${error.message} (${hint})`, { cause: error })
-  }
+  })
+  if (topic !== undefined && partition !== undefined) partitionOf(topic, partition)
 }
 
 async function writeLines(

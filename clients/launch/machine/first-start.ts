@@ -45,11 +45,8 @@ export async function prepareDirectory(config: BrokerConfig): Promise<void> {
     await files.mkdir(config.dataDirectory)
     await storeBrokerEpoch(files, config.dataDirectory, -1, false)
   }
-  await formatNode(config, flags).catch(error => {
-    if (!(error instanceof MoldauError) || error.code !== 'ERR_CONFIG') throw error
-    const origin = config.givenBy('moldau.initial.controllers') ?? 'controller.quorum.bootstrap.servers'
-    throw new MoldauError('ERR_CONFIG', error.message.replace('--initial-controllers', origin))
-  })
+  const origin = config.givenBy('moldau.initial.controllers') ?? 'controller.quorum.bootstrap.servers'
+  await formatNode(config, { ...flags, origin })
 }
 
 /** Whether another of the first voters has seen an election. The question is a pre-vote, which changes nothing. */

@@ -151,7 +151,7 @@ function noteOfAlternatives({ field }: PlainForm): Note {
 
 function withAdvice(refusal: FilterRefusal, form: PlainForm): FilterRefusal {
   const { filter, at, reason } = refusal
-  const isInText = at > form.operand.at && !isImplausible(form) && !/quote|\?$|not an operator/.test(reason)
+  const isInText = at > form.operand.at && !isImplausible(form) && !refusal.isExplained
   return isInText
     ? new FilterRefusal(filter, at, `${reason}; a text with 'and', 'or' or brackets needs quotes`)
     : refusal

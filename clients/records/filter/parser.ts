@@ -94,7 +94,7 @@ function withSymbol(scanner: Scanner, field: Field, symbol: string): Expression 
   }
   if (symbol === '=') {
     const turned = scanner.peek(/[<>](?=\s*-?[\d.]+(?:[\s)]|$))/y)
-    if (turned !== null) scanner.refuse(`'=${turned}' is not an operator; write ${turned}=`, scanner.at - 1)
+    if (turned !== null) scanner.refuseExplained(`'=${turned}' is not an operator; write ${turned}=`, scanner.at - 1)
     // Directly after `=`, any text is an operand, also the empty one.
     const isAdjacent = !/\s/.test(scanner.text.charAt(scanner.at - 2)) && scanner.peek(/\s+(?!and\b|or\b)/iy) === null
     return { kind, field, operator: '=', operand: isAdjacent ? (scanner.quoted() ?? scanner.bare()) : operand(scanner) }
@@ -129,7 +129,7 @@ function operand(scanner: Scanner, ends = ''): Operand {
   scanner.skipSpace()
   if (isMissing || scanner.peek(/[=<>~,\]]/y) !== null) scanner.expected('a number or a text')
   if (scanner.peek(/(?:key|value|\$)\.[a-z_]/iy) !== null) {
-    scanner.refuse('a field cannot be compared with another field; if this is a text, put it in quotes')
+    scanner.refuseExplained('a field cannot be compared with another field; if this is a text, put it in quotes')
   }
   return scanner.quoted() ?? scanner.bare(ends)
 }
@@ -141,7 +141,7 @@ function list(scanner: Scanner): readonly Operand[] {
   do {
     const item = operand(scanner, `,${close}`)
     if (!item.isQuoted && /\s/.test(item.text)) {
-      scanner.refuse('put commas between the items, and quotes around a text with spaces', item.at)
+      scanner.refuseExplained('put commas between the items, and quotes around a text with spaces', item.at)
     }
     operands.push(item)
   } while (scanner.next(/,/y) !== null)

@@ -25,6 +25,11 @@ export class Scanner {
     throw new FilterRefusal(this.text, at, reason)
   }
 
+  /** Refuses the filter for a reason that needs no further advice. */
+  refuseExplained(reason: string, at = this.at): never {
+    throw new FilterRefusal(this.text, at, reason, { isExplained: true })
+  }
+
   /** Refuses the filter, because something else was expected at the next word. */
   expected(what: string): never {
     this.skipSpace()
@@ -64,10 +69,19 @@ export class Scanner {
     const word = this.take(/\$(?=[.[])|(?=\.)/y) === null ? this.take(/[\p{L}_][\p{L}\d_-]*/uy) : 'value'
     if (word === null) return this.expected('a field such as key or value.total')
     const root = ROOTS.find(each => each === word.toLowerCase().replace(/^headers$/, 'header'))
-    if (root === undefined) return this.refuse(unknownRoot(word, this.peek(/[.:][\w.-]*/y) ?? ''), start)
+    if (root === undefined) return this.#refuseRoot(word, start)
     if (root === 'header') return { root, name: this.#headerName(), typed: typed() }
     if (root === 'key' || root === 'value') return { root, path: this.#path(), typed: typed() }
     return { root, typed: typed() }
+  }
+
+  #refuseRoot(word: string, at: number): never {
+    const lower = word.toLowerCase()
+    if (lower === 'and' || lower === 'or') this.refuse(`expected a condition before ${cited(word)}`, at)
+    const rest = this.peek(/[.:][\w.-]*/y) ?? ''
+    const meant = rootMeantBy(lower)
+    if (meant !== undefined) this.refuseExplained(`${cited(word)} is not a field; did you mean ${meant}${rest}?`, at)
+    return this.refuse(`${cited(word)} is not a field; a field of a JSON value is written value.${word}${rest}`, at)
   }
 
   #headerName(): string {
@@ -119,7 +133,7 @@ export class Scanner {
         part = ''
       } else part += one
     }
-    return this.refuse('this quote is not closed', at)
+    return this.refuseExplained('this quote is not closed', at)
   }
 
   /** An operand without quotes. It ends before `and`, `or`, a closing bracket that it has not opened, or one of `ends`. */
@@ -154,12 +168,8 @@ export function bareOperand(text: string, at: number): Operand {
   return { text, parts: text.split('*'), isQuoted: false, at }
 }
 
-function unknownRoot(word: string, rest: string): string {
-  const lower = word.toLowerCase()
-  if (lower === 'and' || lower === 'or') return `expected a condition before ${cited(word)}`
+function rootMeantBy(lower: string): string | undefined {
   const others: Readonly<Record<string, string>> = { time: 'timestamp', ts: 'timestamp', val: 'value' }
   const near = ROOTS.find(each => lower.length < 20 && editDistance(each, lower) <= (each.length > 4 ? 2 : 1))
-  const meant = near ?? (Object.hasOwn(others, lower) ? others[lower] : undefined)
-  const inValue = `a field of a JSON value is written value.${word}${rest}`
-  return `${cited(word)} is not a field; ${meant === undefined ? inValue : `did you mean ${meant}${rest}?`}`
+  return near ?? (Object.hasOwn(others, lower) ? others[lower] : undefined)
 }

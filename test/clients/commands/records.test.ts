@@ -140,6 +140,8 @@ test('moldau produce and consume print one line and exit with an error code for 
     ['consume orders -p 0 -g billing', 2, /^moldau: --partition cannot be used with --group.*\n$/],
     ['consume orders -b localhost:x', 2, /^moldau: --bootstrap: .*write HOST:PORT.*\n$/],
     ['produce order', 1, /^moldau: there is no topic 'order'.*to create it: moldau topic create order\)\n$/],
+    ['produce partitions', 1, /^moldau: there is no topic 'partitions'.*moldau topic create partitions\)\n$/],
+    ['produce orders -p 7', 1, /^moldau: topic orders has no partition 7; it has the partitions 0 to 1\n$/],
     ['produce', 2, /^moldau: missing required argument 'TOPIC'; write moldau produce TOPIC\n$/],
     ['consume', 2, /^moldau: missing required argument 'TOPIC'; write moldau consume TOPIC .*\n$/],
     ['replay orders', 2, /^moldau: .*; write moldau replay TOPIC --from PLACE --into TOPIC .*\n$/],

@@ -5,6 +5,7 @@ import { causesOf } from '../../../clients/admin/checks/causes.ts'
 import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
 import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
 import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 
 const NOW_MS = 1_800_000_000_000
@@ -64,10 +65,14 @@ function readingOf({ unheard, leader = 1 }: Scene): QuorumReading | 'denied' | n
   return { leaderId: leader, currentVoters, observers: [], beforeMs: NOW_MS, afterMs: NOW_MS }
 }
 
+const EXPIRED = new MoldauError('ERR_AUTHENTICATION', 'the TLS handshake failed: certificate has expired', {
+  cause: Object.assign(new Error('certificate has expired'), { code: 'CERT_HAS_EXPIRED' })
+})
+
 function surveyOf(scene: Scene): Survey {
   const visits = IDS.map((id): Visit => {
     const reach = scene.reach?.[id] ?? 'answered'
-    const rejection = reach === 'rejected' ? { rejection: 'the TLS handshake failed: certificate has expired' } : {}
+    const rejection = reach === 'rejected' ? { rejection: EXPIRED } : {}
     return { id, address: addressOf(id), reach, view: reach === 'answered' ? viewOf(id, scene) : null, ...rejection }
   })
   const bootstrapView = visits[0]?.view ?? viewOf(1, scene)

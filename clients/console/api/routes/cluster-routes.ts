@@ -68,7 +68,7 @@ async function surveyed({ nodes: surveys }: ClusterAccess): Promise<Surveyed> {
 
 /** Rethrows errors that are not an outage. */
 function ownBrokerCause(error: unknown): Finding {
-  if (isFailure(error, 'ERR_AUTHENTICATION') && hasExpired(error.message)) {
+  if (isFailure(error, 'ERR_AUTHENTICATION') && hasExpired(error)) {
     const text = 'the certificate of this broker has expired, so new connections fail, also those of the console'
     return { level: 'problem', text, advice: RENEWAL_ADVICE }
   }
