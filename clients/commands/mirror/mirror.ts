@@ -83,12 +83,13 @@ async function remove(name: string, flags: TargetFlags & ConfirmFlags & { withTo
       const message = `mirror ${name} has ${plural(names.length, 'topic')}; to keep them, run ${keep}; to delete them, add --with-topics`
       throw new MoldauError('ERR_REQUEST_FAILED', message)
     }
+    if (isPromoted && deletesTopics) {
+      const message = `mirror ${name} is promoted, and its topics are ordinary ones; delete them with 'moldau topic delete'`
+      throw new MoldauError('ERR_REQUEST_FAILED', message)
+    }
     if (deletesTopics && names.length > 0)
       await confirm(flags, () => ({
-        lines: [
-          `topics: ${someOf(names)}`,
-          ...(isPromoted ? ['the source lacks what was written since the promotion'] : [])
-        ],
+        lines: [`topics: ${someOf(names)}`],
         question: `Delete mirror ${name} and ${plural(names.length, 'topic')} from ${clusterText(remote, targetOf(flags))}?`
       }))
     await askAny(remote, { action: 'delete', name, deletesTopics })

@@ -12,6 +12,7 @@ import { longOnly } from '../../form.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, start } from '../commands/command-process.ts'
+import { startOnTerminal } from '../commands/terminal.ts'
 import { commandFor, has, QUICK, trim, twoBrokers, until } from './clusters.ts'
 
 test('a mirror is created, shown and promoted', async t => {
@@ -35,6 +36,20 @@ test('a mirror is created, shown and promoted', async t => {
     await target.broker.records('orders'),
     [...'abcd'].map((value, offset) => ({ offset, value: new RegExp(value) }))
   )
+})
+
+test('mirror delete refuses the topics of a promoted mirror without asking', async t => {
+  const { target, create, moldau } = await twoBrokers(t)
+  await moldau(create)
+  await until(target.remote, has(3))
+  await moldau('mirror promote old --now')
+  const env = { MOLDAU_BOOTSTRAP: target.broker.bootstrap }
+  const { child, ended } = startOnTerminal(['mirror', 'delete', 'old', '--with-topics'], env)
+  child.stdin.end()
+  shows(t, await ended, {
+    code: 1,
+    err: "moldau: mirror old is promoted, and its topics are ordinary ones; delete them with 'moldau topic delete'\n"
+  })
 })
 
 test('a promotion waits for producers, survives Ctrl-C, and then loses no record and no offset', longOnly, async t => {
