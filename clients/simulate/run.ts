@@ -14,6 +14,7 @@ import { lackOf } from './checkers/whole.ts'
 import { scheduleFault } from './faults/at-commit.ts'
 import { Injector } from './faults/injector.ts'
 import { WorldArena } from './faults/world-arena.ts'
+import { Frame, TICK_MS } from './frame.ts'
 import { PAIRS_TOPIC } from './models/admin/replica-adder.ts'
 import { chosen, EVERY_MS, type RunOptions, type RunResult } from './run-options.ts'
 import { TwoClusters } from './two-clusters/run.ts'
@@ -21,9 +22,9 @@ import { copiesFor, kindsFor, SKEW_MS, settingsFor, USUAL_CLIENTS } from './work
 import { TOPIC, UNWATCHED, Workload } from './workloads/workload.ts'
 import { drawFaults, type Fault, LEAST_FOR_LOSS, LOSES_A_COPY } from './world/fault-kinds.ts'
 import { layoutOf } from './world/layout.ts'
-import { addUnderLoad, countFaults, noStatistics } from './world/statistics.ts'
+import { addUnderLoad, noStatistics, type Statistics } from './world/statistics.ts'
 import { SimStore } from './world/store.ts'
-import { demand, Violation, violationOf } from './world/violation.ts'
+import { demand } from './world/violation.ts'
 import { SimulatedCluster } from './world/world.ts'
 
 export type { RunOptions, RunResult }
@@ -34,7 +35,6 @@ const HEAL_LIMIT_MS = 180_000
 /** The allowed difference between the leader counts of two brokers after balancing. The counts need not be equal,
  *  because balancing also considers load. */
 const BALANCED_SPREAD = 2
-const TICK_MS = 500
 /** If two acknowledgements are further apart than this, the time between them does not count as time under load. */
 const ACK_GAP_MS = 5000
 
@@ -46,6 +46,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
 class Run {
   readonly #o: RunOptions
   readonly #world: SimulatedCluster
+  readonly #frame: Frame
   readonly #history = new History()
   readonly #watch: Watch
   /** Both are null in a run without tiering. */
@@ -59,8 +60,6 @@ class Run {
   readonly #drawn: readonly Fault[]
   readonly #faults: readonly Fault[]
   #injector: Injector | null = null
-  #failure: Violation | null = null
-  #atMs = 0
   #startedMs = 0
 
   constructor(options: RunOptions) {
@@ -75,8 +74,13 @@ class Run {
       skewMs: SKEW_MS,
       tieringOf: process => this.#store?.optionsFor(process) ?? {}
     })
+    this.#frame = new Frame(options, this.#world, {
+      limitMs: HEAL_LIMIT_MS,
+      complaint: what =>
+        `${HEAL_LIMIT_MS / 1000} s after healing, not yet true: ${what}; ${this.#lack() ?? 'cluster is healthy'}`
+    })
     if (layout.features.includes('tiering')) {
-      this.#store = new SimStore(this.#world.client('store').process, violation => this.#fail(violation))
+      this.#store = new SimStore(this.#world.client('store').process, this.#frame.fail)
       this.#tiers = new Tiers(this.#store.bucket, this.#world.nodes)
     }
     this.#availability = new Availability(copies, node => this.#arena.machineOf(node))
@@ -102,32 +106,13 @@ class Run {
     this.#faults = options.faults ?? chosen(this.#drawn, options.only)
   }
 
-  async run(): Promise<RunResult> {
-    const startCpu = process.cpuUsage()
-    const onRejection = (reason: unknown): void => this.#fail(reason)
-    process.on('unhandledRejection', onRejection)
-    try {
-      await this.#phases()
-    } catch (error) {
-      this.#fail(error)
-    } finally {
-      this.#atMs = this.#world.nowMs
-      this.#world.end()
-      process.off('unhandledRejection', onRejection)
-    }
-    const { user, system } = process.cpuUsage(startCpu)
-    this.#count((user + system) / 1000)
-    return {
-      seed: this.#o.seed,
-      violation: this.#failure,
-      atMs: this.#atMs,
+  run(): Promise<RunResult> {
+    return this.#frame.run({
       faults: this.#faults,
       drawn: this.#drawn,
-      statistics: this.#statistics,
-      traceHash: this.#world.traceHash,
-      struck: this.#injector?.struck ?? [],
-      lines: this.#world.lines
-    }
+      phases: () => this.#phases(),
+      statistics: () => this.#count()
+    })
   }
 
   async #phases(): Promise<void> {
@@ -136,11 +121,11 @@ class Run {
     await world.start()
     await world.until(this.#workload.createTopic(), START_LIMIT_MS)
     this.#checkPlacement(1)
-    this.#workload.begin(this.#o.seed % 5 === 3 ? 0 : 2, error => this.#fail(error))
+    this.#workload.begin(this.#o.seed % 5 === 3 ? 0 : 2, this.#frame.fail)
     this.#startedMs = world.nowMs
     const injector = this.#prepare()
     this.#store?.setUnreliable(this.#o.seed % 2 === 1 && this.#faults.length > 0)
-    await this.#until(this.#o.ms, () => false)
+    await this.#frame.advance(this.#o.ms)
     this.#store?.setUnreliable(false)
     injector.heal()
     await this.#finish(injector)
@@ -155,7 +140,7 @@ class Run {
     this.#injector = injector
     this.#workload.beginChanges(
       { isDiskDamaged: () => injector.damaged >= 0, restart: node => injector.restart(node.id - 1) },
-      error => this.#fail(error)
+      this.#frame.fail
     )
     this.#beginKafkajs(injector)
     const changes = world.layout.features.length > 0 ? this.#watch.onChange : null
@@ -165,16 +150,7 @@ class Run {
         if (!endangersQuorum || fault.kind === 'failed-directory') injector.strike(fault, node)
       })
     }
-    world.onEnded = node => {
-      if (node.failure !== null) {
-        try {
-          injector.ended(node.id - 1, node.failure)
-        } catch (error) {
-          this.#fail(error)
-        }
-      }
-    }
-    const tick = (): void => {
+    this.#frame.watchFaults(injector, () => {
       const isWhole = this.#lack() === null
       if (injector.damaged >= 0 && isWhole) injector.recovered()
       this.#arena.checkDirectories(injector.damaged)
@@ -186,10 +162,7 @@ class Run {
         hasAcks: world.nowMs - this.#history.lastAckMs < ACK_GAP_MS,
         ms: TICK_MS
       })
-      this.#o.onTime?.(world.nowMs - this.#startedMs)
-      world.agenda.after(TICK_MS * 1000, tick)
-    }
-    tick()
+    })
     return injector
   }
 
@@ -199,11 +172,11 @@ class Run {
     const isPlanned = this.#faults.length === 0 && replicationFactor >= LEAST_FOR_LOSS && !features.includes('voters')
     const isWhole = (): boolean => injector.isQuiet && this.#lack() === null
     const restart = (nodeId: number, downMs: number): void => injector.restart(nodeId - 1, downMs)
-    this.#workload.beginKafkajs({ isPlanned, isWhole, restart }, error => this.#fail(error))
+    this.#workload.beginKafkajs({ isPlanned, isWhole, restart }, this.#frame.fail)
   }
 
   #lookAtAvailability(injector: Injector, isWhole: boolean): void {
-    if (this.#failure !== null || injector.isHealing) return
+    if (this.#frame.hasFailed || injector.isHealing) return
     const { firstVoters, nodes } = this.#world.layout
     if (!(this.#workload.voterChanger?.survivesLoss ?? firstVoters.length >= Math.min(LEAST_FOR_LOSS, nodes.length))) {
       this.#availability.suspend()
@@ -223,7 +196,7 @@ class Run {
     try {
       this.#availability.look(moment)
     } catch (error) {
-      this.#fail(error)
+      this.#frame.fail(error)
     }
   }
 
@@ -243,21 +216,22 @@ class Run {
   /** Ends all faults, and waits until the cluster has recovered and all clients have finished. */
   async #finish(injector: Injector): Promise<void> {
     const workload = this.#workload
-    await this.#must('every node is back', () => injector.isQuiet)
-    await this.#await('every writer has its responses', workload.stopWriters())
-    await this.#await('every reassignment is finished', workload.stopOperator())
-    await this.#must('the cluster is whole', () => this.#lack() === null)
+    const frame = this.#frame
+    await frame.expect('every node is back', () => injector.isQuiet)
+    await frame.finish('every writer has its responses', workload.stopWriters())
+    await frame.finish('every reassignment is finished', workload.stopOperator())
+    await frame.expect('the cluster is whole', () => this.#lack() === null)
     if (this.#world.layout.sharesMachines) {
-      await this.#await('the cluster is balanced', workload.balance())
+      await frame.finish('the cluster is balanced', workload.balance())
       this.#checkPlacement(BALANCED_SPREAD)
     }
-    const verified = workload.verify().catch(error => this.#fail(error))
-    await this.#must('the group has read everything', () => workload.isGroupDone)
-    await this.#await('the group is moved', workload.moveGroup())
-    await this.#must('the group has read everything again', () => workload.isGroupDone)
-    await this.#await('every consumer has finished', workload.stopConsumers())
-    checkEndings(this.#history, await this.#await('everything is read back', workload.readBack()))
-    await this.#await('the clients have made their last checks', verified)
+    const verified = workload.verify().catch(frame.fail)
+    await frame.expect('the group has read everything', () => workload.isGroupDone)
+    await frame.finish('the group is moved', workload.moveGroup())
+    await frame.expect('the group has read everything again', () => workload.isGroupDone)
+    await frame.finish('every consumer has finished', workload.stopConsumers())
+    checkEndings(this.#history, await frame.finish('everything is read back', workload.readBack()))
+    await frame.finish('the clients have made their last checks', verified)
     if (this.#tiers !== null) await this.#settleStore(this.#tiers)
     for (const { broker } of this.#world.nodes) {
       const image = broker?.services.metadata.image
@@ -274,7 +248,7 @@ class Run {
         'store-settles',
         () => `${HEAL_LIMIT_MS / 1000} s after healing, ${tiers.lack()}`
       )
-      await this.#until(TICK_MS, () => false)
+      await this.#frame.advance(TICK_MS)
     }
   }
 
@@ -282,33 +256,8 @@ class Run {
     return lackOf(this.#world.nodes, this.#watch.ledgers.values())
   }
 
-  async #await<T>(what: string, work: Promise<T>): Promise<T> {
-    let isSettled = false
-    const settle = (): void => {
-      isSettled = true
-    }
-    work.then(settle, settle)
-    await this.#must(what, () => isSettled)
-    return await work
-  }
-
-  async #must(what: string, holds: () => boolean): Promise<void> {
-    const isInTime = await this.#until(HEAL_LIMIT_MS, holds)
-    if (isInTime) return
-    throw new Violation(
-      'progress',
-      `${HEAL_LIMIT_MS / 1000} s after healing, not yet true: ${what}; ${this.#lack() ?? 'cluster is healthy'}`
-    )
-  }
-
-  async #until(ms: number, holds: () => boolean): Promise<boolean> {
-    const isOver = await this.#world.waitFor(() => this.#failure !== null || holds(), ms)
-    if (this.#failure !== null) throw this.#failure
-    return isOver
-  }
-
   #look(): void {
-    if (this.#failure !== null) return
+    if (this.#frame.hasFailed) return
     const { active } = this.#world
     for (let node = active.pop(); node !== undefined; node = active.pop()) {
       const watched = this.#watched[node.id - 1]!
@@ -318,19 +267,9 @@ class Run {
     this.#workload.kafkajs?.lookAtCoordinator()
   }
 
-  #fail(error: unknown): void {
-    if (this.#failure !== null) return
-    this.#atMs = this.#world.nowMs
-    this.#failure = violationOf(error)
-  }
-
-  #count(cpuMs: number): void {
+  #count(): Statistics {
     const s = this.#statistics
     const { attempts } = this.#history
-    s.runs = 1
-    s.simulatedMs = this.#world.nowMs
-    s.events = this.#world.agenda.count
-    s.cpuMs = cpuMs
     s.ackedRecords = this.#history.ackedRecords
     s.ackedAttempts = attempts.acked
     s.refusedAttempts = attempts.refused
@@ -355,6 +294,6 @@ class Run {
     s.operations = this.#workload.operatorActs
     for (const member of this.#workload.members) s.generations += member.generations
     s.disksReplaced = this.#injector?.disksReplaced ?? 0
-    countFaults(s, this.#injector?.struck ?? [])
+    return s
   }
 }

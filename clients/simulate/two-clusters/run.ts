@@ -6,19 +6,19 @@ import { pause } from '../../../storage/files/pause.ts'
 import { MirroredTopics } from '../checkers/mirrored-topics.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
+import { Frame } from '../frame.ts'
 import { chosen, EVERY_MS, type RunOptions, type RunResult } from '../run-options.ts'
 import { SKEW_MS, settingsFor } from '../workloads/run-settings.ts'
 import type { Room } from '../world/courier.ts'
 import { drawFaults, type Fault, kindsWith, LEAST_FOR_LOSS, LOSES_A_COPY } from '../world/fault-kinds.ts'
 import { BROKER_PORT, layoutOf } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
-import { countFaults, noStatistics } from '../world/statistics.ts'
-import { demand, Violation, violationOf } from '../world/violation.ts'
+import { noStatistics, type Statistics } from '../world/statistics.ts'
+import { demand, Violation } from '../world/violation.ts'
 import { SimulatedCluster } from '../world/world.ts'
 import { GROUP, SourceClients } from './source-clients.ts'
 import { TargetClients } from './target-clients.ts'
 
-const TICK_MS = 500
 const LIMIT_MS = 300_000
 /** The share of the time with faults after which the promotion begins. */
 const PROMOTED_AFTER = 0.8
@@ -35,12 +35,12 @@ const SETTINGS = {
 export class TwoClusters {
   readonly #o: RunOptions
   readonly #world: SimulatedCluster
+  readonly #frame: Frame
   readonly #copies = new MirroredTopics()
   readonly #source: SourceClients
   readonly #target: TargetClients
   readonly #injector: Injector
   readonly #room: Room
-  #failure: Violation | null = null
 
   constructor(o: RunOptions) {
     this.#o = o
@@ -50,6 +50,10 @@ export class TwoClusters {
     const durable = { 'min.insync.replicas': minIsr, 'transaction.state.log.min.isr': minIsr }
     const settings = { ...settingsFor(o.seed, layout, 1, []), ...SETTINGS, ...durable }
     this.#world = new SimulatedCluster({ seed: o.seed, layout, settings, skewMs: SKEW_MS })
+    this.#frame = new Frame(o, this.#world, {
+      limitMs: LIMIT_MS,
+      complaint: what => `long after the last fault, not yet true: ${what}`
+    })
     const [ofSource, ofTarget] = CLIENT_HOSTS.map((host, side): Room => {
       const nodes = this.#world.nodes.filter(node => this.#isSource(node) === (side === 0))
       return {
@@ -67,8 +71,8 @@ export class TwoClusters {
     )
   }
 
-  async run(): Promise<RunResult> {
-    const { seed, ms, brokers, everyMs = EVERY_MS, only } = this.#o
+  run(): Promise<RunResult> {
+    const { ms, brokers, everyMs = EVERY_MS, only } = this.#o
     const world = this.#world
     const kinds = this.#o.kinds.filter(
       kind => kindsWith([], true).includes(kind) && (brokers >= LEAST_FOR_LOSS || !LOSES_A_COPY.has(kind))
@@ -81,41 +85,19 @@ export class TwoClusters {
       kinds
     })
     const faults = this.#o.faults ?? chosen(drawn, only)
-    const startCpu = process.cpuUsage()
-    process.on('unhandledRejection', this.#fail)
-    await this.#phases(faults).catch(this.#fail)
-    world.end()
-    process.off('unhandledRejection', this.#fail)
-    const { user, system } = process.cpuUsage(startCpu)
-    const { ackedRecords, transactions, committedTransactions } = this.#source
-    const statistics = {
-      ...noStatistics(),
-      ...{ runs: 1, simulatedMs: world.nowMs, events: world.agenda.count, cpuMs: (user + system) / 1000 },
-      ...{
-        ackedRecords,
-        transactions,
-        committedTransactions,
-        mirroredRecords: this.#copies.checkedRecords,
-        mirrorRemedies: this.#target.remedies
-      }
-    }
-    const { struck } = this.#injector
-    countFaults(statistics, struck)
-    return {
-      seed,
-      violation: this.#failure,
-      atMs: world.nowMs,
-      faults,
-      drawn,
-      statistics,
-      traceHash: world.traceHash,
-      struck,
-      lines: world.lines
-    }
+    return this.#frame.run({ faults, drawn, phases: () => this.#phases(faults), statistics: () => this.#count() })
   }
 
-  readonly #fail = (error: unknown): void => {
-    this.#failure ??= violationOf(error)
+  #count(): Statistics {
+    const { ackedRecords, transactions, committedTransactions } = this.#source
+    return {
+      ...noStatistics(),
+      ackedRecords,
+      transactions,
+      committedTransactions,
+      mirroredRecords: this.#copies.checkedRecords,
+      mirrorRemedies: this.#target.remedies
+    }
   }
 
   #isSource({ id }: SimNode): boolean {
@@ -130,22 +112,22 @@ export class TwoClusters {
       for (const node of world.active.splice(0)) this.#copies.look(node, this.#isSource(node))
     }
     await world.start()
-    await this.#await('the topics exist', source.createTopics())
+    await this.#frame.finish('the topics exist', source.createTopics())
     const clients = source.run()
     this.#beginFaults(faults)
     const untilMs = world.nowMs + PROMOTED_AFTER * ms
-    await this.#await(
+    await this.#frame.finish(
       'the mirror is created',
       target.create([...this.#room.bootstrap.values()], seed % 3 === 0 ? 20_000 : -1)
     )
-    await this.#await('the operator has finished', this.#operate(untilMs, acceptsLosses), ms)
+    await this.#frame.finish('the operator has finished', this.#operate(untilMs, acceptsLosses), ms)
     if (!isForced) {
       source.stop()
-      await this.#await("the source's clients have stopped", clients)
+      await this.#frame.finish("the source's clients have stopped", clients)
     }
-    await this.#await('the mirror is promoted', target.promote(isForced, acceptsLosses), ms)
+    await this.#frame.finish('the mirror is promoted', target.promote(isForced, acceptsLosses), ms)
     source.stop()
-    await this.#await('the target is checked', this.#checkTarget(isForced), ms)
+    await this.#frame.finish('the target is checked', this.#checkTarget(isForced), ms)
   }
 
   async #operate(untilMs: number, acceptsLosses: boolean): Promise<void> {
@@ -191,21 +173,10 @@ export class TwoClusters {
   #beginFaults(faults: readonly Fault[]): void {
     const [world, injector] = [this.#world, this.#injector]
     for (const fault of faults) world.agenda.after(fault.atMs * 1000, () => this.#strike(fault))
-    world.onEnded = ({ id, failure }) => {
-      try {
-        if (failure !== null) injector.ended(id - 1, failure)
-      } catch (error) {
-        this.#fail(error)
-      }
-    }
-    const startedMs = world.nowMs
-    const tick = (): void => {
+    this.#frame.watchFaults(injector, () => {
       if (injector.damaged >= 0 && world.nodes.every(isWhole)) injector.recovered()
       for (const node of world.nodes) if (!this.#isSource(node)) this.#checkGroup(node)
-      this.#o.onTime?.(world.nowMs - startedMs)
-      world.agenda.after(TICK_MS * 1000, tick)
-    }
-    tick()
+    })
   }
 
   /** Every second fault of a link hits all links between the clusters. */
@@ -220,17 +191,9 @@ export class TwoClusters {
   #checkGroup({ id, services }: SimNode): void {
     const [offset, end] = [services?.groups.offsetOf(GROUP, 'plain', 0)?.offset ?? 0, this.#copies.endOf('plain')]
     if (offset > end)
-      this.#fail(new Violation('group-offsets', `broker ${id} has offset ${offset} for a copy that ends at ${end}`))
-  }
-
-  async #await(what: string, work: Promise<void>, moreMs = 0): Promise<void> {
-    let isDone = false
-    work.then(() => {
-      isDone = true
-    }, this.#fail)
-    await this.#world.waitFor(() => isDone || this.#failure !== null, LIMIT_MS + moreMs)
-    if (this.#failure !== null) throw this.#failure
-    demand(isDone, 'progress', () => `long after the last fault, not yet true: ${what}`)
+      this.#frame.fail(
+        new Violation('group-offsets', `broker ${id} has offset ${offset} for a copy that ends at ${end}`)
+      )
   }
 }
 
