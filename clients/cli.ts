@@ -160,7 +160,8 @@ program
   )
   .action(async (o: FormatOptions) => {
     const { format } = await import('../broker/startup/format.ts')
-    const [ignoreFormatted, standalone] = [o.ignoreFormatted === true, o.standalone === true]
+    const ignoreFormatted = o.ignoreFormatted === true
+    const standalone = o.standalone === true
     const done = await format({
       file: settingsFile(o.config),
       clusterId: o.clusterId,

@@ -17,7 +17,8 @@ function compiled(): Run | null {
     const { Script } = process.getBuiltinModule('node:vm')
     const bytes = readFileSync(`${__dirname}/whole-${process.version}-${process.platform}-${process.arch}.cache`)
     const codeEnd = 8 + bytes.readUInt32LE(0)
-    const [cachedData, source] = [bytes.subarray(8, codeEnd), bytes.toString('utf8', codeEnd)]
+    const cachedData = bytes.subarray(8, codeEnd)
+    const source = bytes.toString('utf8', codeEnd)
     // The file name appears in stack traces. It has no directory, because the program may be installed in a different
     // place from where it was compiled.
     const script = new Script(source, { filename: 'whole.cjs', cachedData })

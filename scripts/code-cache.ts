@@ -24,20 +24,21 @@ const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${pr
 /** Packages that are not part of the script. Some have native code or need files of their own, and others are not
  *  needed for a start. */
 const EXTERNAL = [
-  ...[
-    ...['@bufbuild/protobuf', 'ajv', 'ajv-draft-04', 'diff'],
-    're2js',
-    'aws4',
-    '@node-rs/crc32',
-    'fastify',
-    '@fastify/swagger',
-    'jose',
-    'kafkajs',
-    'lz4-napi',
-    'msgpackr-extract',
-    'node-forge',
-    'snappy'
-  ]
+  '@bufbuild/protobuf',
+  'ajv',
+  'ajv-draft-04',
+  'diff',
+  're2js',
+  'aws4',
+  '@node-rs/crc32',
+  'fastify',
+  '@fastify/swagger',
+  'jose',
+  'kafkajs',
+  'lz4-napi',
+  'msgpackr-extract',
+  'node-forge',
+  'snappy'
 ]
 const LIMIT_MS = 60_000
 /** Keeps LevelDB's native binding out of the bundle, because native code cannot be bundled. */

@@ -15,7 +15,8 @@ const NO_LIMIT = -1
 /** Null for a topic that is not tiered. */
 export function tieringOf(value: TopicValues, overrides: ReadonlyMap<string, string>): TieringConfig | null {
   if (!value('remote.storage.enable')) return null
-  const [copyLagMs, copyLagBytes] = [copyLag(value, 'ms'), copyLag(value, 'bytes')]
+  const copyLagMs = copyLag(value, 'ms')
+  const copyLagBytes = copyLag(value, 'bytes')
   const ageMs = orInfinity(value('moldau.remote.upload.max.age.ms'))
   // An age that the topic only inherits must not undo a lag that was asked for.
   const waits = copyLagBytes > 0 && !overrides.has('moldau.remote.upload.max.age.ms')
@@ -37,11 +38,9 @@ export function tieringRefusal(value: TopicValues): string | null {
 }
 
 function limitsRefusal(value: TopicValues, unit: Unit): string | null {
-  const [total, local, lag] = [
-    value(`retention.${unit}`),
-    value(`local.retention.${unit}`),
-    value(`remote.copy.lag.${unit}`)
-  ]
+  const total = value(`retention.${unit}`)
+  const local = value(`local.retention.${unit}`)
+  const lag = value(`remote.copy.lag.${unit}`)
   if (total >= 0 && orInfinity(local) > total && local !== AS_RETENTION) {
     const shown = local === NO_LIMIT ? '-1, no limit' : local
     return `local.retention.${unit} (${shown}) must not be above retention.${unit} (${total})`

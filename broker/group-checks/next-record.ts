@@ -76,7 +76,9 @@ function firstIn(
   aborted: readonly { readonly producerId: number; readonly firstOffset: Offset }[]
 ): NextRecord | Offset | null {
   if (!batch || batch.length < BATCH_HEADER_BYTES) return null
-  const [base, after, timestamp] = [baseOffset(batch, 0), lastOffset(batch, 0) + 1, maxTimestamp(batch, 0)]
+  const base = baseOffset(batch, 0)
+  const after = lastOffset(batch, 0) + 1
+  const timestamp = maxTimestamp(batch, 0)
   const isAborted = aborted.some(each => each.producerId === producerId(batch, 0) && each.firstOffset <= base)
   if (isControl(batch, 0) || (isTransactional(batch, 0) && isAborted)) return after
   if (recordCount(batch, 0) > lastOffsetDelta(batch, 0)) return { offset: Math.max(from, base), timestamp }

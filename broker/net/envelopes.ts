@@ -61,7 +61,8 @@ function addressBytes(host: string): Buffer {
   const [plain = ''] = host.split('%')
   const [before = '', after] = plain.split('::')
   const groups = (text: string) => (text === '' ? [] : text.split(':').map(each => Number.parseInt(each, 16)))
-  const [head, tail] = [groups(before), groups(after ?? '')]
+  const head = groups(before)
+  const tail = groups(after ?? '')
   const zeros = new Array<number>(Math.max(0, 8 - head.length - tail.length)).fill(0)
   const bytes = Buffer.alloc(16)
   for (const [at, group] of [...head, ...zeros, ...tail].slice(0, 8).entries())

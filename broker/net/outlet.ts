@@ -120,7 +120,9 @@ export class Outlet {
   }
 
   flush(): void {
-    const [buffers, bytes, holds] = [this.#ready, this.#readyBytes, this.#readyHolds]
+    const buffers = this.#ready
+    const bytes = this.#readyBytes
+    const holds = this.#readyHolds
     if (bytes === 0 || this.#isClosed) return
     this.#ready = []
     this.#readyBytes = 0

@@ -39,7 +39,8 @@ export class TrafficHistory {
   }
 
   #endInterval(nowMs: number): void {
-    const [before, totals] = [this.#before, this.#totals()]
+    const before = this.#before
+    const totals = this.#totals()
     const counts = {
       recordsIn: totals.recordsIn - before.recordsIn,
       bytesIn: totals.bytesIn - before.bytesIn,

@@ -22,7 +22,9 @@ export class Conditions {
         this.#waiting.delete(check)
         resolve(result)
       }
-      const check = (): void => void (holds() && end(true))
+      const check = (): void => {
+        if (holds()) end(true)
+      }
       const timer = this.#clock.after(limitMs, () => end(false))
       this.#waiting.add(check)
     })

@@ -22,7 +22,9 @@ async function parseUser(entry: string, source: string): Promise<FirstUser> {
   const [, mechanism = '', list = ''] = /^([\w-]+)=\[(.*)\]$/s.exec(entry) ?? []
   const matches = [...list.matchAll(FIELD)]
   const fields = new Map(matches.map(([, key, quoted, bare]) => [key, quoted ?? bare]))
-  const [name, password, salted] = [fields.get('name'), fields.get('password'), fields.get('saltedpassword')]
+  const name = fields.get('name')
+  const password = fields.get('password')
+  const salted = fields.get('saltedpassword')
   if (matches.map(([all]) => all).join('') !== list || !name || !password === !salted) {
     failSetting(`${source}: expected ${FORM}; put a password with a comma in double quotes`)
   }

@@ -268,7 +268,11 @@ function servicesOf(
   const { metadata } = controller
   const authorizer = new Authorizer({ config, metadata, logger, clock, cacheLimit: limits['acl-cache'] })
   const schemas = new RegistryThread({
-    ...{ config, logger, metadata, authorizer, security },
+    config,
+    logger,
+    metadata,
+    authorizer,
+    security,
     address: () => ownAddress(config, bound),
     clusterId: () => catalog.clusterId ?? '',
     replicationFactor: () => internalReplicationFactor(controller, config)

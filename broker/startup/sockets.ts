@@ -116,7 +116,8 @@ export async function listenOn(
   for (const each of closed) await listeners.check(each)
   const openForClients = async (): Promise<void> => {
     for (const each of closed) await listeners.listen(each)
-    const [first, port] = [closed[0], config.get('moldau.second.port')]
+    const first = closed[0]
+    const port = config.get('moldau.second.port')
     if (first === undefined || port === null) return
     await listeners.listen({ ...first, port }).catch(error => isFailure(error, 'ERR_LISTEN') || Promise.reject(error))
   }

@@ -2,7 +2,8 @@
 
 export function bytesText(bytes: number): string {
   const units = ['B', 'KB', 'MB', 'GB', 'TB']
-  let [value, unit] = [bytes, 0]
+  let value = bytes
+  let unit = 0
   while (value >= 1024 && unit < units.length - 1) {
     value /= 1024
     unit++

@@ -118,10 +118,12 @@ function propertiesOf({ config, set, bootstrap, registry }: AddFlags): ClientPro
 
 function list({ output }: OutputFlags): void {
   const profiles = new Profiles()
-  const [inUse, defaultName] = [chosenProfile({})?.name, profiles.defaultName()]
+  const inUse = chosenProfile({})?.name
+  const defaultName = profiles.defaultName()
   const rows = profiles.names().map(name => {
     const properties = readWrittenProperties(profiles.pathOf(name), 'profile')
-    const [bootstrap = null, protocol = 'PLAINTEXT'] = [properties.get(SERVERS), properties.get('security.protocol')]
+    const bootstrap = properties.get(SERVERS) ?? null
+    const protocol = properties.get('security.protocol') ?? 'PLAINTEXT'
     return { name, bootstrap, protocol, isDefault: name === defaultName, isInUse: name === inUse }
   })
   if (output === 'json') printJson(rows)

@@ -12,7 +12,8 @@ const NAMES_MAX = 100
 export function addRightsRoute(app: FastifyInstance, { access }: HttpContext): void {
   app.get<{ Querystring: Query }>('/api/rights', async (request, response) => {
     const caller = await access?.callerOf(request, response)
-    const [topics, groups] = [[request.query.topic ?? []].flat(), [request.query.group ?? []].flat()]
+    const topics = [request.query.topic ?? []].flat()
+    const groups = [request.query.group ?? []].flat()
     if (topics.length + groups.length > NAMES_MAX) {
       return response.code(400).send({ error: `ask for at most ${NAMES_MAX} names at a time`, code: 'ERR_USAGE' })
     }

@@ -33,7 +33,12 @@ const NAMES = {
   withValue: [
     ...CONNECTION_FLAGS,
     ...Object.keys(RESOURCES),
-    ...['allow-principal', 'deny-principal', 'allow-host', 'deny-host', 'principal', 'operation'],
+    'allow-principal',
+    'deny-principal',
+    'allow-host',
+    'deny-host',
+    'principal',
+    'operation',
     'resource-pattern-type'
   ],
   switches: ['add', 'remove', 'list', 'cluster', 'force', ...Object.keys(ROLES)]

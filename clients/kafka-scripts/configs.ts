@@ -16,14 +16,24 @@ const NAMES = {
   withValue: [
     ...CONNECTION_FLAGS,
     ...TYPES,
-    ...['entity-type', 'entity-name', 'add-config', 'add-config-file', 'delete-config']
+    'entity-type',
+    'entity-name',
+    'add-config',
+    'add-config-file',
+    'delete-config'
   ],
   switches: ['describe', 'alter', 'all', 'force', 'entity-default', ...TYPES.map(type => `${type}-defaults`)]
 }
 /** ConfigEntry.ConfigSource in Kafka, by number. */
 const SOURCES = [
-  ...['UNKNOWN', 'DYNAMIC_TOPIC_CONFIG', 'DYNAMIC_BROKER_CONFIG', 'DYNAMIC_DEFAULT_BROKER_CONFIG'],
-  ...['STATIC_BROKER_CONFIG', 'DEFAULT_CONFIG', 'DYNAMIC_BROKER_LOGGER_CONFIG', 'DYNAMIC_CLIENT_METRICS_CONFIG'],
+  'UNKNOWN',
+  'DYNAMIC_TOPIC_CONFIG',
+  'DYNAMIC_BROKER_CONFIG',
+  'DYNAMIC_DEFAULT_BROKER_CONFIG',
+  'STATIC_BROKER_CONFIG',
+  'DEFAULT_CONFIG',
+  'DYNAMIC_BROKER_LOGGER_CONFIG',
+  'DYNAMIC_CLIENT_METRICS_CONFIG',
   'DYNAMIC_GROUP_CONFIG'
 ]
 

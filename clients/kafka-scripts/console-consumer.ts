@@ -16,8 +16,15 @@ import { Flags, refuse } from './flags.ts'
 const NAMES = {
   withValue: [
     ...CONNECTION_FLAGS,
-    ...['topic', 'partition', 'offset', 'group', 'max-messages', 'timeout-ms', 'isolation-level'],
-    ...['command-property', 'formatter-property']
+    'topic',
+    'partition',
+    'offset',
+    'group',
+    'max-messages',
+    'timeout-ms',
+    'isolation-level',
+    'command-property',
+    'formatter-property'
   ],
   switches: ['from-beginning', 'skip-message-on-error'],
   aliases: {

@@ -11,8 +11,16 @@ import { Flags, refuse } from './flags.ts'
 
 /** These flags have no effect, because every record is acknowledged by all in-sync replicas before the script ends. */
 const TUNING = [
-  ...['batch-size', 'max-block-ms', 'max-memory-bytes', 'max-partition-memory-bytes', 'message-send-max-retries'],
-  ...['metadata-expiry-ms', 'request-required-acks', 'request-timeout-ms', 'retry-backoff-ms', 'socket-buffer-size'],
+  'batch-size',
+  'max-block-ms',
+  'max-memory-bytes',
+  'max-partition-memory-bytes',
+  'message-send-max-retries',
+  'metadata-expiry-ms',
+  'request-required-acks',
+  'request-timeout-ms',
+  'retry-backoff-ms',
+  'socket-buffer-size',
   'timeout'
 ]
 const NAMES = {

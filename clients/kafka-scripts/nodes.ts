@@ -16,7 +16,8 @@ import { Flags, refuse } from './flags.ts'
 type Cluster = ResponseOf<typeof describeCluster>
 
 /** EndpointType in Kafka. */
-const [BROKERS, CONTROLLERS] = [1, 2]
+const BROKERS = 1
+const CONTROLLERS = 2
 
 export async function brokerApiVersions(args: readonly string[]): Promise<void> {
   const flags = new Flags(args, { withValue: CONNECTION_FLAGS, switches: [] })

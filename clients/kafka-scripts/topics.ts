@@ -26,7 +26,10 @@ const NAMES = {
   withValue: [...CONNECTION_FLAGS, 'topic', 'partitions', 'replication-factor', 'config'],
   switches: [
     ...Object.keys({ ...ACTIONS, ...FILTERS }),
-    ...['if-exists', 'if-not-exists', 'exclude-internal', 'topics-with-overrides']
+    'if-exists',
+    'if-not-exists',
+    'exclude-internal',
+    'topics-with-overrides'
   ]
 }
 /** How long a new topic waits for enough brokers. Init steps rely on the seconds that Kafka's script needs to start, in

@@ -95,7 +95,8 @@ export async function boundsOf(
       return offsetsAt(remote, queries, isolation)
     })
   )
-  const [startOf, endOf] = [byPartition(starts), byPartition(ends)]
+  const startOf = byPartition(starts)
+  const endOf = byPartition(ends)
   return partitions.map(each => {
     const { topic, partition } = each
     return { topic, partition, start: startOf.get(keyOf(each)) ?? 0, end: endOf.get(keyOf(each)) ?? 0 }

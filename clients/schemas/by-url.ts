@@ -101,7 +101,8 @@ function authorizationOf(url: URL, properties: Properties): string | undefined {
   const basic = (login: string): string => `Basic ${Buffer.from(login).toString('base64')}`
   const { unescape: decoded } = process.getBuiltinModule('node:querystring')
   if (url.username !== '' || url.password !== '') return basic(decoded(`${url.username}:${url.password}`))
-  const [login, token] = [settingOf(properties, USER_INFO), settingOf(properties, TOKEN)]
+  const login = settingOf(properties, USER_INFO)
+  const token = settingOf(properties, TOKEN)
   if (login !== undefined && token !== undefined) refuse(`${USER_INFO} and ${TOKEN} are both set; remove one of them`)
   if (login !== undefined) return login.includes(':') ? basic(login) : refuse(`${USER_INFO} must be USER:PASSWORD`)
   return token === undefined ? undefined : `Bearer ${token}`

@@ -48,7 +48,8 @@ export function declaredNames(text: string, type: SchemaType): readonly string[]
 function avroNames(json: Json | undefined, outer: string): readonly string[] {
   if (isArray(json)) return json.flatMap(each => avroNames(each, outer))
   if (!isObject(json)) return []
-  const [name, namespace = outer] = [json.get('name'), json.get('namespace') ?? undefined]
+  const name = json.get('name')
+  const namespace = json.get('namespace') ?? outer
   if (typeof name !== 'string' || !AVRO_NAMED.includes(json.get('type') as string)) {
     return ['type', 'items', 'values'].flatMap(key => avroNames(json.get(key), outer))
   }

@@ -13,7 +13,8 @@ const CHANGES_MAX = 2000
 
 /** All lines of both versions. References, metadata and rules follow the text, because they too make a new version. */
 export function diffOf(older: SchemaBody, newer: SchemaBody): readonly DiffLine[] {
-  const [before, after] = [linesOf(older), linesOf(newer)]
+  const before = linesOf(older)
+  const after = linesOf(newer)
   const changes = diffArrays(before, after, { maxEditLength: CHANGES_MAX }) ?? [
     { value: before, removed: true, added: false },
     { value: after, removed: false, added: true }

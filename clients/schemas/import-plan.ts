@@ -33,7 +33,8 @@ export function planImport(wanted: Contents, present: Contents): ImportPlan {
   const doubts: [StoredVersion, StoredVersion][] = []
   const ordered = inOrderOfReferences(wanted.versions)
   for (const each of ordered) {
-    const [samePlace, sameId] = [byPlace.get(placeOf(each)), byId.get(idOf(each))]
+    const samePlace = byPlace.get(placeOf(each))
+    const sameId = byId.get(idOf(each))
     if (samePlace !== undefined && samePlace.id !== each.id) {
       conflicts.push(`${placeOf(each)} has the id ${each.id}, but here it has the id ${samePlace.id}`)
     } else if (sameId !== undefined && !isDeepStrictEqual(identityOf(each), identityOf(sameId))) {
@@ -84,7 +85,8 @@ function inOrderOfReferences(versions: readonly StoredVersion[]): readonly Store
     earlier.set(each, last.get(each.subject))
     last.set(each.subject, each)
   }
-  const [seen, ordered] = [new Set<StoredVersion>(), new Set<StoredVersion>()]
+  const seen = new Set<StoredVersion>()
+  const ordered = new Set<StoredVersion>()
   const open = [...byPlace.values()].sort((a, b) => b.id - a.id)
   for (let next = open.at(-1); next !== undefined; next = open.at(-1)) {
     if (seen.has(next)) {

@@ -54,7 +54,8 @@ export async function simulateSeeds(
 ): Promise<SimOutcome> {
   const statistics = noStatistics()
   for (let run = 0; run < o.runs; run++) {
-    const [seed, ms] = [o.seed + run, Math.round(o.hours * HOUR_MS)]
+    const seed = o.seed + run
+    const ms = Math.round(o.hours * HOUR_MS)
     const options: RunOptions = { ...o, seed, ms, onTime: doneMs => o.progress?.report(seed, doneMs, ms) }
     const result = await simulate(options)
     onEnd?.(result)

@@ -164,7 +164,8 @@ function createTopics(
 }
 
 function followTopic(image: MetadataImage, mirror: Mirror, topicId: Uuid, wanted: CopiedTopic, rules: Rules): Taken {
-  const [topic, entry] = [image.topicsById.get(topicId), mirroredTopicOf(image, topicId)]
+  const topic = image.topicsById.get(topicId)
+  const entry = mirroredTopicOf(image, topicId)
   if (topic === undefined || entry?.mirror !== mirror.name) return accept([])
   const { name, partitionCount: count, settings } = wanted
   const topics = count > topic.partitions.length ? [{ name, count, assignments: null }] : []

@@ -128,7 +128,8 @@ function reasonsOf({ errorCode, errorMessage }: Outcome): string[] {
 
 /** Why this cluster cannot take the back-up at `from`, or null. */
 export function restoreRefusal(image: MetadataImage, from: string): string | null {
-  const [running, finished] = [restoreOf(image), restoredOf(image)]
+  const running = restoreOf(image)
+  const finished = restoredOf(image)
   if (finished !== null) return `this cluster has already been restored from ${finished.from}`
   if (running !== null)
     return running.from === from

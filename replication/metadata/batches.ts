@@ -170,7 +170,9 @@ export function snapshotVoters(bytes: Buffer): readonly Voter[] | null {
 /** Validates a snapshot like `snapshotRecords`, but does not decode the records. This is cheap enough to run each time
  *  before the snapshot is sent. */
 export function checkSnapshot(bytes: Buffer, name: string): void {
-  for (const _ of dataOfSnapshot(bytes, name));
+  for (const _ of dataOfSnapshot(bytes, name)) {
+    // The generator validates each batch before it yields it.
+  }
 }
 
 /** Yields the positions of all batches with metadata records. After the last batch, throws ERR_LOG_CORRUPT if a part of

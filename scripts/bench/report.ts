@@ -27,9 +27,22 @@ export function reportOf(
 }
 
 const ALWAYS_TOLD = new Set([
-  ...['recordsPerSecond', 'megabytesPerSecond', 'requestsPerSecond', 'cpuMicrosPerRecord', 'cpuMicrosPerRequest'],
-  ...['cpuSecondsPerGigabyte', 'cpuCores', 'loadCpuCores', 'p50Ms', 'p99Ms', 'p999Ms', 'maxMs'],
-  ...['residentMegabytes', 'peakMegabytes', 'writtenPerByte', 'wirePerByte']
+  'recordsPerSecond',
+  'megabytesPerSecond',
+  'requestsPerSecond',
+  'cpuMicrosPerRecord',
+  'cpuMicrosPerRequest',
+  'cpuSecondsPerGigabyte',
+  'cpuCores',
+  'loadCpuCores',
+  'p50Ms',
+  'p99Ms',
+  'p999Ms',
+  'maxMs',
+  'residentMegabytes',
+  'peakMegabytes',
+  'writtenPerByte',
+  'wirePerByte'
 ])
 
 /** Formats a number with three significant digits. */

@@ -69,7 +69,8 @@ async function warm(
   const next = async () => {
     options.progress(`${row.name}: ${subject.name} warms up`)
     const compilers = compilersOf(pids)
-    const [startedMs, compilerBefore] = [performance.now(), threadSecondsOf(compilers)]
+    const startedMs = performance.now()
+    const compilerBefore = threadSecondsOf(compilers)
     const result = await withPriority(compilers, () => measure(1))
     return {
       seconds: (performance.now() - startedMs) / 1000,

@@ -162,7 +162,8 @@ function interBrokerLogin(draft: Draft, listener: string): Login | null {
 }
 
 function nodeLogin(draft: Draft, role: string, defaultName: string): Login | null {
-  const [name, password] = [draft.use(`KAFKA_${role}_USER`), draft.use(`KAFKA_${role}_PASSWORD`)]
+  const name = draft.use(`KAFKA_${role}_USER`)
+  const password = draft.use(`KAFKA_${role}_PASSWORD`)
   if (password !== '') return [name || defaultName, password]
   const isAlone = draft.list('controller.quorum.voters').length <= 1 && draft.text('process.roles') !== 'broker'
   const hasOwnLogin = draft.keys.some(key => /jaas\.(config|file)$/.test(key)) || draft.text('moldau.jaas.file') !== ''

@@ -53,12 +53,11 @@ function withoutEmptyLists(env: Environment): Environment {
 
 /** First voters without directory ids are static voters. With ids, ../../startup/format.ts writes them to the disk. */
 function deriveVoters(draft: Draft): void {
-  const [key, voters, servers] = [
-    'moldau.initial.controllers',
-    'controller.quorum.voters',
-    'controller.quorum.bootstrap.servers'
-  ]
-  const [first, origin] = [draft.list(key), draft.originOf(key) ?? key]
+  const key = 'moldau.initial.controllers'
+  const voters = 'controller.quorum.voters'
+  const servers = 'controller.quorum.bootstrap.servers'
+  const first = draft.list(key)
+  const origin = draft.originOf(key) ?? key
   if (draft.text(voters) !== '') {
     if (first.length > 0) draft.warnings.push(`${origin}: without effect, because ${voters} is set`)
   } else if (first.length > 0) {

@@ -88,7 +88,10 @@ export function nearestKey(key: string, scope: Scope = 'broker'): string | null 
   for (const candidate of Object.keys(SCOPES[scope])) {
     if (Math.abs(candidate.length - key.length) >= least) continue
     const distance = editDistance(key, candidate)
-    if (distance < least) [best, least] = [candidate, distance]
+    if (distance < least) {
+      best = candidate
+      least = distance
+    }
   }
   return best
 }

@@ -183,7 +183,8 @@ function pitfallIn(key: string, value: string): string | null {
 function fromEnvironment(env: NonNullable<Sources['env']>, fixed: ReadonlySet<string>, found: Gathering): void {
   const { values, warnings, unused } = found
   for (const { name, key, text } of settingVariables(env)) {
-    const [given, earlier] = [{ text, origin: name }, values.get(key)]
+    const given = { text, origin: name }
+    const earlier = values.get(key)
     if (earlier !== undefined && earlier.text !== text && (fixed.has(key) || Object.hasOwn(env, earlier.origin))) {
       const [used, other] = fixed.has(key) ? [earlier, given] : [given, earlier]
       if (fixed.has(key)) warnings.push(`${other.origin}: without effect, because ${used.origin} sets ${key}`)

@@ -156,7 +156,8 @@ export class Examination {
     const position = this.#positionIn(place, bounds)
     const last = sightings.of(this.groupId).get(place.key)
     const known = last?.position === position && last.emptyUntil <= bounds.end ? last : undefined
-    const [ownerId, { start }] = [place.owner?.id, bounds]
+    const ownerId = place.owner?.id
+    const { start } = bounds
     const wasWaiting =
       known !== undefined && (known.next !== null || (known.emptyUntil === position && known.start <= position))
     // The members of a classic group do not read while it rebalances.

@@ -130,7 +130,8 @@ function overdueIn(group: GroupFacts, nowMs: TimestampMs): ReadonlySet<Partition
 
 /** A member handles one batch after another, so a partition may wait for one turn of each of the others. */
 function overdueAmong(owned: readonly PartitionFacts[], patienceMs: number, nowMs: TimestampMs): PartitionFacts[] {
-  let [workMs, advancedAtMs] = [0, 0]
+  let workMs = 0
+  let advancedAtMs = 0
   for (const { waiting, committedAtMs } of owned) {
     workMs += Math.min(BATCH_MS, (waiting?.records ?? 0) * RECORD_MS)
     // A commit after the wait began has only repeated the offset.

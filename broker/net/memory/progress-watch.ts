@@ -122,7 +122,9 @@ function firstSight<H extends Holder>(holder: H, nowMs: number): Progress<H> {
 
 function measure(progress: Progress, nowMs: number): void {
   const { holder } = progress
-  const [movedBytes, leftBytes, isDelayed] = [holder.movedBytes(), holder.leftBytes(), holder.isDelayed()]
+  const movedBytes = holder.movedBytes()
+  const leftBytes = holder.leftBytes()
+  const isDelayed = holder.isDelayed()
   const bytes = movedBytes - progress.seenBytes
   const ms = Math.max(1, nowMs - progress.seenMs)
   progress.seenBytes = movedBytes

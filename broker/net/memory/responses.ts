@@ -245,7 +245,8 @@ export class ResponseReservation implements ResponseMemory {
   /** Ends a wait for memory, and returns memory that was granted and not used. */
   stopWaiting(): void {
     this.#lackingBytes = 0
-    const [endWait, granted] = [this.#endWait, this.#grantedBytes]
+    const endWait = this.#endWait
+    const granted = this.#grantedBytes
     if (endWait === null) return
     this.#endWait = null
     this.#grantedBytes = 0

@@ -38,10 +38,8 @@ export async function openValidator(
     failSetting(`OAUTHBEARER needs ${JWKS}; to accept unsigned tokens in tests, set ${HANDLER}=${UNSECURED_VALIDATOR}`)
   }
   for (const claim of ['audience', 'issuer'] as const) {
-    const [expected, waiver] = [
-      `sasl.oauthbearer.expected.${claim}`,
-      `sasl.oauthbearer.allow.unverified.${claim}`
-    ] as const
+    const expected = `sasl.oauthbearer.expected.${claim}` as const
+    const waiver = `sasl.oauthbearer.allow.unverified.${claim}` as const
     if (!properties.get(expected) && !valueIn(properties, waiver))
       failSetting(`OAUTHBEARER needs ${expected}, or ${waiver}=true`)
   }

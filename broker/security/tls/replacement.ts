@@ -35,7 +35,8 @@ export async function replacementRefusal(
   after: Stores,
   facts: ReplacementFacts
 ): Promise<string | null> {
-  const [old, next] = [before.chain[0], after.chain[0]]
+  const old = before.chain[0]
+  const next = after.chain[0]
   // Only an outgoing listener can be without a certificate.
   if (old === undefined || next === undefined) return null
   return (

@@ -35,7 +35,8 @@ export async function applyAcls(remote: Remote, acls: readonly NamedAcl[], repor
   const principals = wanted.map(each => each.principal)
   await remembering(remote, PRINCIPALS, principals, async all => {
     const present = (await listAcls(remote)).filter(each => all.includes(each.principal))
-    const [added, removed] = [without(wanted, present), without(present, wanted)]
+    const added = without(wanted, present)
+    const removed = without(present, wanted)
     const add = async (permission: NamedAcl['permission']): Promise<void> => {
       const list = added.filter(each => each.permission === permission)
       if (list.length > 0) await addAcls(remote, list)
@@ -65,7 +66,8 @@ async function remembering(
     alterSettings(remote, ALL_BROKERS, [{ name: setting, value: list.map(encodeURIComponent).join(',') }], [])
   const [[stored] = []] = await settingsOf(remote, [ALL_BROKERS], [setting])
   const earlier = readList(stored?.value ?? '').map(decodeURIComponent)
-  const [listed, all] = [[...new Set(names)], [...new Set([...earlier, ...names])]]
+  const listed = [...new Set(names)]
+  const all = [...new Set([...earlier, ...names])]
   if (all.length === 0) return
   if (all.length > earlier.length) await store(all)
   await change(all)

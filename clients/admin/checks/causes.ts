@@ -56,7 +56,8 @@ function stateText(nodes: readonly NodeState[]): string {
 }
 
 function returnAdvice(nodes: readonly NodeState[]): string {
-  const [down, silent] = [having({ nodes }, 'down'), having({ nodes }, 'not responding')]
+  const down = having({ nodes }, 'down')
+  const silent = having({ nodes }, 'not responding')
   return [
     ...(down.length > 0 ? [`start ${namesOf(down)}`] : []),
     ...(silent.length > 0

@@ -186,7 +186,8 @@ export function daysUntilFull(freeBytes: number, logs: readonly LogGrowth[]): nu
     return sum
   }
   if (growthAfter(HORIZON_DAYS) < freeBytes) return null
-  let [low, high] = [0, HORIZON_DAYS]
+  let low = 0
+  let high = HORIZON_DAYS
   while (high - low > 0.1) {
     const middle = (low + high) / 2
     if (growthAfter(middle) < freeBytes) low = middle

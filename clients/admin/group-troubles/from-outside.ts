@@ -34,7 +34,8 @@ export async function judgeFromOutside(remote: Remote, all: readonly DescribedEn
   if (entries.length === 0) return new Map()
   const offsets = await offsetsOf(remote, entries)
   const groups = entries.map((entry): Group => {
-    const [members, committed] = [entry.members.map(memberOf), offsets.get(entry.groupId) ?? []]
+    const members = entry.members.map(memberOf)
+    const committed = offsets.get(entry.groupId) ?? []
     const topics = members.length > 0 ? members.flatMap(each => each.topics) : committed.map(each => each.topic)
     return { entry, members, committed, topics: new Set(topics) }
   })
@@ -76,7 +77,8 @@ function verdictOn({ entry, members, committed, topics }: Group, bounds: readonl
     .filter(each => topics.has(each.topic))
     .map((each): PartitionFacts => {
       const { start, end } = each
-      const [owner, from] = [ownerOf(each), offsets.get(keyOf(each)) ?? -1]
+      const owner = ownerOf(each)
+      const from = offsets.get(keyOf(each)) ?? -1
       const offset = Math.max(from, start)
       const isLeftOut = owner === undefined && members.length > 0 && offset < end
       return {

@@ -29,7 +29,9 @@ function splitFlag(word: string): [flag: string, value: string | undefined] {
 
 /** The first step, which needs no definitions. Its result says which command has to be loaded. */
 export function withCommandFirst(typed: Words): Words {
-  const [words, flags, rest]: [string[], string[], string[]] = [[], [], [...typed]]
+  const words: string[] = []
+  const flags: string[] = []
+  const rest: string[] = [...typed]
   for (let next = rest[0]; next !== undefined && words.length < 3; next = rest[0]) {
     const [flag, value] = splitFlag(next)
     if (!isFlag(next)) words.push(...rest.splice(0, 1))
@@ -98,7 +100,8 @@ export function optionOf(command: Command, flag: string): Option | undefined {
 }
 
 function withUsualFlags(command: Command, path: Words, typed: Words): Words {
-  const [result, rest]: [string[], string[]] = [[], [...typed]]
+  const result: string[] = []
+  const rest: string[] = [...typed]
   const named = command.registeredArguments.map(each => ({ flags: ARGUMENT_FLAGS[each.name()], names: [] as string[] }))
   for (let word = rest.shift(); word !== undefined && word !== '--'; word = rest.shift()) {
     const [flag, attached] = splitFlag(word)

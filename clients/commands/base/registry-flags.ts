@@ -31,7 +31,8 @@ export function withRegistryFlag(command: Command): Command {
 /** Null stands for the broker's own registry. A login that was saved with one URL is never sent to another. */
 export async function outsideRegistry(flags: RegistryFlags): Promise<OutsideRegistry | null> {
   const { properties, origin } = connectionOf(flags)
-  const [inFile, inVariable] = [properties.get(REGISTRY_URL) || undefined, process.env[VARIABLE] || undefined]
+  const inFile = properties.get(REGISTRY_URL) || undefined
+  const inVariable = process.env[VARIABLE] || undefined
   const url = flags.registry ?? inFile ?? inVariable
   if (url === undefined) return null
   const isOfFile = inFile === undefined ? flags.config !== undefined || flags.profile !== undefined : inFile === url

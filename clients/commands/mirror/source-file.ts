@@ -188,7 +188,8 @@ function keyStoreOf(written: Properties, directory: string): Store | null {
 }
 
 function storeOf(written: Properties, kind: 'keystore' | 'truststore', part: Part): Store {
-  const [type, password] = [written.get(`ssl.${kind}.type`), written.get(`ssl.${kind}.password`)]
+  const type = written.get(`ssl.${kind}.type`)
+  const password = written.get(`ssl.${kind}.password`)
   return {
     ...part,
     type: type || 'PEM',

@@ -26,7 +26,8 @@ export async function readAsMember(
 ): Promise<void> {
   printer.onPrinted = (topic, partition, offset) => member.position({ topic, partition, offset })
   try {
-    while (await readGeneration(remote, member, options, printer));
+    let goesOn = true
+    while (goesOn) goesOn = await readGeneration(remote, member, options, printer)
   } finally {
     await member.leave()
   }

@@ -118,7 +118,9 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   const filter = new Filter(flags.filter ?? [])
   const report = new FilterReport(filter)
   if (isEndless) report.beginEndless()
-  const afterRead = (): void => void (isEndless && report.printNotes())
+  const afterRead = (): void => {
+    if (isEndless) report.printNotes()
+  }
   const printed = await withRemote(flags, async remote => {
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
     const selection = { ...flags, ...search, decode: flags.decode ?? process.stdout.isTTY === true, afterRead }

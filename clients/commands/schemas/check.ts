@@ -64,7 +64,8 @@ export function meansFile(name: string, newFile: string): boolean {
 }
 
 async function verdictsOf(names: readonly string[], flags: CheckFlags): Promise<readonly Verdict[]> {
-  const [before, path] = [names.slice(0, -1), names.at(-1) as string]
+  const before = names.slice(0, -1)
+  const path = names.at(-1) as string
   const options = { level: flags.compatibility, isLenient: flags.lenient, version: flags.against }
   const subject = flags.subject ?? before[0]
   if (!subject || (flags.subject !== undefined && before.length > 0)) {

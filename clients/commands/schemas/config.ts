@@ -62,7 +62,8 @@ async function change(client: RegistryClient, scope: Scope, flags: ConfigFlags, 
 }
 
 async function show(client: RegistryClient, scope: Scope, { output }: Flags): Promise<void> {
-  const [own, ownMode] = [await client.config(scope), await client.mode(scope)]
+  const own = await client.config(scope)
+  const ownMode = await client.mode(scope)
   const values = { ...(await client.configInForce(scope)), ...own, mode: await client.modeInForce(scope) }
   const ownNames = [...Object.keys(own ?? {}), ...(ownMode === null ? [] : ['mode'])]
   const inherited = Object.keys(values).filter(each => !ownNames.includes(each))

@@ -68,8 +68,10 @@ async function importAll(path: string | undefined, flags: ImportFlags): Promise<
 }
 
 function printResult(wanted: Contents, plan: ImportPlan, { output, dryRun = false }: ImportFlags): void {
-  const [added, deleted] = [plan.added.length, plan.deleted.length]
-  const [configs, modes] = [plan.configs.length, plan.modes.length]
+  const added = plan.added.length
+  const deleted = plan.deleted.length
+  const configs = plan.configs.length
+  const modes = plan.modes.length
   const present = wanted.versions.length - added
   if (output === 'json') printJson({ added, present, deleted, configs, modes, isDryRun: dryRun })
   else if (changesOf(plan) === 0) printLine(`nothing to import: the registry has ${summaryOf(wanted)} already`)

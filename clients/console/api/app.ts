@@ -173,7 +173,8 @@ function add(app: FastifyInstance, route: Route, handle: (request: FastifyReques
 }
 
 function takeNamesFromQuery(request: FastifyRequest): void {
-  const [params, query] = [request.params as Record<string, unknown>, request.query as Record<string, unknown>]
+  const params = request.params as Record<string, unknown>
+  const query = request.query as Record<string, unknown>
   for (const [name, value] of Object.entries(params)) {
     if (value === IN_QUERY && query[name] !== undefined) params[name] = query[name]
   }

@@ -39,7 +39,8 @@ export class Orders {
       case 'help':
         return sayPlainly(HELP)
       case 'status': {
-        const [view, controller] = [await cluster.view(), await cluster.controller()]
+        const view = await cluster.view()
+        const controller = await cluster.controller()
         return sayPlainly(statusLines(cluster, view, controller).join('\n'))
       }
       case 'unknown':

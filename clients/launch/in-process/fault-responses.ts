@@ -84,7 +84,8 @@ function mirrored(request: Body, asked: Fields, answered: Fields, outcome: Body)
     // The first field names the item, though the request may call it differently.
     const source = name in asked ? name : name === names[0] || kind === 'array' ? firstOf(asked, kind) : undefined
     if (source === undefined || asked[source]!.shape.kind !== kind) continue
-    const [inner, askedItem] = [element?.shape.fields, asked[source]!.shape.element]
+    const inner = element?.shape.fields
+    const askedItem = asked[source]!.shape.element
     if (kind !== 'array') result[name] = request[source]
     else if (inner && askedItem && (name in asked || name === firstOf(answered, kind))) {
       const { fields } = askedItem.shape

@@ -131,7 +131,8 @@ export class InProcessNode {
    *  ended, even if it is killed during the stop. */
   async stop(): Promise<void> {
     this.resume()
-    const [broker, incarnation] = [this.#broker, this.#incarnation]
+    const broker = this.#broker
+    const incarnation = this.#incarnation
     if (this.#state === 'stopping') return await this.#stopping
     if (broker === null || incarnation === null || this.#state !== 'running') return await this.kill()
     this.#state = 'stopping'

@@ -84,7 +84,8 @@ function checkWritable(directory: string): void {
   try {
     accessSync(directory, constants.W_OK)
   } catch (error) {
-    const [owner, user] = [statSync(directory).uid, process.getuid?.()]
+    const owner = statSync(directory).uid
+    const user = process.getuid?.()
     const why =
       (error as NodeJS.ErrnoException).code === 'EROFS'
         ? 'is read-only; mount a volume there'

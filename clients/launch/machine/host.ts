@@ -18,7 +18,8 @@ export function usableCores(): number {
 export function directoryOf(first: string, nodeId: number): string {
   if (!existsSync(first)) return `${resolve(first)}-${nodeId}`
   const real = realpathSync(first)
-  const [beside, inside] = [`${real}-${nodeId}`, join(real, `moldau-broker.${nodeId}`)]
+  const beside = `${real}-${nodeId}`
+  const inside = join(real, `moldau-broker.${nodeId}`)
   return [inside, beside].find(existsSync) ?? (hasRoomBeside(real) ? beside : inside)
 }
 

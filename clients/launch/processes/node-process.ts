@@ -72,7 +72,10 @@ export class NodeProcess {
     if (!this.isDown) return Promise.resolve()
     const { command, file, set = [], env } = this.#options
     const [program, ...args] = [
-      ...[...command, 'start', '--with-parent', file ?? '--ask-parent'],
+      ...command,
+      'start',
+      '--with-parent',
+      file ?? '--ask-parent',
       ...set.flatMap(each => ['--set', each])
     ]
     const child = spawn(program as string, args, {

@@ -42,7 +42,8 @@ export function comparisonOf(condition: Condition, context: Context): Comparison
     case '~':
       return regularExpression(condition.operand, condition.ignoresCase, context)
     default: {
-      const [holds, compare] = [HOLDS[condition.operator], ordering(condition.field, condition.operand, context)]
+      const holds = HOLDS[condition.operator]
+      const compare = ordering(condition.field, condition.operand, context)
       return content => {
         const sign = content.type === 'text' || content.type === 'number' ? compare(content) : null
         return sign === null ? null : holds(sign)
@@ -77,7 +78,8 @@ export const isAmount = (text: string): boolean => isNumber(text) && !/^-?0\d|^\
 /** Searches for the parts one after another, because a regular expression with several `.*` could take very long on
  *  large values. */
 function hasParts(text: string, parts: readonly string[]): boolean {
-  const [first, last] = [parts[0]!, parts.at(-1)!]
+  const first = parts[0]!
+  const last = parts.at(-1)!
   if (!text.startsWith(first)) return false
   let at = first.length
   for (const part of parts.slice(1, -1)) {

@@ -135,7 +135,8 @@ function nearMissOf(condition: Condition, { text, type }: Content): string | nul
     return `a record has binary data in ${field.typed}, which is compared as text unless a form such as int64 is chosen`
   }
   if (operator !== '=' && operator !== '==' && operator !== 'contains' && operator !== 'like') return null
-  const [lower, wanted] = [text.toLowerCase(), operand.text.toLowerCase()]
+  const lower = text.toLowerCase()
+  const wanted = operand.text.toLowerCase()
   if (lower.trim() === wanted.trim()) return `${has}; capitals and spaces count, and 'ilike' ignores capitals`
   if (operand.parts.length > 1 || wanted === '') return null
   const isSameNumber = isAmount(text) && isAmount(wanted) && compareNumbers(text, wanted) === 0

@@ -7,10 +7,12 @@ export const isNumber = (text: string): boolean => NUMBER.test(text)
 
 /** Compares two decimal numbers exactly, whatever their length. The result is negative if `a` is less than `b`. */
 export function compareNumbers(a: string, b: string): number {
-  const [roughA, roughB] = [Number(a), Number(b)]
+  const roughA = Number(a)
+  const roughB = Number(b)
   if (roughA !== roughB) return roughA < roughB ? -1 : 1
   if (a === b) return 0
-  const [one, other] = [decimalOf(a), decimalOf(b)]
+  const one = decimalOf(a)
+  const other = decimalOf(b)
   if (one.sign !== other.sign || one.sign === 0) return one.sign - other.sign
   const length = Math.max(one.digits.length, other.digits.length)
   return (

@@ -119,7 +119,8 @@ export class Scanner {
     const parts: string[] = []
     let part = ''
     for (let index = at + 1; index < text.length; index++) {
-      const [one, next] = [text.charAt(index), text.charAt(index + 1)]
+      const one = text.charAt(index)
+      const next = text.charAt(index + 1)
       if (next === close && (one === '\\' || one === close)) part += text.charAt(++index)
       else if (one === '\\') {
         part += (keepsEscapes ? undefined : ESCAPES[next]) ?? one + next

@@ -58,7 +58,8 @@ export class FilterRefusal extends MoldauError {
 
   /** The filter before the mistake and from the mistake on, short enough for one line. */
   get excerpt(): readonly [before: string, from: string] {
-    const [before, from] = [[...this.filter.slice(0, this.at)], [...this.filter.slice(this.at)]]
+    const before = [...this.filter.slice(0, this.at)]
+    const from = [...this.filter.slice(this.at)]
     return [
       oneLine(`${before.length > SHOWN_BEFORE ? '…' : ''}${before.slice(-SHOWN_BEFORE).join('')}`),
       oneLine(`${from.slice(0, SHOWN_AFTER).join('')}${from.length > SHOWN_AFTER ? '…' : ''}`)

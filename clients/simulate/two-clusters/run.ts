@@ -106,8 +106,11 @@ export class TwoClusters {
 
   async #phases(faults: readonly Fault[]): Promise<void> {
     const { seed, ms } = this.#o
-    const [world, source, target] = [this.#world, this.#source, this.#target]
-    const [isForced, acceptsLosses] = [seed % 2 === 1, seed % 4 < 2]
+    const world = this.#world
+    const source = this.#source
+    const target = this.#target
+    const isForced = seed % 2 === 1
+    const acceptsLosses = seed % 4 < 2
     world.afterEach = () => {
       for (const node of world.active.splice(0)) this.#copies.look(node, this.#isSource(node))
     }
@@ -140,14 +143,17 @@ export class TwoClusters {
   }
 
   async #checkTarget(isForced: boolean): Promise<void> {
-    const [copies, target] = [this.#copies, this.#target]
+    const copies = this.#copies
+    const target = this.#target
     // A forced promotion may come before a topic is created.
     for (const topic of (['plain', 'transactional', 'compacted'] as const).filter(
       each => !isForced || copies.endOf(each) > 0
     )) {
       await target.writeOwn(topic)
       const values = await target.readCopied(topic)
-      const [end, sourceEnd, expected] = [copies.endOf(topic), copies.sourceEndOf(topic), copies.committedValues(topic)]
+      const end = copies.endOf(topic)
+      const sourceEnd = copies.sourceEndOf(topic)
+      const expected = copies.committedValues(topic)
       const isSame = topic === 'compacted' || values.join() === expected.join()
       demand(
         isSame,
@@ -162,7 +168,8 @@ export class TwoClusters {
       )
     }
     if (isForced) return
-    const [offset, wanted] = [await target.groupOffset(), this.#source.groupOffset]
+    const offset = await target.groupOffset()
+    const wanted = this.#source.groupOffset
     demand(
       offset >= Math.min(wanted, copies.endOf('plain')),
       'mirror-whole',
@@ -171,7 +178,8 @@ export class TwoClusters {
   }
 
   #beginFaults(faults: readonly Fault[]): void {
-    const [world, injector] = [this.#world, this.#injector]
+    const world = this.#world
+    const injector = this.#injector
     for (const fault of faults) world.agenda.after(fault.atMs * 1000, () => this.#strike(fault))
     this.#frame.watchFaults(injector, () => {
       if (injector.damaged >= 0 && world.nodes.every(isWhole)) injector.recovered()
@@ -189,7 +197,8 @@ export class TwoClusters {
   }
 
   #checkGroup({ id, services }: SimNode): void {
-    const [offset, end] = [services?.groups.offsetOf(GROUP, 'plain', 0)?.offset ?? 0, this.#copies.endOf('plain')]
+    const offset = services?.groups.offsetOf(GROUP, 'plain', 0)?.offset ?? 0
+    const end = this.#copies.endOf('plain')
     if (offset > end)
       this.#frame.fail(
         new Violation('group-offsets', `broker ${id} has offset ${offset} for a copy that ends at ${end}`)

@@ -61,7 +61,8 @@ export class ArchiveWorkload {
     let changing = await this.#add({ isUnclean: dice.isOneIn(2), isChanging: true })
     while (!this.#isStopping) {
       await pause(this.#courier.room.clock, Math.min(dice.below(6000) * rest, 30_000))
-      const [act, archive] = [dice.below(12), dice.pick([...lasting, changing])]
+      const act = dice.below(12)
+      const archive = dice.pick([...lasting, changing])
       if (act < 6) await this.#admin.move(archive)
       else if (act < 7) await this.#admin.deleteRecords(archive)
       else if (act < 11) await this.#switch(changing)

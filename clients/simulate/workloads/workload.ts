@@ -216,7 +216,8 @@ export class Workload {
     if (library === undefined) return
     const courier = this.#courier('kafkajs')
     const { brokers, network } = this.#world
-    const [own, ms] = [this.hosts.at(-1)!, this.#dice.of('distance').pick(KAFKAJS_DISTANCES_MS)]
+    const own = this.hosts.at(-1)!
+    const ms = this.#dice.of('distance').pick(KAFKAJS_DISTANCES_MS)
     for (const { host } of brokers) {
       network.delay(own, host, ms)
       network.delay(host, own, ms)

@@ -9,7 +9,9 @@ import type * as KafkaJs from 'kafkajs'
 const RECORDS = 30
 const [client, bootstrap, name, pauseMs] = process.argv.slice(2) as [string, string, string, string]
 const { Kafka, logLevel } = createRequire(import.meta.url)(client) as typeof KafkaJs
-const [orders, payments, quiet] = [`${name}-orders`, `${name}-payments`, `${name}-quiet`]
+const orders = `${name}-orders`
+const payments = `${name}-payments`
+const quiet = `${name}-quiet`
 let sends = 0
 
 type Write = (messages: KafkaJs.Message[]) => Promise<unknown>

@@ -9,8 +9,11 @@ import { isInOwnNamespace } from '../namespace.ts'
 export const NAMESPACE_SET_UP = 'tc qdisc add dev lo ingress'
 
 // The filter is classic BPF, because small kernels have neither a firewall nor tc's action `drop`.
-const [LOAD_16_BITS, JUMP_IF_EQUAL, RETURN] = [0x28, 0x15, 0x06]
-const [DROP, NEXT_FILTER] = [2, 0xffffffff]
+const LOAD_16_BITS = 0x28
+const JUMP_IF_EQUAL = 0x15
+const RETURN = 0x06
+const DROP = 2
+const NEXT_FILTER = 0xffffffff
 /** After the headers of Ethernet and IPv4, and the source port. */
 const DESTINATION_PORT_AT = 14 + 20 + 2
 

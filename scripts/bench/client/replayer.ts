@@ -34,7 +34,9 @@ export async function replay(order: Replay): Promise<Replayed> {
   const pipe = await Pipe.open(address, KEEP_BYTES)
   const startedMs = performance.now()
   const elapsedMs = (): number => performance.now() - startedMs
-  let [bytes, firstRecordMs, fetchOffset] = [0, Number.NaN, order.from ?? 0]
+  let bytes = 0
+  let firstRecordMs = Number.NaN
+  let fetchOffset = order.from ?? 0
   while (seconds === undefined ? fetchOffset < endOffset : elapsedMs() < seconds * 1000) {
     fetchOffset %= endOffset
     const topics = [{ topic, partitions: [{ fetchOffset, partitionMaxBytes: order.fetchBytes ?? FETCH_BYTES }] }]

@@ -27,7 +27,8 @@ export function isWarm(samples: readonly Sample[], isCold: boolean): boolean {
   )
   if (samples.length < 2 * span) return false
   const medianOf = (some: readonly Sample[], name: keyof Sample) => figureOf(some.map(each => each[name])).median
-  const [before, last] = [samples.slice(-2 * span, -span), samples.slice(-span)]
+  const before = samples.slice(-2 * span, -span)
+  const last = samples.slice(-span)
   const isFalling = medianOf(last, 'cost') < medianOf(before, 'cost') * FALLING_BELOW
   return !isFalling && !(medianOf(last, 'compilerShare') > COMPILING_ABOVE)
 }
@@ -54,7 +55,8 @@ export async function warmUp(
 }
 
 export function describeWarmUp({ seconds, isComplete, samples }: WarmUp): string {
-  const [first, last] = [samples[0], samples.at(-1)]
+  const first = samples[0]
+  const last = samples.at(-1)
   const text = `warmed up for ${Math.round(seconds)} s`
   if (first === undefined || last === undefined || !Number.isFinite(last.cost / first.cost)) return text
   const fall = `${text}, to ${(last.cost / first.cost).toFixed(2)} of its first CPU cost`

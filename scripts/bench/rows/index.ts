@@ -350,7 +350,15 @@ const LIVES: readonly Row[] = [
 ]
 
 export const ROWS: readonly Row[] = [
-  ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...COMPRESSED],
+  ...PRODUCE,
+  ...FETCH,
+  ...SMALL,
+  ...LATENCY,
+  ...TAIL,
+  ...GROUPS,
+  ...TRANSACTIONS,
+  ...LIVES,
+  ...COMPRESSED,
   ...QUEUES,
   ...SECURITY,
   ...SCHEMAS,

@@ -66,7 +66,9 @@ async function mirrorOf(source: Broker, target: Broker): Promise<Copier> {
   const settings = { ...DEFAULT_MIRROR_SETTINGS, from: [{ host: '127.0.0.1', port: source.port }], topics: TOPIC }
   await askMirror(target, { action: 'create', name, settings, properties: {}, validateOnly: false })
   return {
-    ...{ name: 'mirror', target, pids: [target.pid] },
+    name: 'mirror',
+    target,
+    pids: [target.pid],
     hold: isPaused => askMirror(target, { action: 'update', name, settings: { isPaused }, properties: null }),
     forget: () => deleteAll(source) // The mirror follows the start of the source's log.
   }
@@ -74,7 +76,9 @@ async function mirrorOf(source: Broker, target: Broker): Promise<Copier> {
 
 function mirrorMakerOf(name: string, target: Broker, child: ChildProcess): Copier {
   return {
-    ...{ name, target, pids: [target.pid, child.pid!] },
+    name,
+    target,
+    pids: [target.pid, child.pid!],
     hold: async isHeld => child.kill(isHeld ? 'SIGSTOP' : 'SIGCONT'),
     forget: () => deleteAll(target)
   }
@@ -111,7 +115,8 @@ async function untilCopied({ name, target }: Copier, endOffset: number): Promise
 
 async function turnOf(copier: Copier, endOffset: number): Promise<Turn> {
   const compilers = compilersOf(copier.pids)
-  const [cpuBefore, compilersBefore] = [accountsOf(copier.pids).cpuSeconds, threadSecondsOf(compilers)]
+  const cpuBefore = accountsOf(copier.pids).cpuSeconds
+  const compilersBefore = threadSecondsOf(compilers)
   const startedMs = performance.now()
   await copier.hold(false)
   await untilCopied(copier, endOffset)

@@ -33,8 +33,14 @@ async function addSegments({ access, state }: Tiering, { topicId, topicPartition
   const segments = Array.from(
     { length: SEGMENTS_EACH },
     (_, offset): RemoteSegment => ({
-      ...{ baseOffset: offset, endOffset: offset + 1, maxTimestamp: Date.now(), sizeInBytes: 1 << 30, objects: 128 },
-      ...{ sequence: 1, uploaderEpoch: leaderEpoch, id: newObjectId(random) }
+      baseOffset: offset,
+      endOffset: offset + 1,
+      maxTimestamp: Date.now(),
+      sizeInBytes: 1 << 30,
+      objects: 128,
+      sequence: 1,
+      uploaderEpoch: leaderEpoch,
+      id: newObjectId(random)
     })
   )
   const newest = { lastEpoch: leaderEpoch, uploadedMs: Date.now() }
@@ -49,7 +55,8 @@ async function addSegments({ access, state }: Tiering, { topicId, topicPartition
 
 /** Returns a function that measures one start, up to the first accepted record. */
 async function prepared(scene: LifeScene, store: SlowStore, hasSegments: boolean): Promise<() => Promise<number>> {
-  const [directory, port] = [scene.freshDirectory(), await scene.freePort()]
+  const directory = scene.freshDirectory()
+  const port = await scene.freePort()
   const set = [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${directory}`, ...store.settings]
   const onFatal = (error: Error): never => {
     throw error
@@ -88,7 +95,8 @@ export function liveTieredStart(scene: LifeScene): Promise<Outcome> {
   const startedMs = performance.now()
   return SlowStore.with(one =>
     SlowStore.with(async other => {
-      const [without, withThem] = [await prepared(scene, one, false), await prepared(scene, other, true)]
+      const without = await prepared(scene, one, false)
+      const withThem = await prepared(scene, other, true)
       const times = []
       for (let start = 0; start < STARTS; start++) times.push({ without: await without(), withThem: await withThem() })
       const withoutSegmentsMs = figureOf(times.map(each => each.without)).median

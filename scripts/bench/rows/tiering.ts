@@ -30,7 +30,8 @@ const SEGMENT_BYTES = 64 << 20
 const PARALLEL_GETS = 10
 const LIMITED_BYTES_PER_SECOND = 50e6
 const TURNS = 3
-const [EARLIEST_LOCAL, EARLIEST_PENDING_UPLOAD] = [-4, -6]
+const EARLIEST_LOCAL = -4
+const EARLIEST_PENDING_UPLOAD = -6
 const SETTINGS = [
   'remote.log.manager.task.interval.ms=100',
   'log.retention.check.interval.ms=200',
@@ -236,7 +237,13 @@ async function tailFigures({ address }: Place, loads: Record<string, () => Retur
 }
 
 const rowOf = (name: string, what: string, live: NonNullable<Row['live']>, shows: Record<string, string>): Row => ({
-  ...{ name, what, live, group: 'tiering', durability: 'default', unit: 'requests', mostRounds: 1 },
+  name,
+  what,
+  live,
+  group: 'tiering',
+  durability: 'default',
+  unit: 'requests',
+  mostRounds: 1,
   shows: Object.entries(shows).map(([name, unit]) => ({ name, unit }))
 })
 

@@ -91,8 +91,10 @@ async function setUpChain(scene: Scene): Promise<Stage> {
   const { name: output } = await cluster.createTopic(1, scene.configs)
   await cluster.coordinator(input)
   const producer = await TransactionalProducer.open(cluster, input, 1)
-  const [inputPipe, outputPipe] = [await Pipe.open(scene.bootstrap), await Pipe.open(scene.bootstrap)]
-  const [nextInput, nextOutput] = [readerOf(inputPipe, input), readerOf(outputPipe, output)]
+  const inputPipe = await Pipe.open(scene.bootstrap)
+  const outputPipe = await Pipe.open(scene.bootstrap)
+  const nextInput = readerOf(inputPipe, input)
+  const nextOutput = readerOf(outputPipe, output)
   const partitionData = [{ index: 0, records: batchOf({ recordBytes: RECORD_BYTES, recordsPerBatch: 1 }) }]
   const request = { acks: -1, timeoutMs: 30_000, topicData: [{ name: input, partitionData }] }
   const send = async () =>

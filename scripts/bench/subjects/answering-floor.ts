@@ -84,17 +84,23 @@ class GroupCommit {
 export function answeringFloor({ files, syncs, truncateAt }: AnsweringOptions): (socket: ByteStream) => void {
   const journal = typeof syncs === 'object' ? [syncs.journal] : []
   const commits = (syncs === 'files' ? files : journal).map(fd => new GroupCommit(fd))
-  let [requests, received] = [0, 0]
+  let requests = 0
+  let received = 0
   return socket => {
     const connection = new Connection(socket)
-    let [requestBytes, left, index] = [0, 0, 0]
+    let requestBytes = 0
+    let left = 0
+    let index = 0
     socket.on('data', chunk => {
       requestBytes ||= 4 + chunk.readInt32BE(0)
       crc32c(chunk)
       // With a single file, one write takes all requests of the chunk.
       for (const fd of files.length === 1 ? [...files, ...journal] : journal) writeSync(fd, chunk)
       for (let at = 0; at < chunk.length; ) {
-        if (left === 0) [left, index] = [requestBytes, requests++ % files.length]
+        if (left === 0) {
+          left = requestBytes
+          index = requests++ % files.length
+        }
         const count = Math.min(left, chunk.length - at)
         if (files.length > 1) writeSync(files[index]!, chunk, at, count)
         at += count

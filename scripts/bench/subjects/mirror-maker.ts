@@ -9,8 +9,12 @@ import { atWorst } from './launch.ts'
 /** As Kafka's script sets them, but with half of its largest heap. */
 const JVM_FLAGS = '-Xms256m -Xmx1g -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35'
 const OWN_TOPICS = [
-  ...['checkpoints.topic', 'heartbeats.topic', 'offset-syncs.topic'],
-  ...['config.storage', 'offset.storage', 'status.storage']
+  'checkpoints.topic',
+  'heartbeats.topic',
+  'offset-syncs.topic',
+  'config.storage',
+  'offset.storage',
+  'status.storage'
 ]
 
 /** The usual advice for a high rate. `codec` is that of the source's batches. */

@@ -276,7 +276,8 @@ export class ClusterAccess {
   }
 
   async #check(): Promise<readonly NamedFinding[]> {
-    const [reader, found] = [await this.reader(), await this.nodes.get()]
+    const reader = await this.reader()
+    const found = await this.nodes.get()
     const [checked, disks] = await Promise.all([runChecks(reader, found, CHECKS), this.disks.get()])
     // The page says once what the caller's rights hide, and a controller that is late once needs no attention.
     const shown = checked.filter(each => !each.isDenied && !(each.isUnchecked && each.check === 'voters'))

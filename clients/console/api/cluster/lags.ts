@@ -98,7 +98,8 @@ export class Lags {
   trendOf(group: string): number | null {
     const all = this.#points.get(group) ?? []
     const points = all.filter(each => all.at(-1)!.atMs - each.atMs <= TREND_MS)
-    const [first, last] = [points[0], points.at(-1)]
+    const first = points[0]
+    const last = points.at(-1)
     if (first === undefined || last === undefined || last.atMs - first.atMs < OBSERVED_MS) return null
     return isSteady(points) ? 0 : ((last.lag - first.lag) * 1000) / (last.atMs - first.atMs)
   }
@@ -136,7 +137,8 @@ export class Lags {
  *  last third of the time lies clearly above or below all of the first third. A lag that grows while the oldest unread
  *  record gets no older is also steady: the group gets more records, and handles them as soon as before. */
 function isSteady(points: readonly LagPoint[]): boolean {
-  const [fromMs, toMs] = [points[0]!.atMs, points.at(-1)!.atMs]
+  const fromMs = points[0]!.atMs
+  const toMs = points.at(-1)!.atMs
   const early = points.filter(each => each.atMs - fromMs <= (toMs - fromMs) / 3)
   const late = points.filter(each => toMs - each.atMs <= (toMs - fromMs) / 3)
   const gap = (low: readonly LagPoint[], high: readonly LagPoint[], key: 'lag' | 'behindMs'): number =>

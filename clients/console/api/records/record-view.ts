@@ -35,7 +35,8 @@ function inForm(
   form: Form | undefined,
   decoding: Decoding | null
 ): Bytes | null {
-  const [view, found] = [bytesView(bytes, bytesMax), decoded(bytes, form)]
+  const view = bytesView(bytes, bytesMax)
+  const found = decoded(bytes, form)
   if (view === null) return null
   if (decoding !== null) {
     const { json, schema, problem } = decoding

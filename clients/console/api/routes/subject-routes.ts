@@ -98,7 +98,8 @@ export const subjectRoutes: readonly Route[] = [
     handle: async ({ params }, { schemas: { client } }) => {
       const find = (name: string) =>
         versionNamed(client, params.subject, parseVersion(name), { deleted: name !== 'latest' })
-      const [from, to] = [await find(params.from), await find(params.to)]
+      const from = await find(params.from)
+      const to = await find(params.to)
       return { from: from.version, to: to.version, lines: [...diffOf(from, to)] }
     }
   }),

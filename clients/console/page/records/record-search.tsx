@@ -38,7 +38,8 @@ function useSearch({ topic, question }: RecordsProps): Search {
     stop.current = aborter
     setRunning(true)
     setError(null)
-    let [next, found] = [from, 0]
+    let next = from
+    let found = 0
     try {
       do {
         const query = { ...apiQuery(question), limit: PAGE - found, cursor: next ?? undefined }

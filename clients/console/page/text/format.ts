@@ -19,7 +19,8 @@ export function short(value: number | null | undefined): string {
 
 export function bytes(value: number | null | undefined): string {
   if (value === null || value === undefined) return NONE
-  let [rest, unit] = [value, 0]
+  let rest = value
+  let unit = 0
   while (rest >= 1024 && unit < UNITS.length - 1) {
     rest /= 1024
     unit++

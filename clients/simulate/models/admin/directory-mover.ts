@@ -51,7 +51,8 @@ export class DirectoryMover {
    *  replicas into one directory. */
   async verify(): Promise<void> {
     const { clock, bootstrap } = this.#courier.room
-    const [lastId, target] = [this.#courier.anyNode(), this.#anyDirectory()]
+    const lastId = this.#courier.anyNode()
+    const target = this.#anyDirectory()
     for (const nodeId of bootstrap.keys()) {
       await demandSoon(clock, 'moves-end', async () => {
         const replicas = await this.#replicasOn(nodeId)

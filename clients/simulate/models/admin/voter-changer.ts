@@ -78,7 +78,8 @@ export class VoterChanger {
   verify(): Promise<void> {
     const [courier] = this.#o.couriers
     return demandSoon(courier.room.clock, 'progress', async () => {
-      const [[lost], [spare]] = [this.#lost(), this.#spares()]
+      const [lost] = this.#lost()
+      const [spare] = this.#spares()
       if (lost !== undefined) return `removing the voter ${lost} gives ${await this.#remove(courier, lost)}`
       return spare === undefined ? null : `adding the voter ${spare} gives ${await this.#add(courier, spare)}`
     })

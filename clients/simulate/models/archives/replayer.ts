@@ -96,7 +96,8 @@ export class Replayer {
     let next = from
     for (const [index, at] of [...batchesOf(bytes)].entries()) {
       checkBatch(bytes, at)
-      const [found, row] = [rowAt(bytes, at), log.at(next)]
+      const found = rowAt(bytes, at)
+      const row = log.at(next)
       if (!isSame(found, row) && this.#isOfLaterLeader(found, log)) return next
       demand(
         row !== undefined && isSame(found, row) && row.last < log.highWatermark,

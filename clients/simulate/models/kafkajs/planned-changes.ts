@@ -84,7 +84,8 @@ export class PlannedChanges {
     // A run with faults has its own restarts.
     if (choice < 4 && cluster.isPlanned) {
       if (!dice.isOneIn(4)) await this.#o.application.hurry(THROUGH_A_STOP)
-      const [nodeId, downMs] = [dice.pick(this.#brokers), dice.pick(DOWN_MS)]
+      const nodeId = dice.pick(this.#brokers)
+      const downMs = dice.pick(DOWN_MS)
       this.#note(`a stop of broker ${nodeId} for ${downMs} ms`)
       cluster.restart(nodeId, downMs)
     } else if (choice < 6) await this.#electAll()
