@@ -4,7 +4,7 @@ import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../prot
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { isRestoring, type PartitionId, partitionsAmong } from '../../replication/metadata/store-state.ts'
-import { Lane } from '../../storage/files/lane.ts'
+import { Limiter, severalAtOnce } from '../../storage/files/limiter.ts'
 import { dataKey } from '../../storage/remote/keys.ts'
 import { readIndex } from '../../storage/remote/segment-index.ts'
 import { readList } from '../../storage/remote/segment-lists.ts'
@@ -12,7 +12,6 @@ import type { ObjectStore } from '../../storage/store/store.ts'
 import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
-import { severalAtOnce } from './several.ts'
 import { ALIVE, CLUSTER } from './stored/cluster.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
 import { type ListedObject, objectsIn, readObject, sizeOfObject } from './stored/objects.ts'
@@ -37,7 +36,7 @@ class Verification {
   readonly #readsAll: boolean
   readonly #job: Job
   /** Limits the data objects in memory. */
-  readonly #reads = new Lane(AT_ONCE)
+  readonly #reads = new Limiter(AT_ONCE)
   readonly #problems: Problem[] = []
   readonly #totals = { partitions: 0, segments: 0, sizeInBytes: 0 }
   readonly #leftovers = { objects: 0, sizeInBytes: 0 }

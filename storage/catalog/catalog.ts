@@ -10,7 +10,8 @@ import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Cleaner } from '../cleaner/cleaner.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import { isOutOfSpace } from '../files/files.ts'
-import { Slots, Turns } from '../files/slots.ts'
+import { Limiter } from '../files/limiter.ts'
+import { Turns } from '../files/turns.ts'
 import { isWrittenDown } from '../log/checkpoint.ts'
 import { discard, remove } from '../log/close.ts'
 import type { Log } from '../log/log.ts'
@@ -56,7 +57,7 @@ export class Catalog {
   readonly spellings: Spellings
   /** Serializes operations on the same partition directory. */
   readonly #turns = new Turns()
-  readonly #slots: Slots
+  readonly #slots: Limiter
   #isClosing = false
   /** The topic ids that were read from directories whose logs are not open yet. A start asks for each twice. */
   readonly #topicIds = new Map<string, Uuid>()
@@ -82,7 +83,7 @@ export class Catalog {
   private constructor(o: CatalogOptions, found: FoundDirectory) {
     const { home, suspects, checkpoints, reserveFile } = found
     this.#o = o
-    this.#slots = new Slots(AT_ONCE, o.clock)
+    this.#slots = new Limiter(AT_ONCE, { clock: o.clock })
     this.#home = home
     this.wasUnused = found.wasUnused
     this.#shortLogs = found.shortLogs

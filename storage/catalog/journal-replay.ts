@@ -10,7 +10,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import { BATCH_HEADER_BYTES, baseOffset, crc, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
-import { Slots } from '../files/slots.ts'
+import { Limiter } from '../files/limiter.ts'
 import { type Entry, isDamaged, liveEntries, type Place } from '../journal/format.ts'
 import { deleteJournal, type FoundFile, findJournal } from '../journal/journal-directory.ts'
 import { filePath } from '../log/segments/file-names.ts'
@@ -107,7 +107,7 @@ async function setAside({ files, directory, onEvent }: ReplayOptions, { name, by
 async function restoreLogs(o: ReplayOptions, journal: readonly FoundFile[]): Promise<Outcome[]> {
   const { directory, onEvent } = o
   const live = [...liveEntries(journal.map(each => each.bytes))]
-  const slots = new Slots(AT_ONCE, o.clock)
+  const slots = new Limiter(AT_ONCE, { clock: o.clock })
   const results = await Promise.allSettled(live.map(([name, entries]) => slots.run(() => restoreLog(o, name, entries))))
   const outcomes = results.map(result => {
     if (result.status === 'rejected') throw result.reason

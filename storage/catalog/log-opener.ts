@@ -7,7 +7,7 @@ import path from 'node:path'
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
-import { Slots } from '../files/slots.ts'
+import { Limiter } from '../files/limiter.ts'
 import { Log, type LogFailure, type SharedStorage } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
 import { fileName } from '../log/segments/file-names.ts'
@@ -42,15 +42,15 @@ export interface LogOpenerOptions {
 
 export class LogOpener {
   readonly #o: LogOpenerOptions
-  /** Limits how many directories are created concurrently. Sharing the catalog's Slots could deadlock: closing a log
+  /** Limits how many directories are created concurrently. Sharing the catalog's Limiter could deadlock: closing a log
    *  occupies a slot there, and may first have to create the log's directory, which would need a second slot. */
-  readonly #slots: Slots
-  readonly #syncs: Slots
+  readonly #slots: Limiter
+  readonly #syncs: Limiter
 
   constructor(o: LogOpenerOptions) {
     this.#o = o
-    this.#syncs = new Slots(SYNCED_AT_ONCE, o.storage.clock)
-    this.#slots = new Slots(MADE_AT_ONCE, o.storage.clock)
+    this.#syncs = new Limiter(SYNCED_AT_ONCE, { clock: o.storage.clock })
+    this.#slots = new Limiter(MADE_AT_ONCE, { clock: o.storage.clock })
   }
 
   /** Opens a log whose directory exists. */

@@ -19,7 +19,7 @@ import {
   storageFailure,
   writeAtomically
 } from './files.ts'
-import { Lane } from './lane.ts'
+import { Limiter } from './limiter.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
@@ -80,7 +80,7 @@ export class NodeFiles implements Files {
   #reads = 0
   /** Read slices that wait for a thread. */
   readonly #waitingReads: (() => void)[] = []
-  readonly #directorySyncs: Lane
+  readonly #directorySyncs: Limiter
   /** Path of each descriptor when it was opened, for error messages. */
   readonly #paths = new Map<number, string>()
   readonly descriptorsMax = openFilesLimit()
@@ -93,7 +93,7 @@ export class NodeFiles implements Files {
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
     this.#readsMax = Math.max(1, Math.floor(threadPoolSize / 2))
-    this.#directorySyncs = new Lane(this.#syncsMax)
+    this.#directorySyncs = new Limiter(this.#syncsMax)
     if (this.#hasSpares) keepSpares()
   }
 

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import type { Files, OpenMode } from './files.ts'
 import { IdleFiles, type Linked } from './idle-files.ts'
-import { Lane } from './lane.ts'
+import { Limiter } from './limiter.ts'
 
 /** One file that may be open. Only OpenFiles changes it, except for `path`. */
 export interface OpenFile extends Linked<OpenFile> {
@@ -39,7 +39,7 @@ export class OpenFiles {
   readonly #detached = new Map<OpenFile, number[]>()
   /** Syncs that wait until fewer files are pinned. */
   readonly #waiting: (() => void)[] = []
-  readonly checkpoints: Lane
+  readonly checkpoints: Limiter
   #count = 0
   /** Counts the searches for unused files. */
   #period = 0
@@ -49,7 +49,7 @@ export class OpenFiles {
     assert(limit > 0)
     this.#files = files
     this.#limitMax = this.#limit = limit
-    this.checkpoints = new Lane(Math.min(CHECKPOINTS_AT_ONCE, Math.ceil(limit / 16)))
+    this.checkpoints = new Limiter(Math.min(CHECKPOINTS_AT_ONCE, Math.ceil(limit / 16)))
     files.onShortage?.(() => this.#closeIdle())
   }
 

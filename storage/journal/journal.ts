@@ -6,7 +6,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import { type BlockingSyncs, type Files, isOutOfSpace } from '../files/files.ts'
-import { Lane } from '../files/lane.ts'
+import { Limiter } from '../files/limiter.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import { CommitEncoder, SALT_BYTES } from './format.ts'
 import { createJournal, deleteJournal, JOURNAL_FILES, ownerOf } from './journal-directory.ts'
@@ -276,8 +276,8 @@ export class Journal {
   }
 
   async #retire(file: JournalFile, sources: Set<Source>): Promise<void> {
-    const lane = new Lane(RETIRED_AT_ONCE)
-    const synced = await Promise.allSettled([...sources].map(source => lane.run(() => source.syncSegments())))
+    const limiter = new Limiter(RETIRED_AT_ONCE)
+    const synced = await Promise.allSettled([...sources].map(source => limiter.run(() => source.syncSegments())))
     // A log that cannot sync has reported its failure. The file stays in use, because the next start needs its entries.
     if (synced.every(each => each.status === 'fulfilled') && this.#failure === null) await file.retire()
   }

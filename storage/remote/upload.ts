@@ -15,7 +15,7 @@ import {
 } from '../../protocol/records/batch.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
-import type { Lane } from '../files/lane.ts'
+import type { Limiter } from '../files/limiter.ts'
 import type { Log } from '../log/log.ts'
 import { abortedBetween } from '../log/read/committed-read.ts'
 import type { ObjectStore } from '../store/store.ts'
@@ -40,7 +40,7 @@ export interface UploadOptions {
   /** The producer snapshot at the base offset. If null, it is worked out from the local log. */
   readonly producers: Buffer | null
   /** Limits the data objects in memory, for all uploads together. */
-  readonly lane: Lane
+  readonly limiter: Limiter
   /** Called after each chunk was read. A delay throttles the upload, and a rejection ends it. */
   readonly pace: (bytes: number) => Promise<void>
   /** For tests that need several chunks and objects from few bytes. */
@@ -121,7 +121,7 @@ class DataObjects {
     const sending: Promise<void>[] = []
     for (let object = 0; this.#last === null && this.#failures.length === 0; object++) {
       await new Promise<void>(filled => {
-        const sent = this.#o.lane.run(() => this.#write(object, filled))
+        const sent = this.#o.limiter.run(() => this.#write(object, filled))
         sending.push(sent.catch(error => void this.#failures.push(error)).finally(filled))
       })
       if (sending.length === OBJECTS_AT_ONCE) await sending.shift()

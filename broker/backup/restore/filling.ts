@@ -6,7 +6,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { baseOffset, batchesOf, isControl, producerId, sizeInBytes } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'
-import { Lane } from '../../../storage/files/lane.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { type Chunk, readExtents, readIndex, type SegmentIndex } from '../../../storage/remote/segment-index.ts'
 import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
@@ -29,7 +29,7 @@ interface Task {
 
 export class Filling implements Preparation {
   readonly #o: BackupParts
-  readonly #lane = new Lane(PARTITIONS_AT_ONCE)
+  readonly #limiter = new Limiter(PARTITIONS_AT_ONCE)
   /** These have all that can be read, which may be less than the copy should have. */
   readonly #filled = new WeakSet<Partition>()
   readonly #damages = new Map<Partition, { readonly attempt: Attempt; readonly message: string }>()
@@ -58,7 +58,7 @@ export class Filling implements Preparation {
 
   async run(attempt: Attempt): Promise<void> {
     try {
-      await this.#lane.run(() => this.#fill(attempt))
+      await this.#limiter.run(() => this.#fill(attempt))
       this.#damages.delete(attempt.partition)
     } catch (error) {
       if (isFailure(error, 'ERR_REMOTE_CORRUPT'))

@@ -3,7 +3,7 @@
 import { formatRemoteLog, NO_REMOTE_LOG, type RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { RestoredEntry } from '../../../replication/controller/restore.ts'
-import { Lane } from '../../../storage/files/lane.ts'
+import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
 import { encodeDocument } from '../../../storage/remote/documents.ts'
 import { dataKey, indexKey } from '../../../storage/remote/keys.ts'
 import { checkRemoteLog, withSegments } from '../../../storage/remote/remote-log-changes.ts'
@@ -11,7 +11,6 @@ import { INDEX, readIndex } from '../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Random } from '../../runtime/clock.ts'
 import type { Job } from '../jobs.ts'
-import { severalAtOnce } from '../several.ts'
 import { type Copy, ENTRIES, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn, readObject } from '../stored/objects.ts'
 import { wholeSegments } from './chain.ts'
@@ -34,7 +33,7 @@ export interface TransferOptions {
 export class Transfer {
   copiedBytes = 0
   readonly #o: TransferOptions
-  readonly #objects = new Lane(OBJECTS_AT_ONCE)
+  readonly #objects = new Limiter(OBJECTS_AT_ONCE)
 
   constructor(o: TransferOptions) {
     this.#o = o

@@ -6,6 +6,7 @@ import { isBug, MoldauError } from '../../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import { isRestoring, type PartitionId, resourceOf } from '../../../replication/metadata/store-state.ts'
 import { isComplete, withoutNewCompaction } from '../../../storage/cleaner/holds.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { deleteObjects, garbageIn } from '../../../storage/remote/garbage.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import { listAround, withSegments, withStart } from '../../../storage/remote/remote-log-changes.ts'
@@ -15,7 +16,6 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import { inSlices } from '../../runtime/slices.ts'
 import type { BackupParts } from '../parts.ts'
-import { severalAtOnce } from '../several.ts'
 import { type Copy, ENTRIES, entryOf, folderOf, partitionsIn, topicIdsIn } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { isFirstBroker } from './cluster-backup.ts'
@@ -154,7 +154,7 @@ export class CompactedBackup {
       ...{ store, folder, log: partition.log, topicId: partition.topicId },
       name: { baseOffset, endOffset, sequence: copy.sequence + 1, uploaderEpoch: leaderEpoch, id: newObjectId(random) },
       producers: kept !== undefined && kept.segmentId === copy.segments.at(-1)?.id ? kept.snapshot : null,
-      lane: tiering.copyLimit.objects,
+      limiter: tiering.copyLimit.objects,
       pace: bytes => tiering.copyLimit.pace(bytes, () => this.#checkLed(led))
     })
     if (producers.length <= KEPT_SNAPSHOT_BYTES)

@@ -114,7 +114,7 @@ export class Loader {
   #join(need: Need, waiters: Waiters, isUrgent: boolean, failure: MoldauError | null): Wait {
     if (isUrgent && !need.isUrgent) {
       need.isUrgent = true
-      this.requests.slots.serve()
+      this.requests.slots.startWaiting()
     }
     return { kind: 'wait', waiters, retryMs: NEVER, failure }
   }

@@ -3,6 +3,7 @@
 import { MoldauError } from '../../../protocol/failure.ts'
 import { memoryPool } from '../../../protocol/memory-pool.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { AbortedTransaction, ReadOptions, ReadResult } from '../../../storage/log/log.ts'
 import { ChunkRead } from '../../../storage/remote/chunk-read.ts'
 import { SampledRate } from '../../quotas/rates.ts'
@@ -13,7 +14,6 @@ import type { Documents } from './documents.ts'
 import { Loader, PartitionReads } from './loader.ts'
 import type { ReadParts, TieredPartition, Wait } from './parts.ts'
 import { ReadAhead } from './read-ahead.ts'
-import { Slots } from './slots.ts'
 
 /** Memory is given back when nobody has read it for this long. */
 const CHUNK_MS = 60_000
@@ -58,7 +58,7 @@ export class RemoteReads {
   readonly #parts: ReadParts
   readonly #loader: Loader
   readonly #ahead: ReadAhead
-  readonly #searches: Slots
+  readonly #searches: Limiter
   readonly #rate: SampledRate
   readonly #partitions = new Map<TieredPartition, PartitionReads>()
   #trimTimer: Timer | null = null
@@ -68,7 +68,7 @@ export class RemoteReads {
     this.#parts = parts
     this.#loader = new Loader(parts)
     this.#ahead = new ReadAhead(parts, this.#loader)
-    this.#searches = new Slots(() => config.get('remote.log.reader.threads'))
+    this.#searches = new Limiter(() => config.get('remote.log.reader.threads'))
     this.#rate = new SampledRate({
       samples: config.get('remote.log.manager.fetch.quota.window.num'),
       sampleMs: config.get('remote.log.manager.fetch.quota.window.size.seconds') * 1000
@@ -193,7 +193,7 @@ export class RemoteReads {
         })
       }
       void this.#searches
-        .run({ isUrgent: true }, inTime)
+        .run(inTime)
         .then(resolve, reject)
         .finally(() => timer.cancel())
     })

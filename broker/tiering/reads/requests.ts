@@ -1,12 +1,12 @@
 // Sends the requests of all readers to the store, at most remote.log.reader.threads at once, and counts them.
 import { isBug, isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { QuietPeriods } from '../../runtime/quiet-periods.ts'
 import type { Need, ReadParts, TieredPartition } from './parts.ts'
-import { Slots } from './slots.ts'
 
 export class StoreRequests {
-  readonly slots: Slots
+  readonly slots: Limiter
   isClosed = false
   readonly #parts: ReadParts
   readonly #quiet: QuietPeriods
@@ -14,12 +14,12 @@ export class StoreRequests {
   constructor(parts: ReadParts) {
     this.#parts = parts
     this.#quiet = new QuietPeriods(parts.clock)
-    this.slots = new Slots(() => parts.config.get('remote.log.reader.threads'))
+    this.slots = new Limiter(() => parts.config.get('remote.log.reader.threads'), { keepsOneForUrgent: true })
   }
 
   send<T>({ topicPartition }: TieredPartition, need: Need, request: (store: ObjectStore) => Promise<T>): Promise<T> {
     const { access, counts } = this.#parts
-    return this.slots.run(need, async () => {
+    const work = async (): Promise<T> => {
       if (this.isClosed) throw new MoldauError('ERR_CLOSED', 'the broker is closing')
       counts.add(topicPartition.topic, 'fetchRequests')
       try {
@@ -28,7 +28,8 @@ export class StoreRequests {
         counts.add(topicPartition.topic, 'fetchErrors')
         throw error
       }
-    })
+    }
+    return this.slots.run(work, { isUrgent: () => need.isUrgent })
   }
 
   /** Logs why a reader gets no records, and returns that as a failure. */

@@ -6,7 +6,7 @@ import {
   type RemoteSegment,
   rangesOf
 } from '../../../protocol/cluster/remote-log.ts'
-import { Lane } from '../../../storage/files/lane.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { RemoteEnd } from '../../../storage/log/log.ts'
 import { partitionFolder } from '../../../storage/remote/keys.ts'
 import { readExtents, readIndex, type SegmentIndex } from '../../../storage/remote/segment-index.ts'
@@ -27,7 +27,7 @@ export interface RemoteEndsOptions {
 /** The methods reject with ERR_REMOTE_STORE or ERR_REMOTE_CORRUPT. */
 export class RemoteEnds {
   readonly #o: RemoteEndsOptions
-  readonly #lane = new Lane(AT_ONCE)
+  readonly #limiter = new Limiter(AT_ONCE)
 
   constructor(o: RemoteEndsOptions) {
     this.#o = o
@@ -57,7 +57,7 @@ export class RemoteEnds {
   ): Promise<T> {
     const { access, counts } = this.#o
     const { topic, partition } = topicPartition
-    return this.#lane.run(async () => {
+    return this.#limiter.run(async () => {
       counts.add(topic, 'buildAuxStateRequests')
       try {
         return await read(await access.open(), partitionFolder({ topicId, partition }))

@@ -79,7 +79,7 @@ export class LedRemoteLog {
     const { segment, lastEpoch, producers } = await uploadSegment({
       ...{ store, folder, log, topicId, producers: before },
       name: { baseOffset, endOffset, ...attempt },
-      lane: copyLimit.objects,
+      limiter: copyLimit.objects,
       pace: bytes => copyLimit.pace(bytes, () => this.#checkLed())
     })
     const place = { store, folder, random, limits: listLimits }

@@ -1,7 +1,7 @@
 // What the uploads of all partitions of a broker share.
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
-import { Lane } from '../../../storage/files/lane.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { ListLimits } from '../../../storage/remote/remote-log-changes.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ReplicaStore } from '../../partitions/partition/partition.ts'
@@ -35,24 +35,24 @@ export interface UploadParts {
 export class CopyLimit {
   readonly #config: BrokerConfig
   readonly #rate: ByteLimit
-  readonly #lanes = new Map<string, { readonly width: number; readonly lane: Lane }>()
+  readonly #limiters = new Map<string, { readonly width: number; readonly limiter: Limiter }>()
 
   constructor(config: BrokerConfig, clock: Clock) {
     this.#config = config
     this.#rate = new ByteLimit(clock, config.get('remote.log.manager.copy.quota.window.size.seconds') * 1000)
   }
 
-  /** For `UploadOptions.lane`. */
-  get objects(): Lane {
-    return this.#lane('objects', this.#config.get('remote.log.manager.copier.thread.pool.size'))
+  /** For `UploadOptions.limiter`. */
+  get objects(): Limiter {
+    return this.#limiter('objects', this.#config.get('remote.log.manager.copier.thread.pool.size'))
   }
 
-  get uploads(): Lane {
-    return this.#lane('uploads', this.#config.get('remote.log.manager.copier.thread.pool.size'))
+  get uploads(): Limiter {
+    return this.#limiter('uploads', this.#config.get('remote.log.manager.copier.thread.pool.size'))
   }
 
-  get deletions(): Lane {
-    return this.#lane('deletions', this.#config.get('remote.log.manager.expiration.thread.pool.size'))
+  get deletions(): Limiter {
+    return this.#limiter('deletions', this.#config.get('remote.log.manager.expiration.thread.pool.size'))
   }
 
   /** Resolves when the rate allows these bytes. `check` is called between the waits, and ends them by throwing. */
@@ -63,9 +63,9 @@ export class CopyLimit {
     })
   }
 
-  /** After a change of the setting, the tasks of the old lane run to their end. */
-  #lane(name: string, width: number): Lane {
-    if (this.#lanes.get(name)?.width !== width) this.#lanes.set(name, { width, lane: new Lane(width) })
-    return this.#lanes.get(name)!.lane
+  /** After a change of the setting, the tasks of the old limiter run to their end. */
+  #limiter(name: string, width: number): Limiter {
+    if (this.#limiters.get(name)?.width !== width) this.#limiters.set(name, { width, limiter: new Limiter(width) })
+    return this.#limiters.get(name)!.limiter
   }
 }

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import aws4 from 'aws4'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { Turns } from '../../files/slots.ts'
+import { Turns } from '../../files/turns.ts'
 import type { S3Address } from '../address.ts'
 import { type Call, type CallOptions, storeFailure } from '../calls.ts'
 import { type CredentialOptions, type Credentials, findCredentials } from './credential-sources.ts'

@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
-import { Lane } from '../../../storage/files/lane.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { joinedProducers } from '../../../storage/log/producers/producer-snapshots.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
@@ -43,7 +43,7 @@ async function fixture() {
   const upload = (baseOffset: number, endOffset: number, changes: Partial<UploadOptions> = {}): Promise<Uploaded> => {
     const name = { baseOffset, endOffset, sequence: 1, uploaderEpoch: 3, id: newObjectId(random) }
     const sizes = { chunkBytes: 300, objectBytes: 400 }
-    const usual = { topicId: 't', producers: null, lane: new Lane(2), pace: () => Promise.resolve() }
+    const usual = { topicId: 't', producers: null, limiter: new Limiter(2), pace: () => Promise.resolve() }
     return uploadSegment({ store, folder, log, name, sizes, ...usual, ...changes })
   }
   return { log, store, batches, snapshots, upload }

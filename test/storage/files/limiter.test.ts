@@ -1,6 +1,6 @@
 // A limited number of tasks run at a time. Even if the tasks never wait, the event loop can do other work.
 import { test } from 'tap'
-import { Slots } from '../../../storage/files/slots.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import { TestClock } from '../../harness/clock.ts'
 
 /** Resolves when all promises that do not depend on the test clock have settled. */
@@ -8,7 +8,7 @@ const settled = (): Promise<void> => new Promise(resolve => setImmediate(resolve
 
 test('synchronous tasks yield to the event loop after four milliseconds', async t => {
   const clock = new TestClock()
-  const slots = new Slots(16, clock)
+  const slots = new Limiter(16, { clock })
   let done = 0
   const piece = async () => {
     clock.ms += 1.25
@@ -29,7 +29,7 @@ test('synchronous tasks yield to the event loop after four milliseconds', async 
 })
 
 test('a limited number of tasks run at a time, in order of arrival, and a failed task frees its slot', async t => {
-  const slots = new Slots(2, new TestClock())
+  const slots = new Limiter(2, { clock: new TestClock() })
   const started: number[] = []
   const ends: (() => void)[] = []
   const runs = [0, 1, 2, 3].map(index =>
