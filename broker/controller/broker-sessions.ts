@@ -9,6 +9,7 @@
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
+import { pause } from '../../storage/files/pause.ts'
 import type { Address } from '../net/network.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -214,7 +215,7 @@ export class BrokerSessions {
     const { clock, logger, probe, addressOf, fence } = this.#o
     const heard = this.#heard.get(brokerId)
     for (const ms of LOOK_AGAIN_MS) {
-      if (ms > 0) await new Promise<void>(resolve => clock.after(ms, resolve))
+      if (ms > 0) await pause(clock, ms)
       const address = addressOf(brokerId)
       if (!address || this.#isCancelled(brokerId, heard)) return
       const found = await probe(address).catch(() => 'silent' as const)
@@ -234,7 +235,7 @@ export class BrokerSessions {
 
   async #untilItMayLeave(brokerId: BrokerId, heard: number | undefined): Promise<void> {
     while (!this.#isCancelled(brokerId, heard) && !this.#mayEnd(brokerId, false)) {
-      await new Promise<void>(resolve => this.#o.clock.after(LEAVE_CHECK_MS, resolve))
+      await pause(this.#o.clock, LEAVE_CHECK_MS)
     }
   }
 

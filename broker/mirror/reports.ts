@@ -1,6 +1,7 @@
 // What commands ask a broker about mirrors, and what it answers. Both travel as JSON in a field of DescribeCluster. Each
 // broker reports its own share of the work, so a command asks all of them.
 import type { Mirror, MirrorSettings, Stop } from '../../protocol/cluster/mirror.ts'
+import { listed } from '../../protocol/listing.ts'
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 
 /** The client settings for the source, with Kafka's names. Certificates and keys must be inline PEM, not files. */
@@ -114,6 +115,5 @@ const NAMES_SHOWN = 5
 
 /** Such as "a, b, c, d, e and 7 more". */
 export function someOf(names: readonly string[]): string {
-  const more = names.length - NAMES_SHOWN
-  return `${names.slice(0, NAMES_SHOWN).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  return listed(names, NAMES_SHOWN)
 }

@@ -1,9 +1,5 @@
-// Ways to wait: for a condition, for a time, and for work that several requests can share.
+// Ways to wait: for a condition, and for work that several requests can share.
 import type { Clock } from './clock.ts'
-
-export function pause(clock: Clock, ms: number): Promise<void> {
-  return new Promise(resolve => clock.after(ms, resolve))
-}
 
 export class Conditions {
   readonly #clock: Clock

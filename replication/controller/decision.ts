@@ -26,17 +26,6 @@ export function refused(errorCode: number, errorMessage: string = messageOf(erro
   return { errorCode, errorMessage }
 }
 
-/** Groups the elements by key. The groups are in the order in which their keys first occur. */
-export function grouped<T>(list: readonly T[], keyOf: (one: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>()
-  for (const one of list) {
-    const group = groups.get(keyOf(one))
-    if (group) group.push(one)
-    else groups.set(keyOf(one), [one])
-  }
-  return groups
-}
-
 export interface Chance {
   /** A random integer with 0 <= n < limit. */
   below(limit: number): number

@@ -5,6 +5,7 @@
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
+import { pause } from '../files/pause.ts'
 import { Periodic } from '../files/periodic.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
@@ -219,7 +220,7 @@ export class Cleaner {
   #pace(bytes: number): Promise<void> {
     const waitMs = (bytes / this.#o.settings.ioMaxBytesPerSecond) * 1000
     if (waitMs < 1) return this.#turn()
-    return new Promise(resolve => void this.#o.clock.after(waitMs, resolve))
+    return pause(this.#o.clock, waitMs)
   }
 }
 

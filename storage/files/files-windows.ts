@@ -9,6 +9,7 @@
 import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure, writeAtomically } from './files.ts'
+import { pause } from './pause.ts'
 import type { StorageClock } from './storage-clock.ts'
 
 /** How long a rename or a deletion is tried while another program holds the file. */
@@ -345,7 +346,7 @@ export class WindowsFiles implements Files {
         if (!isHeld(error)) throw error
         if (waitedMs >= HELD_FILE_WAIT_MS) throw heldFailure('delete', doomed)
       }
-      await new Promise<void>(resolve => this.#clock.after(RETRY_MS, resolve))
+      await pause(this.#clock, RETRY_MS)
     }
   }
 

@@ -1,6 +1,7 @@
 // Decides what a restore makes of what it has found, in a cluster that may be smaller and have other defaults. The same
 // plan is shown as the preview and carried out.
 import { ResourceType } from '../../../protocol/constants.ts'
+import { listed } from '../../../protocol/listing.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { RestoredTopic } from '../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -52,10 +53,7 @@ class Notes {
   }
 
   get lines(): string[] {
-    return Array.from(this.#topics, ([note, names]) => {
-      const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : ''
-      return `${names.slice(0, NAMES_SHOWN).join(', ')}${more}: ${note}`
-    })
+    return Array.from(this.#topics, ([note, names]) => `${listed(names, NAMES_SHOWN)}: ${note}`)
   }
 }
 

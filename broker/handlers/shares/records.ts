@@ -5,6 +5,7 @@ import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import type { Api, RequestOf } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../../replication/controller/decision.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { TopicRefusal } from '../../fetch/read.ts'
 import { MEMBER_ID_MAX } from '../../groups/share/heartbeat.ts'
 import type { RequestContext } from '../../net/request-context.ts'
@@ -64,7 +65,8 @@ async function answer(
   const session = epoch === OPENING_EPOCH ? sessions.open(member, context.signal) : sessions.resume(member, epoch)
   if ('errorCode' in session) {
     // Delay the error response, because clients retry a refused request without a backoff.
-    if (session.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED) await pause(request.maxWaitMs, context, services)
+    if (session.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED)
+      await pause(services.clock, request.maxWaitMs, context.signal)
     return session
   }
   if (!updateTargets(session, request, services)) {
@@ -72,7 +74,7 @@ async function answer(
     return refused(ErrorCode.INVALID_REQUEST, `a session can have at most ${UNKNOWN_PARTITIONS_MAX} unknown partitions`)
   }
   const tooLarge = sessions.resize(session)
-  if (tooLarge !== null) return await pause(request.maxWaitMs, context, services).then(() => tooLarge)
+  if (tooLarge !== null) return await pause(services.clock, request.maxWaitMs, context.signal).then(() => tooLarge)
   const locate = locator(member, services, topicRefusal)
   const pending = acknowledgeAll(request, session, locate, services)
   const wantsRecords = request.maxRecords > 0 && request.maxBytes > 0 && session.targets.size > 0
@@ -94,18 +96,6 @@ function requestRefusal(request: Request): string | null {
     topic.partitions.some(each => each.acknowledgementBatches.length > 0)
   )
   return acknowledges ? 'the request that opens a session must have no acknowledgements' : null
-}
-
-function pause(ms: number, { signal }: RequestContext, { clock }: Needs): Promise<void> {
-  return new Promise(resolve => {
-    const timer = clock.after(ms, end)
-    signal.addEventListener('abort', end)
-    function end(): void {
-      timer.cancel()
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-  })
 }
 
 /** Returns false if the session has too many unknown partitions after the update. */

@@ -3,11 +3,11 @@
 import { EARLIEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { Holds } from '../../../protocol/memory-pool.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { grouped } from '../../../replication/controller/decision.ts'
 import type { ByteLimit } from '../../quotas/replication.ts'
 import type { MirrorParts } from '../parts.ts'
 import type { SourceLink } from '../source/link.ts'
@@ -114,7 +114,7 @@ export class Fetcher {
     const maxBytes = this.#limit.reserveAll(this.#bytesMax)
     if (maxBytes === 0) return Math.max(1, this.#limit.waitMs)
     const turns = new Map(copies.map(copy => [copy, copy.turn]))
-    const byTopic = grouped(copies, copy => copy.partition.topicPartition.topic)
+    const byTopic = groupedBy(copies, copy => copy.partition.topicPartition.topic)
     const topics = Array.from(byTopic, ([topic, some]) => ({
       topic,
       topicId: some[0].sourceTopicId,

@@ -1,7 +1,8 @@
 // Asks a broker of the source where its partitions begin or end.
+
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { grouped } from '../../../replication/controller/decision.ts'
 import type { SourceLink } from '../source/link.ts'
 import type { PartitionCopy } from './copy.ts'
 
@@ -16,7 +17,7 @@ export async function listSourceOffsets(
 ): Promise<void> {
   const asked = new Map(copies.map(copy => [copy.partition.log.name, { copy, turn: copy.turn }]))
   const topics = Array.from(
-    grouped(copies, copy => copy.partition.topicPartition.topic),
+    groupedBy(copies, copy => copy.partition.topicPartition.topic),
     ([name, some]) => ({
       name,
       partitions: some.map(({ partition, sourceEpoch }) => ({

@@ -2,8 +2,8 @@
 // leader epoch, because the source's epochs mean nothing here, and without a topic id, by which the mirror tells its own
 // offsets from those that clients have committed.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { type Offset, type TimestampMs, ZERO_UUID } from '../../../protocol/types.ts'
-import { grouped } from '../../../replication/controller/decision.ts'
 import { Refusal } from '../../groups/assigned/context.ts'
 import { ShareGroup } from '../../groups/share/group.ts'
 import { alterOffsets } from '../../groups/share/offsets.ts'
@@ -45,7 +45,7 @@ export function groupOf({ groups, clock, config }: MirrorParts, groupId: string)
       offsetToCommit(wanted, groups.offsetOf(groupId, wanted.topic, wanted.partition), end, renewsBeforeMs),
     async commit(offsets) {
       const topics = Array.from(
-        grouped(offsets, each => each.topic),
+        groupedBy(offsets, each => each.topic),
         ([name, some]) => ({
           name,
           topicId: ZERO_UUID,
@@ -93,7 +93,7 @@ export async function shareGroupOf(
     async commit(moved) {
       if (failure !== ErrorCode.NONE) return failure
       const topics = Array.from(
-        grouped(moved, each => each.topic),
+        groupedBy(moved, each => each.topic),
         ([topicName, some]) => ({
           topicName,
           partitions: some.map(each => ({ partitionIndex: each.partition, startOffset: each.offset }))

@@ -1,5 +1,6 @@
 // Repeats one kind of a mirror's work, never twice at once, and keeps the outcome of the last round.
 import { isFailure } from '../../../protocol/failure.ts'
+import { firstLines } from '../../../protocol/listing.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import type { MirrorContext } from '../context.ts'
 import type { Round } from '../reports.ts'
@@ -37,7 +38,12 @@ export class Rounds {
     const nowMs = this.#context.parts.clock.monotonicMs()
     const { obstacles, notes } = this.#findings
     const ageMs = this.#succeededMs === null ? -1 : Math.round(nowMs - this.#succeededMs)
-    return { ageMs, failure: this.#failure, obstacles: shortened(obstacles), notes: shortened(notes) }
+    return {
+      ageMs,
+      failure: this.#failure,
+      obstacles: firstLines(obstacles, LINES_MAX),
+      notes: firstLines(notes, LINES_MAX)
+    }
   }
 
   hurry(): void {
@@ -102,8 +108,4 @@ export class Rounds {
     else if (error !== null && !hadFailed) parts.logger.warn({ ...facts, reason: error.message }, 'mirror-interrupted')
     else if (error === null && hadFailed) parts.logger.info(facts, 'mirror-continues')
   }
-}
-
-function shortened(lines: readonly string[]): readonly string[] {
-  return lines.length <= LINES_MAX ? lines : [...lines.slice(0, LINES_MAX), `and ${lines.length - LINES_MAX} more`]
 }

@@ -1,6 +1,7 @@
 // Asks the registry whether a schema is a live version of the subject that a topic's strategy names. The first request
 // of a look-up makes the registry catch up, so a schema that any node has acknowledged before is found.
 
+import { listed } from '../../../protocol/listing.ts'
 import type { Imported, SchemaSource, SchemaType } from '../../../protocol/schema-formats/base/format.ts'
 import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { SubjectStrategy } from '../../../storage/log/segments/config.ts'
@@ -59,8 +60,8 @@ export async function lookUp(wanted: Wanted, call: CallRegistry, namesOf: NamesO
   }
   const version = await versionUnder(call, versions, subjects)
   if (version === undefined) {
-    const others = listed(versions.map(each => each.subject))
-    return { problem: `${named}, which is no live version of subject ${listed(subjects)}, but of ${others}` }
+    const others = subjectsText(versions.map(each => each.subject))
+    return { problem: `${named}, which is no live version of subject ${subjectsText(subjects)}, but of ${others}` }
   }
   const source = wanted.needsSource ? await sourceOf(call, version) : null
   return typeof source === 'string' ? { problem: `${named}, which cannot be used: ${source}` } : { source }
@@ -132,8 +133,6 @@ async function get<T>(call: CallRegistry, url: string): Promise<T | null> {
   throw new Undecided(`the registry answers: ${message}`)
 }
 
-function listed(subjects: readonly string[]): string {
-  const distinct = [...new Set(subjects)]
-  const shown = distinct.slice(0, SUBJECTS_SHOWN).map(each => each.slice(0, 300))
-  return shown.join(', ') + (distinct.length > SUBJECTS_SHOWN ? ` and ${distinct.length - SUBJECTS_SHOWN} more` : '')
+function subjectsText(subjects: readonly string[]): string {
+  return listed([...new Set(subjects)], SUBJECTS_SHOWN, each => each.slice(0, 300))
 }

@@ -1,4 +1,6 @@
 // Compares a new schema with earlier ones at a compatibility level, and says what would break and how to avoid it.
+
+import { firstLines } from '../../../protocol/listing.ts'
 import type { Incompatibility, Schema } from '../../../protocol/schema-formats/base/format.ts'
 import type { Level } from './config.ts'
 
@@ -31,6 +33,5 @@ export function incompatibilities(schema: Schema, earlier: Earlier, level: Level
     const found = earlier.schema.incompatibilities(schema, { newIs: 'writer', isLenient })
     add(found, `Consumers with ${earlier.name} could not read records written with the new schema`)
   }
-  const more = messages.length - MESSAGES_MAX
-  return more > 0 ? [...messages.slice(0, MESSAGES_MAX), `There are ${more} more reasons.`] : messages
+  return firstLines(messages, MESSAGES_MAX)
 }

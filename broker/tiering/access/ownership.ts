@@ -5,6 +5,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { tieredTopics } from '../../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import { namesIn } from '../../../storage/remote/garbage.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
@@ -162,7 +163,7 @@ export class Ownership {
       return
     }
     await this.#withdraw(owner, claims)
-    await new Promise<void>(resolve => clock.after(random.below(PAUSE_MS_MAX), resolve))
+    await pause(clock, random.below(PAUSE_MS_MAX))
   }
 
   /** Changes the entry first, so that no other broker of this cluster succeeds with a claim that is deleted. */

@@ -2,6 +2,7 @@
 // but finds only those that are on the disk. The replica keeps its role meanwhile.
 import { backoffMs } from '../../../protocol/backoff.ts'
 import { hasSegments } from '../../../protocol/cluster/remote-log.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -40,7 +41,7 @@ export class EpochRepairs {
       }
       if (!needsRepair(partition)) return
       const waitMs = backoffMs(tries, SHORTEST_BACKOFF_MS, LONGEST_BACKOFF_MS)
-      await new Promise<void>(resolve => clock.after(waitMs, resolve))
+      await pause(clock, waitMs)
     }
   }
 

@@ -5,12 +5,12 @@ import {
   type EnumType,
   type Field,
   isNamed,
-  listed,
   type Named,
   type RecordType,
   remembered,
   rootPath,
   shortened,
+  someOf,
   type Type,
   type Union
 } from './model.ts'
@@ -137,7 +137,7 @@ class Comparer {
     if (matches.length === 1)
       return this.compare(field.type, (writer.fields.get(matches[0] as string) as Field).type, path)
     this.#step(STEPS_OF_AN_OBJECT)
-    if (matches.length > 1) return [this.#reasons.severalFields(path, listed(matches, shortened))]
+    if (matches.length > 1) return [this.#reasons.severalFields(path, someOf(matches, shortened))]
     return [this.#reasons.noDefault(path)]
   }
 
@@ -145,7 +145,7 @@ class Comparer {
     if (reader.default !== undefined) return NONE
     this.#step(writer.symbols.length)
     const missing = writer.symbols.filter(symbol => !reader.positions.has(symbol))
-    return missing.length === 0 ? NONE : [this.#reasons.noSymbols(path, listed(missing, shortened))]
+    return missing.length === 0 ? NONE : [this.#reasons.noSymbols(path, someOf(missing, shortened))]
   }
 
   #step(count: number): void {

@@ -13,10 +13,10 @@ import {
   describeValue,
   type EnumType,
   isNamed,
-  listed,
   type RecordType,
   remembered,
   shortened,
+  someOf,
   type Type,
   type Union
 } from './model.ts'
@@ -128,7 +128,7 @@ class Encoder {
   #symbol(type: EnumType, value: Json): Outcome {
     const position = typeof value === 'string' ? type.positions.get(value) : undefined
     if (position !== undefined) return void this.writer.long(position)
-    return new Misfit(() => `expected one of ${listed(type.symbols, shortened)}, but found ${describeValue(value)}`)
+    return new Misfit(() => `expected one of ${someOf(type.symbols, shortened)}, but found ${describeValue(value)}`)
   }
 
   #collection(type: Collection, value: Json, depth: number): Outcome {
@@ -152,7 +152,7 @@ class Encoder {
     for (const key of this.#isInDefault ? [] : value.keys()) {
       this.#step(key)
       if (type.fields.has(key)) continue
-      const fields = (): string => listed([...type.fields.keys()], shortened) || 'none'
+      const fields = (): string => someOf([...type.fields.keys()], shortened) || 'none'
       return new Misfit(() => `is not a field of ${describeType(type)}, which has ${fields()}`, -1).inside(key)
     }
     for (const field of type.fields.values()) {

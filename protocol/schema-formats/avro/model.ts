@@ -1,4 +1,6 @@
 // An Avro schema after parsing. A named type is one object wherever it is used, so a recursive schema has cycles.
+
+import { listed } from '../../listing.ts'
 import { isArray, isObject, type Json, JsonNumber, type JsonObject } from '../base/json-tree.ts'
 
 export const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
@@ -84,15 +86,14 @@ export function shortened(text: string): string {
   return text.length > SHOWN_CHARACTERS_MAX ? `${start}...` : start
 }
 
-export function listed<T>(items: readonly T[], show: (item: T) => string): string {
-  const rest = items.length > LISTED_MAX ? ` and ${items.length - LISTED_MAX} more` : ''
-  return items.slice(0, LISTED_MAX).map(show).join(', ') + rest
+export function someOf<T>(items: readonly T[], show: (item: T) => string): string {
+  return listed(items, LISTED_MAX, show)
 }
 
 /** A type in a message: `long`, `array of string`, `[null, shop.Address]`. */
 export function describeType(type: Type): string {
   if (isNamed(type)) return `${type.kind} ${shortened(type.name.full)}`
-  if (type.kind === 'union') return `[${listed(type.branches, branch => shortened(branchName(branch)))}]`
+  if (type.kind === 'union') return `[${someOf(type.branches, branch => shortened(branchName(branch)))}]`
   return 'element' in type ? `${type.kind} of ${shortened(branchName(type.element))}` : type.kind
 }
 

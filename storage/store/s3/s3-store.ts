@@ -1,5 +1,7 @@
 // An object store in a bucket of S3, or of a server that behaves like it. An answer counts only if it has S3's form: a
 // proxy's 404 is no missing object, and its page of HTML is no empty listing.
+
+import { andMore } from '../../../protocol/listing.ts'
 import { type S3Address, urlOf } from '../address.ts'
 import { batchesOf, Calls, partsOfKey, storeFailure } from '../calls.ts'
 import type { ByteRange, ObjectStore, StoreEntry } from '../store.ts'
@@ -96,7 +98,7 @@ export class S3Store implements ObjectStore {
 
   /** False if the server does not know this request. */
   #deleteMany(keys: readonly string[]): Promise<boolean> {
-    return this.#send(`delete ${keys[0]} and ${keys.length - 1} more`, () => {
+    return this.#send(`delete ${keys[0]} ${andMore(keys.length - 1)}`, () => {
       const objects = keys.map(key => `<Object><Key>${escaped(this.#full(key))}</Key></Object>`)
       return {
         method: 'POST',
