@@ -1,7 +1,8 @@
 // The table of the sets names only what exists, and a part of CI passes only if its output and its status say so.
+import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { SUITES } from '../interop/suites.ts'
-import { CI_SUITES, FILES } from '../sets.ts'
+import { CI_SUITES, FILES, PARTS } from '../sets.ts'
 import { filesOf, nameOf } from './files.ts'
 import { partOutcomeOf } from './part-outcome.ts'
 
@@ -16,6 +17,12 @@ test('each entry of the table names test files or a suite', async t => {
     CI_SUITES.filter(name => !SUITES.some(suite => suite.name === name)),
     []
   )
+})
+
+test('the hosted workflow runs each part of the full set', async t => {
+  const [, listed = ''] = /^ +parts: \[(.*)\]$/m.exec(readFileSync('.github/workflows/test.yml', 'utf8')) ?? []
+  const full = PARTS.filter(({ sets }) => sets.includes('full')).map(({ name }) => name)
+  t.strictSame(listed.split(/,? /).sort(), full.sort())
 })
 
 test('a part fails by its counts or its status, or if it has run nothing', async t => {
