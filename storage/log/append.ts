@@ -2,6 +2,7 @@
 // rules of its topic, and its producer must be allowed to send it. A batch that its producer has sent before is not
 // appended again. If the segment is full, a new one is started. Then the offset and the leader epoch are set in the
 // batch (the checksum does not cover them), and the state of epochs, producers and segment is updated.
+
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -11,21 +12,28 @@ import {
   lastOffset,
   lastOffsetDelta,
   maxTimestamp,
+  NO_LEADER_EPOCH,
+  NO_TIMESTAMP,
   partitionLeaderEpoch,
   setBaseOffset,
   setPartitionLeaderEpoch,
   sizeInBytes,
   timestampTypeOf
 } from '../../protocol/records/batch.ts'
+import { emptyBatch } from '../../protocol/records/empty-batch.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
 import { noteAppended } from './checkpoint.ts'
 import { findOlderBatches } from './older-search.ts'
 import type { ProducerVerdict } from './producers/producers.ts'
 import { rollFor } from './segment-life.ts'
+import { RELATIVE_MAX } from './segments/offset-index.ts'
 import { positionsIn, wholeBytes } from './segments/scan.ts'
 import type { NextBatch } from './segments/segment.ts'
 import type { LogState } from './state/state.ts'
 import { type RecordError, validateClientBatch } from './write/validate.ts'
+
+/** A gap costs a segment for each 2^31 offsets, and the checksum of a batch does not cover its offset. */
+const GAP_MAX = 2 ** 41
 
 export interface AppendOptions {
   readonly leaderEpoch: LeaderEpoch
@@ -137,6 +145,7 @@ function updateProducer(log: LogState, batch: Buffer): void {
 function take(log: LogState, batch: Buffer, base: Offset, last: Offset, timestamp: TimestampMs): void {
   assert(base >= log.logEndOffset && last >= base)
   const segment = log.segments.active
+  assert(segment.offsetIndex.canHold(last), 'recovery would take the batch for a torn tail')
   const position = segment.sizeInBytes
   segment.note(last, timestamp, batch.length, log.config.indexIntervalBytes)
   log.logEndOffset = last + 1
@@ -192,8 +201,8 @@ export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: Le
         `the batch at offset ${base} is invalid: its last offset ${last} is lower`
       )
     const timestamp = maxTimestamp(batch, 0)
-    const refusal = roll(log, { size: batch.length, last, maxTimestamp: timestamp, nowMs: log.options.clock.nowMs() })
-    if (refusal) throw new MoldauError('ERR_LOG_OFFLINE', refusal.errorMessage ?? 'the log is offline')
+    if (last > highestNextOffset(log)) spanGap(log, base, epoch)
+    rollOrThrow(log, batch.length, last, timestamp)
     // Call updateProducer before changing anything else, because it parses transaction markers and may throw.
     updateProducer(log, batch)
     log.epochs.assign(epoch, base)
@@ -201,6 +210,35 @@ export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: Le
     // The leader may run a moldau release that did not validate the timestamps in batch headers. So retention has to
     // verify the segment's largest timestamp before it deletes the segment by age.
     log.segments.active.isAgeDoubtful = true
+  }
+}
+
+function rollOrThrow(log: LogState, size: number, last: Offset, timestamp: TimestampMs): void {
+  const refusal = roll(log, { size, last, maxTimestamp: timestamp, nowMs: log.options.clock.nowMs() })
+  if (refusal) throw new MoldauError('ERR_LOG_OFFLINE', refusal.errorMessage ?? 'the log is offline')
+}
+
+/** The highest offset with which the next batch can end. A new segment would begin at the log end offset, and an empty
+ *  one is never rolled. */
+function highestNextOffset({ segments: { active }, logEndOffset }: LogState): Offset {
+  return (active.sizeInBytes === 0 ? active.baseOffset : logEndOffset) + RELATIVE_MAX
+}
+
+/** Compaction can leave a gap in the leader's log that is too wide for a segment. Empty batches span it here, because
+ *  recovery takes a gap between two segments for lost records. Their epoch leaves the start of `nextEpoch` where it is. */
+function spanGap(log: LogState, upto: Offset, nextEpoch: LeaderEpoch): void {
+  if (upto - log.logEndOffset > GAP_MAX)
+    throw new MoldauError(
+      'ERR_CORRUPT_BATCH',
+      `the batch at offset ${upto} is too far beyond the end of the log at ${log.logEndOffset}`
+    )
+  const epoch = Math.min(nextEpoch, log.epochs.latest?.epoch ?? NO_LEADER_EPOCH)
+  while (log.logEndOffset < upto) {
+    const base = log.logEndOffset
+    const last = Math.min(upto - 1, highestNextOffset(log))
+    const batch = emptyBatch(base, last + 1, epoch)
+    rollOrThrow(log, batch.length, last, NO_TIMESTAMP)
+    take(log, batch, base, last, NO_TIMESTAMP)
   }
 }
 

@@ -1,7 +1,7 @@
 // Starts new segments of a running log, and deletes the files of removed ones. The writer does not report an offset in
 // a new segment as synced before the previous segment is synced.
 import { isFailure } from '../../protocol/failure.ts'
-import type { TimestampMs } from '../../protocol/types.ts'
+import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { checkpointInBackground, noteRoll } from './checkpoint.ts'
 import { type NextBatch, Segment } from './segments/segment.ts'
 import { deleteMarkedFiles, markSegmentDeleted } from './segments/segment-files.ts'
@@ -12,7 +12,7 @@ export function rollFor(log: LogState, batch: NextBatch): void {
   orOffline(log, () => {
     const { segments } = log
     if (segments.active.shouldRoll(batch, log.config) && !segments.postponesRoll(batch.last)) {
-      startSegment(log, batch.nowMs)
+      startSegment(log, batch.nowMs, batch.last)
     }
     log.segments.active.writtenMs = batch.nowMs
   })
@@ -32,27 +32,45 @@ function orOffline(log: LogState, work: () => void): void {
   }
 }
 
-function startSegment(log: LogState, nowMs: TimestampMs): void {
+/** While the log's files must not change (`isUnmade`), the active segment takes every batch that it can hold, whatever
+ *  the settings say. `last` is the last offset of the next batch. */
+function startSegment(log: LogState, nowMs: TimestampMs, last?: Offset): void {
   const { active } = log.segments
-  if (active.sizeInBytes === 0 || log.isUnmade) return
+  if (active.sizeInBytes === 0) return
+  if (log.isUnmade && (last === undefined || active.offsetIndex.canHold(last))) return
   active.seal()
-  log.segments.add(createSegment(log, nowMs))
-  log.writer.created()
-  trim(log, active)
+  const segment = newSegment(log, nowMs)
+  if (log.isUnmade) {
+    log.segments.add(segment)
+    log.writer.beforeFirstWrite(segment, () => {
+      removeZeros(log, active)
+      createFile(log, segment)
+    })
+  } else {
+    // At once, because in an empty log the file name is the only record of the log end offset.
+    createFile(log, segment)
+    log.segments.add(segment)
+    trim(log, active)
+  }
   noteRoll(log)
   checkpointInBackground(log)
 }
 
-/** Creates an empty segment at the log end offset. Its file is created immediately, because in an empty log the file
- *  name is the only record of the log end offset. */
-function createSegment(log: LogState, nowMs: TimestampMs): Segment {
-  const { files, openFiles, random } = log.options
-  const { segmentMs, segmentJitterMs, preallocate, segmentBytes } = log.config
+/** An empty segment at the log end offset, still without a file. */
+function newSegment(log: LogState, nowMs: TimestampMs): Segment {
+  const { files, random } = log.options
+  const { segmentMs, segmentJitterMs } = log.config
   const jitterMax = Math.min(segmentJitterMs, segmentMs)
   const rollJitterMs = jitterMax > 0 && jitterMax < 2 ** 31 ? random.below(jitterMax) : 0
   const size = { sizeInBytes: 0, createdMs: nowMs, rollJitterMs }
   const segment = new Segment(files, log.directory, log.logEndOffset, size)
   segment.resetIndexes()
+  return segment
+}
+
+function createFile(log: LogState, segment: Segment): void {
+  const { files, openFiles } = log.options
+  const { preallocate, segmentBytes } = log.config
   const fd = openFiles.create(segment.file)
   try {
     if (preallocate) files.ftruncate(fd, segmentBytes)
@@ -60,14 +78,18 @@ function createSegment(log: LogState, nowMs: TimestampMs): Segment {
     openFiles.close(segment.file)
     throw error
   }
-  return segment
+  log.writer.created()
 }
 
-/** Removes the zeros at the end of a preallocated file. */
+/** Writes what is queued, and removes the zeros at the end of a preallocated file. */
 export function trim(log: LogState, segment: Segment): void {
-  const { files, openFiles } = log.options
   log.writer.write()
-  if (log.isOffline || log.isUnmade || files.sizeOf(segment.file.path) === segment.sizeInBytes) return
+  if (!log.isOffline && !log.isUnmade) removeZeros(log, segment)
+}
+
+function removeZeros(log: LogState, segment: Segment): void {
+  const { files, openFiles } = log.options
+  if (files.sizeOf(segment.file.path) === segment.sizeInBytes) return
   files.ftruncate(openFiles.use(segment.file), segment.sizeInBytes)
   log.writer.resized(segment)
 }

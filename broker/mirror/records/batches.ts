@@ -2,7 +2,6 @@
 // in each cluster.
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import {
-  BATCH_HEADER_BYTES,
   baseOffset,
   baseSequence,
   batchesOf,
@@ -15,17 +14,13 @@ import {
   magic,
   maxTimestamp,
   NO_LEADER_EPOCH,
-  NO_PRODUCER_ID,
-  NO_SEQUENCE,
-  NO_TIMESTAMP,
   partitionLeaderEpoch,
   producerEpoch,
   producerId,
   recordCount,
   setCrc,
   setPartitionLeaderEpoch,
-  sizeInBytes,
-  writeHeader
+  sizeInBytes
 } from '../../../protocol/records/batch.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 
@@ -122,22 +117,4 @@ function shiftProducerId(bytes: Buffer, at: number): void {
   const half = UPPER_LIMIT / 2
   bytes.writeInt32BE(upper + SHIFT < UPPER_LIMIT ? upper + SHIFT : half + (upper % half), at + PRODUCER_ID_AT)
   setCrc(bytes, at)
-}
-
-/** A batch without records, as compaction leaves them, from `from` to before `upto`. */
-export function emptyBatch(from: Offset, upto: Offset, leaderEpoch: LeaderEpoch): Buffer {
-  const batch = Buffer.alloc(BATCH_HEADER_BYTES)
-  writeHeader(batch, {
-    baseOffset: from,
-    partitionLeaderEpoch: leaderEpoch,
-    attributes: 0,
-    lastOffsetDelta: upto - from - 1,
-    baseTimestamp: NO_TIMESTAMP,
-    maxTimestamp: NO_TIMESTAMP,
-    producerId: NO_PRODUCER_ID,
-    producerEpoch: -1,
-    baseSequence: NO_SEQUENCE,
-    recordCount: 0
-  })
-  return batch
 }

@@ -1,15 +1,17 @@
 // The copy of one partition while this broker leads it, in one leader epoch. Performs the decisions of step.ts on the log.
+
 import { backoffMs } from '../../../protocol/backoff.ts'
 import type { Stop } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { isBug } from '../../../protocol/failure.ts'
+import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import type { LeaderEpoch, Offset, Uuid } from '../../../protocol/types.ts'
 import type { FetchedPartition } from '../../partitions/partition/following.ts'
 import { abortMirroredTransactions, openMirroredTransactions } from '../../partitions/partition/mirrored.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { MirrorParts } from '../parts.ts'
 import type { PartitionReport } from '../reports.ts'
-import { type BatchSummary, emptyBatch, receive, SPAN_MAX, summaryOf } from './batches.ts'
+import { type BatchSummary, receive, SPAN_MAX, summaryOf } from './batches.ts'
 import { Lag } from './lag.ts'
 import { beginCopy, type Copy, fetchOffsetOf, type Input, settleAcceptance, step } from './step.ts'
 

@@ -16,7 +16,7 @@ export interface IndexedPosition {
   readonly position: number
 }
 
-const RELATIVE_MAX = 2 ** 31 - 1
+export const RELATIVE_MAX = 2 ** 31 - 1
 
 export class OffsetIndex extends IndexFile {
   readonly baseOffset: Offset

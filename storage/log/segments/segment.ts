@@ -134,9 +134,7 @@ export class Segment {
       this.#maxTimestamp = timestamp
       this.#maxTimestampOffset = last
     }
-    // Check `canHold`, because an offset can become too large for the index. That happens only while the log's
-    // directory does not exist yet, when the segment cannot be rolled.
-    if (this.#bytesSinceIndexEntry > indexIntervalBytes && this.offsetIndex.canHold(last)) {
+    if (this.#bytesSinceIndexEntry > indexIntervalBytes) {
       this.offsetIndex.append(last, this.sizeInBytes)
       this.timeIndex.append(this.maxTimestamp, this.#maxTimestampOffset)
       this.#bytesSinceIndexEntry = 0

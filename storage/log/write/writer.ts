@@ -50,6 +50,8 @@ export class LogWriter {
   /** Durably creates the log's directory and first file. Null when both exist. */
   #make: (() => Promise<void>) | null
   #making: Promise<void> | null = null
+  /** What creates the files of the segments that began while the log was unmade. Null in nearly every log. */
+  #unmadeSegments: Map<Segment, () => void> | null = null
   #onIdle: (() => void)[] = []
 
   constructor(
@@ -130,6 +132,12 @@ export class LogWriter {
     this.#isDirectoryDirty = true
   }
 
+  /** For a segment that begins while the log is unmade. `create` makes its file when all earlier batches are written. */
+  beforeFirstWrite(segment: Segment, create: () => void): void {
+    this.#unmadeSegments ??= new Map()
+    this.#unmadeSegments.set(segment, create)
+  }
+
   /** Called when the file size was changed. The next sync must cover the change. */
   resized(segment: Segment): void {
     this.#dirty.add(segment)
@@ -198,6 +206,8 @@ export class LogWriter {
   #writeRun(run: Run): void {
     const { segment } = run
     const { openFiles } = this.#o
+    this.#unmadeSegments?.get(segment)?.()
+    this.#unmadeSegments?.delete(segment)
     const fd = openFiles.use(segment.file)
     this.#dirty.add(segment)
     assert(segment.writtenBytes === run.position)

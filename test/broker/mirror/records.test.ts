@@ -1,11 +1,11 @@
 // What a mirror does with records: offsets, gaps, transactions, refused writes, and sources that have lost something.
 import { test } from 'tap'
-import { emptyBatch } from '../../../broker/mirror/records/batches.ts'
 import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { OWN_PRODUCER_IDS } from '../../../replication/metadata/mirror-state.ts'
 import { until } from '../../harness/waiting.ts'
 import { deleteBefore, deleteTopic, leaderOf, Pair, Site } from './fixture.ts'

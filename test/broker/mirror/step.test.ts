@@ -1,7 +1,8 @@
 // The decisions about one mirrored partition that clusters seldom reach, and the small pure parts beside them.
+
 import { test } from 'tap'
 import { matcherOfList } from '../../../broker/mirror/patterns.ts'
-import { emptyBatch, receive, SPAN_MAX, summaryOf } from '../../../broker/mirror/records/batches.ts'
+import { receive, SPAN_MAX, summaryOf } from '../../../broker/mirror/records/batches.ts'
 import { Lag } from '../../../broker/mirror/records/lag.ts'
 import { beginCopy, type Copy, fetchOffsetOf, step } from '../../../broker/mirror/records/step.ts'
 import { seal, unseal } from '../../../broker/mirror/source/secrets.ts'
@@ -9,6 +10,7 @@ import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { checkBatch, partitionLeaderEpoch, producerId } from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
+import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 
 const HOUR_MS = 3_600_000
 
