@@ -10,7 +10,7 @@ import { Filling } from './restore/filling.ts'
 import { ClusterBackup } from './rounds/cluster-backup.ts'
 import { CompactedBackup } from './rounds/compacted-backup.ts'
 import { GroupBackup } from './rounds/group-backup.ts'
-import { Rounds } from './rounds/rounds.ts'
+import { BackupSchedule } from './rounds/rounds.ts'
 
 const INTERVAL = 'moldau.remote.backup.interval.ms'
 /** With back-ups turned off, the copies of deleted topics are still deleted. */
@@ -22,7 +22,7 @@ export class Backup {
   readonly #filling: Filling
   readonly #compacted: CompactedBackup
   /** Separate, so that the copy of a large partition does not delay the others. */
-  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'compacted', Rounds>>
+  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'compacted', BackupSchedule>>
   #isStarted = false
   #isRestoring = false
   #sinceMs = -1
@@ -34,9 +34,9 @@ export class Backup {
     this.#compacted = new CompactedBackup(o)
     const [cluster, groups] = [new ClusterBackup(o), new GroupBackup(o)]
     this.#rounds = {
-      metadata: new Rounds(o, 'metadata', () => cluster.round()),
-      groups: new Rounds(o, 'groups', () => groups.round()),
-      compacted: new Rounds(o, 'compacted', () => this.#compacted.round(o.config.get(INTERVAL) > 0))
+      metadata: new BackupSchedule(o, 'metadata', () => cluster.round()),
+      groups: new BackupSchedule(o, 'groups', () => groups.round()),
+      compacted: new BackupSchedule(o, 'compacted', () => this.#compacted.round(o.config.get(INTERVAL) > 0))
     }
     o.partitions.prepareLeaders(this.#filling)
     o.metadata.onChange((_, delta) => this.#changed(delta))

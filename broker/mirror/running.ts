@@ -1,15 +1,15 @@
 // One mirror on this broker, from its creation to its promotion: the connection to the source, and three kinds of rounds.
 import type { Mirror } from '../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { isActive } from '../../replication/controller/decision.ts'
 import { secretsOf } from '../../replication/metadata/mirror-state.ts'
+import { isFirstBroker } from '../controller/first-broker.ts'
 import type { MirrorContext, OwnTopic } from './context.ts'
 import type { MirrorParts } from './parts.ts'
 import { Copies } from './records/copies.ts'
 import type { MirrorReport } from './reports.ts'
 import { followAcls } from './rounds/acls.ts'
 import { GroupCopies } from './rounds/groups.ts'
-import { type Findings, NO_FINDINGS, Rounds } from './rounds/rounds.ts'
+import { type Findings, MirrorSchedule, NO_FINDINGS } from './rounds/rounds.ts'
 import { followTopics } from './rounds/topics.ts'
 import { unseal } from './source/secrets.ts'
 import { Source } from './source/source.ts'
@@ -24,7 +24,7 @@ export class RunningMirror implements MirrorContext {
   isRunning = true
   readonly #copies: Copies
   readonly #groups: GroupCopies
-  readonly #rounds: Readonly<Record<'partitions' | 'topics' | 'groups', Rounds>>
+  readonly #rounds: Readonly<Record<'partitions' | 'topics' | 'groups', MirrorSchedule>>
   #source: Promise<Source> | null = null
   #secrets: string | null
 
@@ -36,9 +36,11 @@ export class RunningMirror implements MirrorContext {
     this.#copies = new Copies(this, () => this.partitionsChanged())
     this.#groups = new GroupCopies(this)
     this.#rounds = {
-      partitions: new Rounds(this, 'partitions', () => this.#copies.round().then(() => NO_FINDINGS)),
-      topics: new Rounds(this, 'topics', () => this.#followTopics()),
-      groups: new Rounds(this, 'groups', async () => (this.#isPaused ? NO_FINDINGS : await this.#groups.round()))
+      partitions: new MirrorSchedule(this, 'partitions', () => this.#copies.round().then(() => NO_FINDINGS)),
+      topics: new MirrorSchedule(this, 'topics', () => this.#followTopics()),
+      groups: new MirrorSchedule(this, 'groups', async () =>
+        this.#isPaused ? NO_FINDINGS : await this.#groups.round()
+      )
     }
     this.#hurry()
   }
@@ -97,8 +99,7 @@ export class RunningMirror implements MirrorContext {
 
   /** Two brokers may believe this for a moment. The controller takes each step only once. */
   get #followsTopics(): boolean {
-    const live = [...this.parts.metadata.image.brokers.values()].filter(isActive)
-    return Math.min(...live.map(each => each.brokerId)) === this.parts.nodeId
+    return isFirstBroker(this.parts)
   }
 
   async #followTopics(): Promise<Findings> {

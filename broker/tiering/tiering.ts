@@ -1,12 +1,13 @@
 // Creates and connects the parts of tiered storage in one broker. None of them runs before a store is named.
 import type { ObjectStore } from '../../storage/store/store.ts'
 import { Access, type AccessOptions } from './access/access.ts'
+import { CopyLimit } from './copy-limit.ts'
 import { RemoteCounts } from './counts.ts'
 import { TierFigures } from './figures.ts'
 import { RemoteReads } from './reads/reads.ts'
 import { Replicas } from './replicas/replicas.ts'
 import { StoreCommits, type StoreCommitsOptions } from './store-commits.ts'
-import { CopyLimit, type UploadParts } from './uploads/parts.ts'
+import type { UploadParts } from './uploads/parts.ts'
 import { Uploads } from './uploads/uploads.ts'
 
 export type TieringOptions = StoreCommitsOptions &

@@ -1,4 +1,4 @@
-// Finds and deletes objects that no remote log names: those of expired segments, of uploads that were never committed,
+// Finds objects that no remote log names: those of expired segments, of uploads that were never committed,
 // and of writes that the store made after they had failed. An object is written for one sequence of its remote log. If
 // the log has reached that sequence and does not name the object, it never will, whoever leads.
 import type { RemoteLog, RemoteSegment } from '../../protocol/cluster/remote-log.ts'
@@ -31,14 +31,6 @@ export async function garbageIn(store: ObjectStore, folder: string, log: RemoteL
 
 export function keysOf(folder: string, segments: readonly RemoteSegment[]): string[] {
   return segments.flatMap(each => [indexKey(folder, each), ...dataKeys(folder, each)])
-}
-
-/** Indexes go first, so that a segment with an index is whole at any time. */
-export async function deleteObjects(store: ObjectStore, keys: readonly string[]): Promise<void> {
-  const isIndex = (key: string): boolean => key.endsWith('.index')
-  for (const part of [keys.filter(isIndex), keys.filter(key => !isIndex(key))]) {
-    if (part.length > 0) await store.delete(part)
-  }
 }
 
 export async function namesIn(store: ObjectStore, folder: string): Promise<{ folders: string[]; objects: string[] }> {

@@ -83,7 +83,7 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  async delete(keys: readonly string[]): Promise<void> {
+  async deleteObjects(keys: readonly string[]): Promise<void> {
     for (const some of batchesOf(keys, STEP_FILES)) {
       await this.#run(`delete ${some[0]}`, async signal => {
         await this.#checkRoot()

@@ -171,7 +171,7 @@ export class MemoryStore implements ObjectStore {
     }
   }
 
-  async delete(keys: readonly string[]): Promise<void> {
+  async deleteObjects(keys: readonly string[]): Promise<void> {
     if (keys.length === 0) return
     const all = [...keys]
     await this.#request('delete', all[0]!, () => {

@@ -1,6 +1,7 @@
 // Finds the segments of a partition from the names of its objects alone. The folder may also have uploads that were never
 // committed, and segments that were being deleted. Every whole segment has only records that were committed, and later
 // leaders continue what earlier ones have committed, so the newest upload and its predecessors are one history.
+import assert from 'node:assert/strict'
 import type { RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Bounds } from '../stored/cluster.ts'
@@ -61,5 +62,9 @@ export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]:
   if (last.endOffset < end && last.sequence <= sequence) lost.push([last.endOffset, end])
   // After an unclean election, a compacted partition may end below its earlier start.
   const startOffset = start < first.endOffset ? Math.max(start, first.baseOffset) : first.baseOffset
+  assert(
+    segments.every((each, at) => at === 0 || each.baseOffset === segments[at - 1]!.endOffset),
+    'the chain has no gap and no overlap, whatever the store has'
+  )
   return { segments, startOffset, endOffset: last.endOffset, lost }
 }

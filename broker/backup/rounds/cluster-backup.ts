@@ -2,9 +2,10 @@
 // brokers believe that they are this one, both write current metadata, because they catch up first.
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { isActive } from '../../../replication/controller/decision.ts'
 import { isRestoring, restoredOf } from '../../../replication/metadata/store-state.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
+import { isFirstBroker } from '../../controller/first-broker.ts'
+import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
 import { ALIVE, CLUSTER, type SignOfLife, savedCluster } from '../stored/cluster.ts'
 import { offsetsTopicIdOf } from '../stored/groups.ts'
@@ -22,11 +23,6 @@ import { SweepTimes } from './rounds.ts'
 
 /** After a restore, the offsets of the old cluster stay for this many intervals, in which the coordinators write theirs. */
 const OLD_OFFSETS_INTERVALS = 10
-
-export function isFirstBroker({ nodeId, metadata }: Pick<BackupParts, 'nodeId' | 'metadata'>): boolean {
-  const { brokers } = metadata.image
-  return isActive(brokers.get(nodeId)) && ![...brokers.values()].some(each => each.brokerId < nodeId && isActive(each))
-}
 
 export class ClusterBackup {
   readonly #o: BackupParts
@@ -60,7 +56,7 @@ export class ClusterBackup {
     const sign: SignOfLife = { intervalMs: config.get('moldau.remote.backup.interval.ms') }
     obsolete.push(...(await writeVersion(store, draftOf(ALIVE, sign), stamp, versions)))
     if (oldOffsets.length > 0) obsolete.push(...this.#oldOffsets(versions))
-    if (obsolete.length > 0) await store.delete([...new Set(obsolete)])
+    await deleteFromStore(store, [...new Set(obsolete)], { kind: 'obsolete', access: tiering.access })
     if (checks) this.#checks.done()
   }
 

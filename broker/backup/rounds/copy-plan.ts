@@ -1,5 +1,6 @@
 // Decides how the copy of a compacted partition is brought up to date. A copy with its increments must add up to the same
 // table as the log: the last value of each key, and no key that was deleted.
+import assert from 'node:assert/strict'
 import { remoteBytesOf, remoteSegmentCount } from '../../../protocol/cluster/remote-log.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Copy } from '../stored/folders.ts'
@@ -25,6 +26,7 @@ const INCREMENTS_MAX = 4096
 const BYTES_PER_INCREMENT = 256 * 1024
 
 export function nextStep(copy: Copy, log: LogFacts, nowMs: TimestampMs): CopyStep {
+  assert(log.stableOffset <= log.endOffset, 'the last stable offset is in the log')
   const count = remoteSegmentCount(copy)
   // Such a log has lost its disks, and the copy may be all that is left of it.
   if (log.compacts && log.endOffset === 0) return 'none'

@@ -1,5 +1,7 @@
 // Backs up the committed offsets of the groups that this broker coordinates, and the start offsets of its share groups.
 // Members are not saved: they join again.
+
+import assert from 'node:assert/strict'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -7,6 +9,7 @@ import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { Refusal } from '../../groups/assigned/context.ts'
 import { ShareGroup } from '../../groups/share/group.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
+import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
 import { groupsSeries, type SavedGroup } from '../stored/groups.ts'
 import { type Draft, draftOf, listVersions, readNewest, writeVersion } from '../stored/versions.ts'
@@ -54,8 +57,13 @@ export class GroupBackup {
     const failures: unknown[] = []
     for (const index of [...topic.partitions.keys()]) {
       const partition = partitions.get(topic.topicId, index)
-      const found = partition?.isLeader && (await this.#changeOf(partition).catch(error => void failures.push(error)))
-      if (found) changed.push(found)
+      if (!partition?.isLeader) continue
+      try {
+        const found = await this.#changeOf(partition)
+        if (found !== null) changed.push(found)
+      } catch (error) {
+        failures.push(error)
+      }
     }
     if (changed.length > 0) await this.#write(changed, takenMs, checks)
     if (checks) this.#checks.done()
@@ -129,6 +137,8 @@ export class GroupBackup {
   /** With `checks`, a document that seems current is read, so that a damaged one is replaced. */
   async #write(changed: readonly Changed[], takenMs: number, checks: boolean): Promise<void> {
     const { access } = this.#o.tiering
+    const series = new Set(changed.map(each => each.draft.series))
+    assert.equal(series.size, changed.length, 'two versions of a series from one listing would get the same sequence')
     const store = await access.openForWriting()
     const versions = await listVersions(store)
     await access.confirmOwner()
@@ -140,6 +150,6 @@ export class GroupBackup {
       this.#saved.set(taken.partition, taken)
       return keys
     })
-    if (obsolete.some(keys => keys.length > 0)) await store.delete(obsolete.flat())
+    await deleteFromStore(store, obsolete.flat(), { kind: 'obsolete', access })
   }
 }

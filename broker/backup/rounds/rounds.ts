@@ -1,7 +1,6 @@
-// Repeats one part of the back-up, one round at a time, and remembers how the last round has ended.
-import { isBug } from '../../../protocol/failure.ts'
+// When the rounds of one part of the back-up are due, and when its sweeps are.
 import type { TimestampMs } from '../../../protocol/types.ts'
-import type { Timer } from '../../runtime/clock.ts'
+import { Rounds } from '../../runtime/rounds.ts'
 import type { BackupParts } from '../parts.ts'
 
 /** Changes that come together share a round. */
@@ -11,37 +10,49 @@ const EXTRA_ROUND_EVERY_MS = 5000
 /** A failed round is repeated after this time, unless the interval is shorter. */
 const AGAIN_MS = 30_000
 
-export class Rounds {
+export class BackupSchedule {
   /** When the last round without a failure began; -1 if there was none. */
   succeededMs: TimestampMs = -1
-  failure: string | null = null
-  readonly #o: Pick<BackupParts, 'clock' | 'logger'>
-  readonly #part: string
-  readonly #work: () => Promise<void>
+  readonly #clock: BackupParts['clock']
+  readonly #rounds: Rounds
   /** Null while no rounds are wanted. */
   #intervalMs: number | null = null
-  #timer: Timer | null = null
-  #dueMs = Number.POSITIVE_INFINITY
   #hurriedMs = Number.NEGATIVE_INFINITY
-  #isRunning = false
 
-  constructor(o: Pick<BackupParts, 'clock' | 'logger'>, part: string, work: () => Promise<void>) {
-    this.#o = o
-    this.#part = part
-    this.#work = work
+  constructor({ clock, logger }: Pick<BackupParts, 'clock' | 'logger'>, part: string, work: () => Promise<void>) {
+    this.#clock = clock
+    this.#rounds = new Rounds({
+      clock,
+      work: async () => {
+        const beganMs = clock.nowMs()
+        this.#within(this.#intervalMs ?? 0)
+        await work()
+        this.succeededMs = beganMs
+      },
+      ignores: error => error !== null && this.#intervalMs === null,
+      onFirstFailure: error => logger.warn({ part, reason: error.message }, 'backup-failed'),
+      onBug: err => logger.error({ part, err }, 'backup-failed'),
+      onResumed: () => logger.info({ part }, 'backup-resumed'),
+      onEnd: error => {
+        if (error !== null) this.#within(AGAIN_MS)
+      }
+    })
+  }
+
+  get failure(): string | null {
+    return this.#rounds.failure
   }
 
   /** Null stops the rounds. */
   every(intervalMs: number | null): void {
     if (intervalMs === this.#intervalMs) return
     this.#intervalMs = intervalMs
-    this.#timer?.cancel()
-    this.#dueMs = Number.POSITIVE_INFINITY
+    this.#rounds.cancel()
     if (intervalMs !== null) this.#within(Math.min(intervalMs, SOON_MS))
   }
 
   hurry(): void {
-    const nowMs = this.#o.clock.monotonicMs()
+    const nowMs = this.#clock.monotonicMs()
     if (this.#hurriedMs > nowMs) return
     const delayMs = Math.max(SOON_MS, this.#hurriedMs + EXTRA_ROUND_EVERY_MS - nowMs)
     if (this.#within(delayMs)) this.#hurriedMs = nowMs + delayMs
@@ -49,45 +60,7 @@ export class Rounds {
 
   /** Returns false if no rounds are wanted, or one is due earlier. */
   #within(delayMs: number): boolean {
-    const dueMs = this.#o.clock.monotonicMs() + delayMs
-    if (this.#intervalMs === null || dueMs >= this.#dueMs) return false
-    this.#dueMs = dueMs
-    this.#setTimer()
-    return true
-  }
-
-  #setTimer(): void {
-    const { clock } = this.#o
-    this.#timer?.cancel()
-    if (this.#isRunning || this.#intervalMs === null) return
-    this.#timer = clock.after(Math.max(0, this.#dueMs - clock.monotonicMs()), () => void this.#run())
-  }
-
-  async #run(): Promise<void> {
-    const { clock, logger } = this.#o
-    const part = this.#part
-    const beganMs = clock.nowMs()
-    this.#isRunning = true
-    this.#dueMs = clock.monotonicMs() + (this.#intervalMs ?? 0)
-    try {
-      await this.#work()
-      if (this.failure !== null) logger.info({ part }, 'backup-resumed')
-      this.succeededMs = beganMs
-      this.failure = null
-    } catch (error) {
-      if (this.#intervalMs !== null) this.#failed(error)
-    }
-    this.#isRunning = false
-    this.#setTimer()
-  }
-
-  #failed(error: unknown): void {
-    const { logger } = this.#o
-    const reason = error instanceof Error ? error.message : String(error)
-    if (isBug(error)) logger.error({ part: this.#part, err: error }, 'backup-failed')
-    else if (this.failure === null) logger.warn({ part: this.#part, reason }, 'backup-failed')
-    this.failure = reason
-    this.#within(AGAIN_MS)
+    return this.#intervalMs !== null && this.#rounds.within(delayMs)
   }
 }
 

@@ -1,5 +1,6 @@
 // The copy of one partition while this broker leads it, in one leader epoch. Performs the decisions of step.ts on the log.
 
+import assert from 'node:assert/strict'
 import { backoffMs } from '../../../protocol/backoff.ts'
 import type { Stop } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
@@ -92,9 +93,13 @@ export class PartitionCopy {
   }
 
   get isCurrent(): boolean {
-    const { isLeader, leaderEpoch, mirror, logEndOffset, log } = this.partition
-    const isSame = isLeader && leaderEpoch === this.leaderEpoch && logEndOffset === this.#copy.endOffset
-    return isSame && mirror !== null && !log.isOffline && !this.#hasEnded
+    const { logEndOffset, log } = this.partition
+    return this.#isWriter && logEndOffset === this.#copy.endOffset && !log.isOffline && !this.#hasEnded
+  }
+
+  get #isWriter(): boolean {
+    const { isLeader, leaderEpoch, mirror } = this.partition
+    return isLeader && leaderEpoch === this.leaderEpoch && mirror !== null
   }
 
   get stop(): Stop | null {
@@ -271,16 +276,21 @@ export class PartitionCopy {
 
   #step(input: Input): void {
     const { stop } = this
-    for (const effect of step(this.#copy, input)) {
+    const effects = step(this.#copy, input)
+    const changesLog = effects.some(each => each.kind !== 'back-off')
+    if (changesLog) assert(this.#isWriter, 'a copy appends only in its leader epoch, and never after the promotion')
+    for (const effect of effects) {
       if (effect.kind === 'back-off') this.#backOff()
       else if (effect.kind === 'skip') this.#skip(effect.to)
       else this.#append(effect.records)
     }
+    if (changesLog) assert.equal(this.partition.logEndOffset, this.#copy.endOffset, 'the log ends where the copy does')
     if (this.stop !== stop) this.#owner.hurry()
   }
 
   #skip(to: Offset): void {
     abortMirroredTransactions(this.partition, this.#owner.clock.nowMs(), to - this.partition.logEndOffset)
+    assert(this.partition.logEndOffset <= to, "no marker takes the offset of a source's record")
     this.#fill(to)
   }
 
@@ -293,7 +303,7 @@ export class PartitionCopy {
   #append(records: Buffer): void {
     const { partition } = this
     const { baseOffset } = summaryOf(records, 0)
-    const before = Math.max(baseOffset, partition.logEndOffset)
+    assert(baseOffset >= partition.logEndOffset, 'a batch that overlaps the copy has stopped it')
     // Followers take the start of an epoch from its first batch, and must find the same offset as the leader.
     if (!this.#hasAppended || baseOffset - partition.logEndOffset > SPAN_MAX) this.#fill(baseOffset)
     this.#hasAppended = true
@@ -301,7 +311,7 @@ export class PartitionCopy {
     this.#uncommitted.push({ endOffset: partition.logEndOffset, bytes: records.length })
     this.#uncommittedBytes += records.length
     const counts = this.#owner.measures.topic(partition.topicPartition.topic)
-    counts.recordsIn += partition.logEndOffset - before
+    counts.recordsIn += partition.logEndOffset - baseOffset
     counts.bytesIn += records.length
     this.#owner.copied(records.length)
   }

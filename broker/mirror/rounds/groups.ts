@@ -1,6 +1,7 @@
 // Copies the offsets of the groups that this broker coordinates. An offset never points beyond the records that have
 // arrived.
 
+import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName, isRetriable } from '../../../protocol/errors.ts'
@@ -124,6 +125,10 @@ export class GroupCopies {
         const offset = endOf(each) === undefined ? null : own.toCommit(each, endOf(each)!)
         return offset === null ? [] : { ...each, offset }
       })
+      assert(
+        limited.every(each => each.offset <= endOf(each)!),
+        'no offset points beyond the copy'
+      )
       const isNeeded = limited.length > 0 && this.#context.isRunning
       return { groupId, errorCode: isNeeded ? await own.commit(limited) : ErrorCode.NONE }
     })

@@ -1,7 +1,6 @@
-// Repeats one kind of a mirror's work, never twice at once, and keeps the outcome of the last round.
-import { isFailure } from '../../../protocol/failure.ts'
+// When the rounds of one kind of a mirror's work are due, and what the last one has found.
 import { firstLines } from '../../../protocol/listing.ts'
-import type { Timer } from '../../runtime/clock.ts'
+import { Rounds } from '../../runtime/rounds.ts'
 import type { MirrorContext } from '../context.ts'
 import type { Round } from '../reports.ts'
 
@@ -14,24 +13,30 @@ const PAUSE_MS_MAX = 60_000
 const HURRIED_MS = 100
 const LINES_MAX = 20
 
-export class Rounds {
+export class MirrorSchedule {
   readonly #context: MirrorContext
-  readonly #name: string
-  readonly #work: () => Promise<Findings>
+  readonly #rounds: Rounds
   #findings = NO_FINDINGS
-  #failure: string | null = null
   #succeededMs: number | null = null
-  #timer: Timer | null = null
-  #dueMs = Number.POSITIVE_INFINITY
+  #beganMs = 0
   #endedMs = Number.NEGATIVE_INFINITY
-  #isBusy = false
   #isHurried = false
-  #waiting: (() => void)[] = []
+  #waitingForNext: (() => void)[] = []
+  #waitingForCurrent: (() => void)[] = []
 
   constructor(context: MirrorContext, name: string, work: () => Promise<Findings>) {
+    const { clock, logger } = context.parts
+    const facts = { mirror: context.mirror.name, of: name }
     this.#context = context
-    this.#name = name
-    this.#work = work
+    this.#rounds = new Rounds({
+      clock,
+      work: () => this.#round(work),
+      ignores: () => !context.isRunning,
+      onFirstFailure: error => logger.warn({ ...facts, reason: error.message }, 'mirror-interrupted'),
+      onBug: err => logger.error({ ...facts, err }, 'mirror-failed'),
+      onResumed: () => logger.info(facts, 'mirror-continues'),
+      onEnd: error => this.#ended(error === null)
+    })
   }
 
   get report(): Round {
@@ -40,14 +45,14 @@ export class Rounds {
     const ageMs = this.#succeededMs === null ? -1 : Math.round(nowMs - this.#succeededMs)
     return {
       ageMs,
-      failure: this.#failure,
+      failure: this.#rounds.failure,
       obstacles: firstLines(obstacles, LINES_MAX),
       notes: firstLines(notes, LINES_MAX)
     }
   }
 
   hurry(): void {
-    if (this.#isBusy) this.#isHurried = true
+    if (this.#rounds.isRunning) this.#isHurried = true
     else this.#schedule(Math.max(0, this.#endedMs + HURRIED_MS - this.#context.parts.clock.monotonicMs()))
   }
 
@@ -55,57 +60,37 @@ export class Rounds {
   next(): Promise<void> {
     if (!this.#context.isRunning) return Promise.resolve()
     return new Promise(resolve => {
-      this.#waiting.push(resolve)
+      this.#waitingForNext.push(resolve)
       this.hurry()
     })
   }
 
   stop(): void {
-    this.#timer?.cancel()
-    for (const resolve of this.#waiting.splice(0)) resolve()
+    this.#rounds.cancel()
+    for (const resolve of this.#waitingForNext.splice(0)) resolve()
   }
 
   #schedule(ms: number): void {
-    const { clock } = this.#context.parts
-    if (!this.#context.isRunning || clock.monotonicMs() + ms >= this.#dueMs) return
-    this.#timer?.cancel()
-    this.#dueMs = clock.monotonicMs() + ms
-    this.#timer = clock.after(ms, () => void this.#run())
+    if (this.#context.isRunning) this.#rounds.within(ms)
   }
 
-  async #run(): Promise<void> {
-    const { clock, config } = this.#context.parts
-    const waiting = this.#waiting.splice(0)
-    const startMs = clock.monotonicMs()
-    this.#dueMs = Number.POSITIVE_INFINITY
-    this.#isBusy = true
+  async #round(work: () => Promise<Findings>): Promise<void> {
+    this.#waitingForCurrent = this.#waitingForNext.splice(0)
+    this.#beganMs = this.#context.parts.clock.monotonicMs()
     this.#isHurried = false
-    try {
-      this.#findings = await this.#work()
-      this.#succeededMs = startMs
-      this.#noteFailure(null)
-    } catch (error) {
-      this.#noteFailure(error as Error)
-    }
-    this.#isBusy = false
+    this.#findings = await work()
+    this.#succeededMs = this.#beganMs
+  }
+
+  #ended(hasSucceeded: boolean): void {
+    const { clock, config } = this.#context.parts
     this.#endedMs = clock.monotonicMs()
-    for (const resolve of waiting) resolve()
-    const tookMs = this.#failure === null ? this.#endedMs - startMs : 0
+    for (const resolve of this.#waitingForCurrent.splice(0)) resolve()
+    const tookMs = hasSucceeded ? this.#endedMs - this.#beganMs : 0
     const pauseMs = Math.max(
       config.get('moldau.mirror.refresh.interval.ms'),
       Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs)
     )
     this.#schedule(this.#isHurried ? HURRIED_MS : pauseMs)
-  }
-
-  #noteFailure(error: Error | null): void {
-    const { parts, mirror, isRunning } = this.#context
-    const facts = { mirror: mirror.name, of: this.#name }
-    const hadFailed = this.#failure !== null
-    this.#failure = error?.message ?? null
-    if (!isRunning) return
-    if (error !== null && !isFailure(error)) parts.logger.error({ ...facts, err: error }, 'mirror-failed')
-    else if (error !== null && !hadFailed) parts.logger.warn({ ...facts, reason: error.message }, 'mirror-interrupted')
-    else if (error === null && hadFailed) parts.logger.info(facts, 'mirror-continues')
   }
 }

@@ -1,6 +1,7 @@
 // Makes sure that only one cluster writes under a prefix, without conditional writes. An attempt writes a claim and then
 // lists all claims, so of two attempts at least one sees the other and withdraws. The attempt has succeeded when the
 // cluster's entry names its claim. Every broker must find that one claim, which shows that all use the same store.
+
 import { MoldauError } from '../../../protocol/failure.ts'
 import { tieredTopics } from '../../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
@@ -10,6 +11,7 @@ import { namesIn } from '../../../storage/remote/garbage.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
+import { deleteFromStore } from '../deletion.ts'
 import type { StoreState } from '../ports.ts'
 import {
   type Claim,
@@ -174,7 +176,8 @@ export class Ownership {
 
   async #deleteSpares(owner: Owner, claims: readonly Claim[]): Promise<void> {
     const outdated = sparesAmong(claims, owner).filter(each => each.sequence < owner.sequence)
-    await this.#store.delete(outdated.map(each => `${OWNERS}/${each.name}`))
+    const keys = outdated.map(each => `${OWNERS}/${each.name}`)
+    await deleteFromStore(this.#store, keys, { kind: 'no-data' })
   }
 
   #commit(from: Owner, change: Partial<Owner>): Promise<boolean> {

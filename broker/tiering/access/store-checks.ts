@@ -1,4 +1,5 @@
 // Checks a store by using it.
+
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { type PartitionId, partitionsAmong, remoteLogOf } from '../../../replication/metadata/store-state.ts'
@@ -7,6 +8,7 @@ import { BACKUP_FOLDER, dataKeys, indexKey, partitionFolder, TOPICS_FOLDER } fro
 import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
 import { batchesOf } from '../../../storage/store/calls.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
+import { deleteFromStore } from '../deletion.ts'
 
 const PROBES = 'probes/'
 const PROBE_TEXT = Buffer.from('moldau writes, reads and deletes this object to check the store.\n')
@@ -21,7 +23,8 @@ export async function probe(store: ObjectStore, name: string, isInUse: (name: st
   if (!bytes?.equals(PROBE_TEXT.subarray(1))) throw wrong('does not return an object')
   const { objects } = await namesIn(store, PROBES)
   if (!objects.includes(name)) throw wrong('does not list an object')
-  await store.delete(objects.filter(each => each === name || !isInUse(each)).map(each => PROBES + each))
+  const keys = objects.filter(each => each === name || !isInUse(each)).map(each => PROBES + each)
+  await deleteFromStore(store, keys, { kind: 'no-data' })
 }
 
 export async function hasClusterData(store: ObjectStore): Promise<boolean> {

@@ -60,8 +60,8 @@ export class WatchedStore implements ObjectStore {
     }
   }
 
-  async delete(keys: readonly string[]): Promise<void> {
-    if (keys.length > 0) await this.#call('delete', client => client.delete(keys))
+  async deleteObjects(keys: readonly string[]): Promise<void> {
+    if (keys.length > 0) await this.#call('delete', client => client.deleteObjects(keys))
   }
 
   /** Its users share it, so only `end` closes it. */

@@ -1,11 +1,13 @@
 // The rounds of one partition during one leadership: retention of both tiers, uploads, and the deletion of objects.
 // Retention needs no request to the store, so it goes on while an upload waits for one (KAFKA-19952).
+
 import { type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
 import { isBug, isFailure } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { LocalPart } from '../../../storage/remote/local-part.ts'
 import { nextUploadEnd, type RetainedRange, retainedStart } from '../../../storage/remote/rules.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
+import { Rounds } from '../../runtime/rounds.ts'
 import type { UploadStatus } from '../ports.ts'
 import { AppendTimes } from './append-times.ts'
 import { LedRemoteLog } from './led-remote-log.ts'
@@ -17,11 +19,10 @@ export class PartitionUploads {
   readonly #partition: Partition
   readonly #local: LocalPart
   readonly #appendTimes: AppendTimes
+  readonly #rounds: Rounds
   /** The first segment of the first list. While it is retained, the list need not be read. */
   #oldest: RemoteSegment | null = null
   #sweptMs: number
-  #working: Promise<void> | null = null
-  #failure: string | null = null
 
   constructor(o: UploadParts, partition: Partition) {
     this.#o = o
@@ -32,6 +33,15 @@ export class PartitionUploads {
     // What an earlier leader has left waiting does not begin to wait anew.
     this.#appendTimes = new AppendTimes(uploadedMs >= 0 ? uploadedMs : this.#local.firstWrittenMs)
     this.#sweptMs = o.clock.monotonicMs()
+    const { topicPartition } = partition
+    this.#rounds = new Rounds({
+      clock: o.clock,
+      work: () => this.#work(),
+      ignores: error => (error === null || !isBug(error)) && (!this.remote.isLed || isOvertaken(error)),
+      onFirstFailure: err => o.logger.warn({ err, ...topicPartition }, 'remote-copy-failed'),
+      onBug: err => o.logger.error({ err, ...topicPartition }, 'remote-copy-failed'),
+      onResumed: () => o.logger.info(topicPartition, 'remote-copy-resumed')
+    })
   }
 
   /** Resolves when nothing is left to do, or a step has failed. Never rejects. */
@@ -42,10 +52,7 @@ export class PartitionUploads {
       this.remote.suspectGarbage()
     }
     this.#retain(this.#oldest === null ? [] : [this.#oldest])
-    this.#working ??= this.#work().finally(() => {
-      this.#working = null
-    })
-    return this.#working
+    return this.#rounds.run()
   }
 
   get status(): UploadStatus {
@@ -62,7 +69,7 @@ export class PartitionUploads {
       pendingSinceMs: pending.length === 0 ? null : this.#appendTimes.earliestOf(pendingOffset),
       deleteLagBytes: bytesOf(expired),
       deleteLagSegments: expired.reduce((sum, each) => sum + ('count' in each ? each.count : 1), 0),
-      failure: this.#failure
+      failure: this.#rounds.failure
     }
   }
 
@@ -80,8 +87,10 @@ export class PartitionUploads {
       if (failures.length === 0) await succeeds(deletions.run(() => this.#expire()))
       isBusy = await succeeds(uploads.run(() => this.#upload()))
     }
-    for (let sweeps = 0; sweeps < 2 && (await succeeds(deletions.run(() => this.#sweep()))); sweeps++);
-    this.#report(failures)
+    // The second sweep deletes the unfinished uploads that the first has turned into garbage.
+    const sweep = (): Promise<boolean> => succeeds(deletions.run(() => this.#sweep()))
+    if (await sweep()) await sweep()
+    if (failures.length > 0) throw failures.find(isBug) ?? failures.find(each => !isOvertaken(each)) ?? failures[0]
   }
 
   /** Raises the log start. `listed` are the first segments of the first list, as far as they are known. */
@@ -156,19 +165,11 @@ export class PartitionUploads {
   #pendingOffset(remote: RemoteLog): Offset {
     return Math.max(remote.endOffset, this.#partition.log.localStartOffset)
   }
+}
 
-  /** Logs only the first of a series of failed rounds. */
-  #report(failures: readonly unknown[]): void {
-    const { logger } = this.#o
-    const { topicPartition } = this.#partition
-    for (const err of failures.filter(isBug)) logger.error({ err, ...topicPartition }, 'remote-copy-failed')
-    if (!this.remote.isLed) return
-    // The log start has passed an upload, or the settings have changed during a step.
-    const err = failures.find(each => !isFailure(each, 'ERR_OUT_OF_RANGE') && !isFailure(each, 'ERR_NOT_LEADER'))
-    if (err !== undefined && this.#failure === null) logger.warn({ err, ...topicPartition }, 'remote-copy-failed')
-    if (failures.length === 0 && this.#failure !== null) logger.info(topicPartition, 'remote-copy-resumed')
-    if (err !== undefined || failures.length === 0) this.#failure = err === undefined ? null : (err as Error).message
-  }
+/** The log start has passed an upload, or the settings have changed during a step. */
+function isOvertaken(error: unknown): boolean {
+  return isFailure(error, 'ERR_OUT_OF_RANGE') || isFailure(error, 'ERR_NOT_LEADER')
 }
 
 function bytesOf(ranges: readonly { sizeInBytes: number }[]): number {

@@ -85,7 +85,7 @@ export class SimStore {
         for (let page = await delivered(pages.next()); !page.done; page = await delivered(pages.next()))
           yield page.value
       },
-      delete: keys => delivered(client.delete(keys)),
+      deleteObjects: keys => delivered(client.deleteObjects(keys)),
       close: () => client.close()
     }
     return { store, listLimits: LIST_LIMITS }

@@ -73,7 +73,7 @@ export class S3Store implements ObjectStore {
     } while (token !== null)
   }
 
-  async delete(keys: readonly string[]): Promise<void> {
+  async deleteObjects(keys: readonly string[]): Promise<void> {
     for (const batch of batchesOf(keys, DELETE_KEYS_MAX)) {
       if (batch.length > 1 && this.#deletesMany) {
         if (await this.#deleteMany(batch)) continue

@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { Jobs } from '../../../broker/backup/jobs.ts'
 import { chainOf, NO_BOUNDS, wholeSegments } from '../../../broker/backup/restore/chain.ts'
 import { type LogFacts, nextStep } from '../../../broker/backup/rounds/copy-plan.ts'
-import { Rounds } from '../../../broker/backup/rounds/rounds.ts'
+import { BackupSchedule } from '../../../broker/backup/rounds/rounds.ts'
 import type { Bounds } from '../../../broker/backup/stored/cluster.ts'
 import type { Copy } from '../../../broker/backup/stored/folders.ts'
 import type { ListedObject } from '../../../broker/backup/stored/objects.ts'
@@ -125,7 +125,7 @@ test('rounds come at their interval, sooner after changes and failures, and not 
   const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line).msg) } })
   const times: number[] = []
   let isDown = false
-  const rounds = new Rounds({ clock, logger }, 'metadata', async () => {
+  const rounds = new BackupSchedule({ clock, logger }, 'metadata', async () => {
     times.push(clock.ms)
     if (isDown) throw new MoldauError('ERR_REMOTE_STORE', 'down')
   })

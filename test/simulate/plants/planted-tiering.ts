@@ -62,7 +62,7 @@ const BUGS: readonly Plant[] = [
     name: 'tiering: a repeated upload has the keys of the failed one',
     expected: ['objects-unchanged'],
     changes: one(
-      'broker/tiering/uploads/led-remote-log.js',
+      'broker/tiering/segment-writer.js',
       'newObjectId(random)',
       "'0'.repeat(8) + String(baseOffset).padStart(8, '0')"
     ),

@@ -54,15 +54,15 @@ export interface SearchOptions {
 const MOST_OTHERS = 20
 const FOLDERS = ['broker', 'clients', 'protocol', 'replication', 'storage', 'node_modules']
 
-/** The assertions of replication/ would end a broker before a checker sees the bug. They are turned off in the copy,
- *  because a planted bug is a test of the checkers. */
-const WITHOUT_ASSERTIONS: Plant['changes'] = ['leader', 'follower', 'quorum/invariants', 'controller/election'].map(
-  name => ({
-    file: `replication/${name}.js`,
-    find: "import assert from 'node:assert/strict'",
-    replace: 'const assert = () => {}'
-  })
-)
+/** These assertions would stop a bug before a checker sees it. They are turned off in the copy, because a planted bug is
+ *  a test of the checkers. */
+const WITHOUT_ASSERTIONS: Plant['changes'] = [
+  'replication/leader.js',
+  'replication/follower.js',
+  'replication/quorum/invariants.js',
+  'replication/controller/election.js',
+  'broker/mirror/rounds/groups.js'
+].map(file => ({ file, find: "import assert from 'node:assert/strict'", replace: 'const assert = () => {}' }))
 
 /** The folder with the compiled program, which also contains this file. */
 export const BUILD = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..')

@@ -58,7 +58,7 @@ test('a remote log has the segments of its model, also after its garbage is dele
       }
       log = parseRemoteLog(formatRemoteLog(log))
       mostLists = Math.max(mostLists, log.lists.length)
-      await store.delete((await garbageIn(store, folder, log)).keys)
+      await store.deleteObjects((await garbageIn(store, folder, log)).keys)
     }
     const bytes = model.reduce((sum, each) => sum + each.sizeInBytes, 0)
     t.strictSame(

@@ -77,7 +77,7 @@ test('sloppy servers are understood', async t => {
   s3.objects.set('prefix/', Buffer.alloc(0))
   t.strictSame(await listed(store, ''), ['a 10'], 'after an empty page and half a page')
   next(s3, r => refuse(r, 501, 'NotImplemented'))
-  await store.delete(['a', 'b'])
+  await store.deleteObjects(['a', 'b'])
   t.strictSame([s3.objects.has('prefix/a'), s3.requests.DELETE], [false, 2])
 })
 
@@ -87,8 +87,8 @@ test('no failure looks like a missing object, an empty listing or a success', as
   const calls = [
     () => listed(store, ''),
     () => store.put('a', [TEXT]),
-    () => store.delete(['a']),
-    () => store.delete(['a', 'b'])
+    () => store.deleteObjects(['a']),
+    () => store.deleteObjects(['a', 'b'])
   ]
   const fail = async (reply: Reply, message: RegExp, more: (() => Promise<unknown>)[]) => {
     s3.intercept = (request, response) => Boolean(reply(response, request))
@@ -136,7 +136,7 @@ test('a large object is hashed in many turns, and connections are kept', async t
   s3.intercept = (_, response) => !ports.add(response.socket?.remotePort)
   await store.put('b', [Buffer.alloc(2 ** 20)])
   await store.get('a')
-  await store.delete(Array.from({ length: 1001 }, (_, index) => `k${index}`))
+  await store.deleteObjects(Array.from({ length: 1001 }, (_, index) => `k${index}`))
   t.strictSame([turns, ports.size], [15, 1])
 })
 

@@ -47,7 +47,7 @@ test('the faults of the store in memory', async t => {
   await fails({ failures: 1 }, 'failed')
   await fails({ lostAnswers: 1 }, 'lost')
   await fails({ lateWrites: 1 }, 'late')
-  await store.delete(['late'])
+  await store.deleteObjects(['late'])
   t.strictSame([store.keys(), store.lateWrites], [['lost'], 1])
   await clock.advance(60_000)
   t.strictSame([store.keys(), store.lateWrites], [['late', 'lost'], 0])
@@ -66,7 +66,7 @@ test('a directory that is missing or not mounted is no empty store, and is not w
       () => store.get('a'),
       () => listed(store, 'a/'),
       () => store.put('a', X),
-      () => store.delete(['a'])
+      () => store.deleteObjects(['a'])
     ])
       await t.rejects<unknown>(call(), { code: 'ERR_REMOTE_STORE', message })
   }
@@ -82,7 +82,7 @@ test('a key cannot leave the directory, and no temporary file stays', async t =>
   fs.utimesSync(join(temporary, 'old'), 1, 1)
   const store = await inDirectory(t, join(home, 'store'))
   await t.rejects(store.get('../beside'), /no key of an object/)
-  await t.rejects(store.delete(['../beside']), /no key of an object/)
+  await t.rejects(store.deleteObjects(['../beside']), /no key of an object/)
   await t.rejects(store.put('taken', X), { code: 'ERR_REMOTE_STORE' })
   t.strictSame(fs.readdirSync(temporary), ['fresh'])
 })
