@@ -32,7 +32,8 @@ export class Backup {
     this.jobs = new Jobs(o.clock)
     this.#filling = new Filling(o)
     this.#compacted = new CompactedBackup(o)
-    const [cluster, groups] = [new ClusterBackup(o), new GroupBackup(o)]
+    const cluster = new ClusterBackup(o)
+    const groups = new GroupBackup(o)
     this.#rounds = {
       metadata: new BackupSchedule(o, 'metadata', () => cluster.round()),
       groups: new BackupSchedule(o, 'groups', () => groups.round()),

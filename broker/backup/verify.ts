@@ -102,7 +102,8 @@ class Verification {
     for (const { version, message } of damages.flat())
       if (now.get(version.series)?.slice(0, 1).map(versionKey)[0] === versionKey(version))
         this.#note('damaged', message)
-    const [cluster, sign] = [CLUSTER, ALIVE].map(series => versions.get(series)?.[0])
+    const cluster = versions.get(CLUSTER)?.[0]
+    const sign = versions.get(ALIVE)?.[0]
     const backedUpMs = cluster ? Math.max(cluster.takenMs, sign?.takenMs ?? 0) : null
     const intervalMs = config.get('moldau.remote.backup.interval.ms')
     const ageMs = clock.nowMs() - (backedUpMs ?? 0)
@@ -192,7 +193,9 @@ class Verification {
       if (size !== expected)
         faults.push({ kind: 'size', message: `${key} in ${store.url} has ${size} bytes instead of ${expected}` })
       else if (this.#readsAll) {
-        const read = await this.#read(async () => void (await readObject(store, folder, index.value, object)))
+        const read = await this.#read(async () => {
+          await readObject(store, folder, index.value, object)
+        })
         if ('fault' in read) faults.push(read.fault)
       }
     }

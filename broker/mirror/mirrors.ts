@@ -77,13 +77,14 @@ export class Mirrors {
       const isOpen = highWatermark >= Math.max(mirrorEndOffset, epochStartOffset ?? 0)
       return {
         ...partition.topicPartition,
-        ...{ state: isOpen ? 'open' : 'opening', reason: null, stop: null, endOffset: highWatermark },
-        ...{
-          sourceEndOffset: -1,
-          heardAgoMs: -1,
-          lagMs: 0,
-          openTransactions: openMirroredTransactions(partition).length
-        }
+        state: isOpen ? 'open' : 'opening',
+        reason: null,
+        stop: null,
+        endOffset: highWatermark,
+        sourceEndOffset: -1,
+        heardAgoMs: -1,
+        lagMs: 0,
+        openTransactions: openMirroredTransactions(partition).length
       }
     })
   }

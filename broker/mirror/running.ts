@@ -104,7 +104,8 @@ export class RunningMirror implements MirrorContext {
 
   async #followTopics(): Promise<Findings> {
     if (!this.#followsTopics || this.#isPaused) return NO_FINDINGS
-    const [topics, acls] = [await followTopics(this), await followAcls(this)]
+    const topics = await followTopics(this)
+    const acls = await followAcls(this)
     return { obstacles: [...topics.obstacles, ...acls.obstacles], notes: [...topics.notes, ...acls.notes] }
   }
 

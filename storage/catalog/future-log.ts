@@ -61,7 +61,8 @@ export class FutureLog {
       await this.#catchUp(pace)
       await beforeSwitch()
       await this.#log.state.writer.pauseJournal()
-      while (!(await this.#trySwitch(pace)));
+      let isSwitched = false
+      while (!isSwitched) isSwitched = await this.#trySwitch(pace)
     } finally {
       this.#log.state.writer.resumeJournal()
       for (const cleaner of cleaners) cleaner.resume(this.#log)

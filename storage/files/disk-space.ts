@@ -118,7 +118,10 @@ export class DiskSpace {
 
   /** Checks again if an append was refused because of an estimate while the check was running. */
   async #checkUntilSure(): Promise<void> {
-    while ((await this.#check()) && this.#isFeared && !this.#isLow);
+    for (;;) {
+      const isAnswered = await this.#check()
+      if (!isAnswered || !this.#isFeared || this.#isLow) return
+    }
   }
 
   /** Returns false if the query failed. */

@@ -191,7 +191,8 @@ export class WindowsFiles implements Files {
   /** Returns false if the rename has to wait. */
   #tryRename({ from, to }: Rename): boolean {
     if (this.#isBusy(from) || this.#isBusy(to)) return false
-    const [moved, replaced] = [this.#openUnder(from), this.#openUnder(to)]
+    const moved = this.#openUnder(from)
+    const replaced = this.#openUnder(to)
     for (const descriptor of [...moved, ...replaced]) this.#release(descriptor)
     try {
       this.#disk.rename(from, to)
@@ -340,7 +341,8 @@ export class WindowsFiles implements Files {
     }
     for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
       try {
-        while (!(await this.#using(doomed, attempt))) {}
+        let isRemoved = false
+        while (!isRemoved) isRemoved = await this.#using(doomed, attempt)
         return
       } catch (error) {
         if (!isHeld(error)) throw error

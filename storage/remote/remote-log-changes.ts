@@ -109,7 +109,8 @@ async function written(place: ListPlace, sequence: number, lists: readonly Plann
 function plan(lists: readonly RemoteList[], segments: readonly RemoteSegment[], limits: ListLimits): Planned[] {
   const planned: Planned[] = lists.map(list => ({ lists: [list], segments: [] }))
   const join = (at: number): void => {
-    const [first, second] = [planned[at]!, planned[at + 1]!]
+    const first = planned[at]!
+    const second = planned[at + 1]!
     planned.splice(at, 2, {
       lists: [...first.lists, ...second.lists],
       segments: [...first.segments, ...second.segments]

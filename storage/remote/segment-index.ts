@@ -72,7 +72,8 @@ export async function requestExtents(
   extents: readonly [Extent, ...Extent[]],
   into?: Buffer
 ): Promise<(extent: Extent) => Buffer> {
-  const [{ object, position }, last] = [extents[0], extents.at(-1)!]
+  const { object, position } = extents[0]
+  const last = extents.at(-1)!
   const key = dataKey(folder, segment, object)
   const answer = await store.get(key, { position, length: last.position + last.length - position, into })
   if (answer === null) throw damaged(store, key, 'is missing')

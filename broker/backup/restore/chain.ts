@@ -53,7 +53,8 @@ export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]:
     next = baseOffset > start ? byEnd.get(baseOffset)?.find(each => each.sequence < before) : undefined
   }
   segments.reverse()
-  const [first, last] = [segments[0], segments.at(-1)]
+  const first = segments[0]
+  const last = segments.at(-1)
   if (!first || !last)
     return { segments, startOffset: end, endOffset: end, lost: start < end && !expires ? [[start, end]] : [] }
   const lost: Chain['lost'][number][] = []

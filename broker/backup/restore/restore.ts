@@ -164,7 +164,8 @@ class Restore {
     const ageMs = clock.nowMs() - Math.max(signOfLife.takenMs, uploadedMs)
     const leftMs = lateAfterMs(signOfLife.intervalMs) - ageMs
     if (leftMs <= 0 || this.#options.takesOver) return []
-    const [ago, left] = [Math.max(0, Math.round(ageMs / 1000)), Math.ceil(leftMs / 1000)]
+    const ago = Math.max(0, Math.round(ageMs / 1000))
+    const left = Math.ceil(leftMs / 1000)
     const advice = `if it is gone for good, wait ${left} s or add --take-over; for a drill, give this cluster another store`
     return [`cluster ${cluster.clusterId} wrote to ${url} ${ago} s ago, and may still be running; ${advice}`]
   }

@@ -183,7 +183,8 @@ export class CompactedBackup {
   /** Empties the folders of deleted topics, and from time to time notes all folders of this broker for a sweep. */
   async #findGarbage(): Promise<void> {
     const { tiering, metadata, partitions } = this.#o
-    const [isSweep, isFirst] = [this.#sweeps.isDue, isFirstBroker(this.#o)]
+    const isSweep = this.#sweeps.isDue
+    const isFirst = isFirstBroker(this.#o)
     if (!isFirst) this.#deletionsDue = 1
     if (!isSweep && !(isFirst && this.#deletionsDue > 0)) return
     const due = this.#deletionsDue

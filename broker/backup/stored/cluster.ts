@@ -83,7 +83,9 @@ export async function savedCluster(metadata: MetadataCache, broker: BrokerTexts,
     deletedTopicIds: [...withEntries].filter(topicId => !image.topicsById.has(topicId)),
     resources: savedResources(image),
     users: Array.from(image.scramCredentials.values(), ({ name, mechanism, iterations, ...keys }) => ({
-      ...{ name, mechanism, iterations },
+      name,
+      mechanism,
+      iterations,
       salt: keys.salt.toString('base64'),
       storedKey: keys.storedKey.toString('base64'),
       serverKey: keys.serverKey.toString('base64')

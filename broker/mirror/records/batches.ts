@@ -85,9 +85,13 @@ export function isCompacted({ baseOffset, lastOffset, recordCount }: BatchSummar
 
 /** Checks the batches and changes them in place. Ends before a gap that needs an empty batch. Throws ERR_CORRUPT_BATCH. */
 export function receive(bytes: Buffer, leaderEpoch: LeaderEpoch): Received {
-  let [end, lastAt, next] = [0, -1, -1]
-  let [firstEpoch, lastEpoch] = [NO_LEADER_EPOCH, NO_LEADER_EPOCH]
-  let [hasGaps, isBeforeOldFormat] = [false, false]
+  let end = 0
+  let lastAt = -1
+  let next = -1
+  let firstEpoch = NO_LEADER_EPOCH
+  let lastEpoch = NO_LEADER_EPOCH
+  let hasGaps = false
+  let isBeforeOldFormat = false
   for (const at of batchesOf(bytes)) {
     isBeforeOldFormat = magic(bytes, at) !== MAGIC
     if (isBeforeOldFormat) break

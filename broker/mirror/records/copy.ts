@@ -169,7 +169,7 @@ export class PartitionCopy {
   }
 
   identified(isSameTopic: boolean): void {
-    this.turn += Number(!isSameTopic)
+    if (!isSameTopic) this.turn++
     this.#step({ kind: 'identified', isSameTopic })
   }
 
@@ -193,8 +193,14 @@ export class PartitionCopy {
   fetched({ errorCode, records, highWatermark, logStartOffset }: FetchedPartition): void {
     const { clock } = this.#owner
     this.#answeredMs = clock.monotonicMs()
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return void this.#step({ kind: 'out-of-range' })
-    if (errorCode !== ErrorCode.NONE) return void this.#refused(errorCode)
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      this.#step({ kind: 'out-of-range' })
+      return
+    }
+    if (errorCode !== ErrorCode.NONE) {
+      this.#refused(errorCode)
+      return
+    }
     if (this.#localProblem !== null) return
     const { compacts, deleteRetentionMs } = this.partition.log.config
     const tombstoneMs = compacts ? deleteRetentionMs : Number.POSITIVE_INFINITY

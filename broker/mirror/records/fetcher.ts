@@ -84,7 +84,8 @@ export class Fetcher {
     this.#linkEnds = this.link.ends
     const nowMs = this.#o.clock.monotonicMs()
     const ready: PartitionCopy[] = []
-    let [waitMs, uncommitted] = [WAIT_MS, 0]
+    let waitMs = WAIT_MS
+    let uncommitted = 0
     for (const copy of this.copies) {
       const ms = copy.waitMs(nowMs)
       if (ms === 0) ready.push(copy)

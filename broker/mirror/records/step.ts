@@ -66,8 +66,16 @@ export function beginCopy({ endOffset, last, stop, contactMs }: CopyOptions): Co
   const isEmpty = last?.recordCount === 0
   const isOnItsWay = isEmpty && last.lastOffset - last.baseOffset + 1 === SPAN_MAX
   const copy: Copy = {
-    ...{ phase: 'copying', endOffset, stop, contactMs, last: isEmpty ? null : last },
-    ...{ hasBegun: endOffset > 0 && !isOnItsWay, skipsTo: -1, refusedOffset: -1, doubtedMs: null, unseenEnd: -1 }
+    phase: 'copying',
+    endOffset,
+    stop,
+    contactMs,
+    last: isEmpty ? null : last,
+    hasBegun: endOffset > 0 && !isOnItsWay,
+    skipsTo: -1,
+    refusedOffset: -1,
+    doubtedMs: null,
+    unseenEnd: -1
   }
   interrupt(copy)
   return copy

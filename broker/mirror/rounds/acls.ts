@@ -81,7 +81,8 @@ export function aclChanges(
     if (patternType === AclPattern.PREFIXED) return topics.some(name => name.startsWith(resourceName))
     return resourceName === WILDCARD || names.has(resourceName)
   }
-  const [atSource, here] = [new Set(found.map(aclKeyOf)), new Set(present.map(aclKeyOf))]
+  const atSource = new Set(found.map(aclKeyOf))
+  const here = new Set(present.map(aclKeyOf))
   return {
     added: found.filter(acl => !here.has(aclKeyOf(acl)) && isWanted(acl)).map(acl => ({ ...acl, id: idOf(acl) })),
     removed: present.filter(acl => !atSource.has(aclKeyOf(acl)) && acl.id === idOf(acl))

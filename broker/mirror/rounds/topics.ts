@@ -75,7 +75,8 @@ export async function planTopics(
   const noted = new Map<string, string[]>()
   const note = (text: string, name: string) => noted.get(text)?.push(name) ?? noted.set(text, [name])
   for (const { name, topicId, partitions } of found) {
-    const [copy, shown] = [own.get(name), described.get(name)]
+    const copy = own.get(name)
+    const shown = described.get(name)
     if (shown === undefined || (copy && !isSameTopic(copy, topicId))) continue
     if (!copy && parts.metadata.image.topicsByName.has(name)) {
       plan.obstacles.push(`topic ${name} exists here already; delete it here, or exclude it from the mirror`)
@@ -113,7 +114,8 @@ function chosenTopics(
   { topics }: SourceMetadata,
   own: ReadonlyMap<string, OwnTopic>
 ): Named[] {
-  const [isIncluded, isExcluded] = [matcherOfList(settings.topics), matcherOfList(settings.excludedTopics)]
+  const isIncluded = matcherOfList(settings.topics)
+  const isExcluded = matcherOfList(settings.excludedTopics)
   const isChosen = ({ name, isInternal }: Named): boolean => {
     if (name === registryTopic(parts)) return settings.copiesSchemas
     return !isInternal && !name.startsWith('__') && isIncluded(name) && !isExcluded(name)
@@ -156,7 +158,8 @@ function hasChanged(copy: OwnTopic, { partitionCount, sourceTopicId, settings }:
 }
 
 function* stepsOf(topics: readonly CopiedTopic[]): Generator<CopiedTopic[]> {
-  let [step, partitions] = [[] as CopiedTopic[], 0]
+  let step: CopiedTopic[] = []
+  let partitions = 0
   for (const topic of topics) {
     if (
       step.length > 0 &&

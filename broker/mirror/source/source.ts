@@ -103,7 +103,8 @@ export class Source {
   }
 
   async #metadataAt(address: Address, topics: readonly string[] | null): Promise<SourceMetadata> {
-    const [link, where] = [this.linkTo(address), addressText(address)]
+    const link = this.linkTo(address)
+    const where = addressText(address)
     if ((await link.versionOf(metadata, METADATA_UP_TO)) < METADATA_FROM)
       throw new MoldauError(
         'ERR_CONFIG',
@@ -111,7 +112,8 @@ export class Source {
       )
     const request = { topics: topics?.map(name => ({ name })) ?? null, allowAutoTopicCreation: false }
     const response = await link.send(metadata, request, { upTo: METADATA_UP_TO })
-    const [expected, found] = [this.#o.clusterId, response.clusterId ?? '']
+    const expected = this.#o.clusterId
+    const found = response.clusterId ?? ''
     if (expected !== null && found !== expected)
       throw new MoldauError('ERR_CONFIG', `${where} belongs to cluster ${found}, but the source is cluster ${expected}`)
     if (response.brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', `${where}: the broker is starting`)

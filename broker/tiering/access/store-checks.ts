@@ -44,7 +44,8 @@ export async function firstMissingObject(store: ObjectStore, image: MetadataImag
 }
 
 async function missingOf(store: ObjectStore, image: MetadataImage, partition: PartitionId): Promise<string | null> {
-  const [folder, log] = [partitionFolder(partition), remoteLogOf(image, partition)]
+  const folder = partitionFolder(partition)
+  const log = remoteLogOf(image, partition)
   const present = new Set((await namesIn(store, folder)).objects.map(name => folder + name))
   try {
     for await (const segments of segmentsOf(store, folder, log)) {

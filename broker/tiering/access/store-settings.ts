@@ -23,8 +23,10 @@ export function namedStore(config: Pick<BrokerConfig, 'get'>): StoreSettings | n
 export function storeSettingsOf(config: Pick<BrokerConfig, 'get'>, url: string): StoreSettings {
   const given = parseStoreUrl(url)
   const named = config.get(STORE) === '' ? null : parseStoreUrl(config.get(STORE))
-  const [endpoint, region] = [config.get(`${STORE}.endpoint`), config.get(`${STORE}.region`)]
-  const [style, authorityFile] = [config.get(`${STORE}.path.style`), config.get(`${STORE}.ssl.truststore.location`)]
+  const endpoint = config.get(`${STORE}.endpoint`)
+  const region = config.get(`${STORE}.region`)
+  const style = config.get(`${STORE}.path.style`)
+  const authorityFile = config.get(`${STORE}.ssl.truststore.location`)
   const ofSettings = {
     ...(endpoint && { endpoint: parseEndpoint(endpoint) }),
     ...(region && { region }),

@@ -38,7 +38,8 @@ export class ReadAhead {
   noteFinished({ partition }: PartitionReads, chunk: CachedChunk): void {
     const nowMs = this.#parts.clock.monotonicMs()
     const folder = folderOf(partition)
-    const [before, after] = [folder + chunk.baseOffset, folder + chunk.endOffset]
+    const before = folder + chunk.baseOffset
+    const after = folder + chunk.endOffset
     const sequentialBytes = (this.#readers.get(before)?.sequentialBytes ?? 0) + countedBytes(chunk.length)
     chunk.sequentialBytes = Math.max(chunk.sequentialBytes, sequentialBytes)
     this.#readers.delete(before)

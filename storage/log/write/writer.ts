@@ -6,7 +6,6 @@
 // write or sync is final: it is never repeated, it is reported once, and nothing is published afterwards.
 import assert from 'node:assert/strict'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { Holds, memoryPool } from '../../../protocol/memory-pool.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import type { OpenFiles } from '../../files/open-files.ts'
@@ -14,10 +13,48 @@ import type { StorageClock } from '../../files/storage-clock.ts'
 import { Feed } from '../../journal/feed.ts'
 import type { Journal } from '../../journal/journal.ts'
 import type { Segment } from '../segments/segment.ts'
+import { FlushWaiters } from './flush-waiters.ts'
 import { SyncRound } from './sync-round.ts'
+import { type Run, WriteQueue } from './write-queue.ts'
 
 /** If a write fails because no descriptor is left, it is retried after this delay. */
 const SHORTAGE_MS = 10
+
+/** When an append is published, which means that it may count toward the high watermark. With 'group-commit', an append
+ *  is published once it is synced. With 'page-cache', it is published once it is written (Kafka's default). */
+export type FlushPolicy = 'group-commit' | 'page-cache'
+
+export type FailedOperation = 'write' | 'sync' | 'journal' | 'checkpoint'
+
+/** Data that recovery has found in the log, and that is not synced yet. */
+export interface RecoveredUnsynced {
+  readonly segments: readonly Segment[]
+  /** Until the writer's first sync, only data below this offset counts as synced. */
+  readonly from: Offset
+  /** The offset up to which the log was synced according to the checkpoint file; a lower bound for `durableEnd`. */
+  readonly durableEnd: Offset
+}
+
+export interface WriterOptions {
+  readonly files: Files
+  readonly openFiles: OpenFiles
+  readonly clock: StorageClock
+  readonly policy: FlushPolicy
+  /** True if syncs of this log run before those of other logs (metadata log). */
+  readonly isUrgent: boolean
+  /** The parts of the log's state that can change: with a move to another directory, or with the topic's settings. */
+  readonly log: {
+    readonly directory: string
+    readonly options: { readonly journal?: Journal | undefined; readonly topicId: Uuid | null }
+    readonly config: { readonly flushMessages: number; readonly flushMs: number }
+  }
+  /** The name of the log in the journal. */
+  readonly name: () => string
+  readonly onPublished: (end: Offset) => void
+  /** Called when more appends can be acknowledged with acks=1. */
+  readonly onAccepted: (end: Offset) => void
+  readonly onFailed: (error: MoldauError, operation: FailedOperation) => void
+}
 
 export class LogWriter {
   readonly #o: WriterOptions
@@ -403,140 +440,4 @@ export class LogWriter {
 
 function offline(cause: MoldauError): MoldauError {
   return cause.code === 'ERR_CLOSED' ? cause : new MoldauError('ERR_LOG_OFFLINE', cause.message, { cause })
-}
-
-// The options and callbacks of a log's writer (writer.ts).
-
-/** When an append is published, which means that it may count toward the high watermark. With 'group-commit', an append
- *  is published once it is synced. With 'page-cache', it is published once it is written (Kafka's default). */
-export type FlushPolicy = 'group-commit' | 'page-cache'
-
-export type FailedOperation = 'write' | 'sync' | 'journal' | 'checkpoint'
-
-/** Data that recovery has found in the log, and that is not synced yet. */
-export interface RecoveredUnsynced {
-  readonly segments: readonly Segment[]
-  /** Until the writer's first sync, only data below this offset counts as synced. */
-  readonly from: Offset
-  /** The offset up to which the log was synced according to the checkpoint file; a lower bound for `durableEnd`. */
-  readonly durableEnd: Offset
-}
-
-export interface WriterOptions {
-  readonly files: Files
-  readonly openFiles: OpenFiles
-  readonly clock: StorageClock
-  readonly policy: FlushPolicy
-  /** True if syncs of this log run before those of other logs (metadata log). */
-  readonly isUrgent: boolean
-  /** The parts of the log's state that can change: with a move to another directory, or with the topic's settings. */
-  readonly log: {
-    readonly directory: string
-    readonly options: { readonly journal?: Journal | undefined; readonly topicId: Uuid | null }
-    readonly config: { readonly flushMessages: number; readonly flushMs: number }
-  }
-  /** The name of the log in the journal. */
-  readonly name: () => string
-  readonly onPublished: (end: Offset) => void
-  /** Called when more appends can be acknowledged with acks=1. */
-  readonly onAccepted: (end: Offset) => void
-  readonly onFailed: (error: MoldauError, operation: FailedOperation) => void
-}
-
-// The calls of `flush` that wait for a sync of a log's segments. The sync rounds are numbered, because a round that is
-// already running does not cover what was written after it began.
-
-interface Waiter {
-  readonly round: number
-  readonly resolve: (durableEnd: Offset) => void
-  readonly reject: (error: MoldauError) => void
-}
-
-export class FlushWaiters {
-  #waiters: Waiter[] = []
-  #round = 0
-
-  get isEmpty(): boolean {
-    return this.#waiters.length === 0
-  }
-
-  /** Resolves with the durable end offset when the running round has ended, or the next one. */
-  wait(round: 'running' | 'next'): Promise<Offset> {
-    return new Promise((resolve, reject) => {
-      this.#waiters.push({ round: round === 'next' ? this.#round + 1 : this.#round, resolve, reject })
-    })
-  }
-
-  roundBegan(): void {
-    this.#round++
-  }
-
-  roundEnded(durableEnd: Offset): void {
-    if (this.isEmpty) return
-    const waiters = this.#waiters
-    this.#waiters = waiters.filter(waiter => waiter.round > this.#round)
-    for (const waiter of waiters) if (waiter.round <= this.#round) waiter.resolve(durableEnd)
-  }
-
-  rejectAll(error: MoldauError): void {
-    for (const waiter of this.#waiters.splice(0)) waiter.reject(error)
-  }
-}
-
-// The batches of a log that have their offsets but are not written yet. An empty queue refers to no other object. With
-// many partitions, each object that an append touches is a miss in the processor's cache, unless the object is new.
-
-/** Queued batches that are contiguous in one segment file, and are written with one `writev`. */
-export interface Run {
-  readonly segment: Segment
-  readonly position: number
-  readonly buffers: Buffer[]
-  sizeInBytes: number
-  /** The offset after the last record. */
-  end: Offset
-  /** Prevents the memory of the batches from being reused before they are written. */
-  readonly holds: Holds
-  next: Run | null
-}
-
-export class WriteQueue {
-  #first: Run | null = null
-  #last: Run | null = null
-
-  get first(): Run | null {
-    return this.#first
-  }
-
-  get isEmpty(): boolean {
-    return this.#first === null
-  }
-
-  add(segment: Segment, position: number, batch: Buffer, end: Offset): void {
-    let run = this.#last
-    if (run?.segment === segment) {
-      assert(run.position + run.sizeInBytes === position)
-      run.buffers.push(batch)
-      run.sizeInBytes += batch.length
-      run.end = end
-    } else {
-      run = { segment, position, buffers: [batch], sizeInBytes: batch.length, end, holds: new Holds(), next: null }
-      if (this.#last === null) this.#first = run
-      else this.#last.next = run
-      this.#last = run
-    }
-    memoryPool.hold(batch, run.holds)
-  }
-
-  /** Removes the first run, if there is one. */
-  shift(): void {
-    const run = this.#first
-    if (run === null) return
-    this.#first = run.next
-    if (run.next === null) this.#last = null
-    run.holds.letGo()
-  }
-
-  clear(): void {
-    while (this.#first !== null) this.shift()
-  }
 }

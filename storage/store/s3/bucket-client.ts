@@ -144,7 +144,8 @@ export class BucketClient {
    *  time, in slices, so that the event loop is never held up. */
   async #describe(body: readonly Buffer[], { signal }: Call): Promise<Record<string, string>> {
     const hash = createHash('md5')
-    let [length, sinceTurn] = [0, 0]
+    let length = 0
+    let sinceTurn = 0
     for (const slice of slicesOf(body, HASH_BYTES)) {
       if (sinceTurn >= HASH_BYTES) {
         await new Promise<void>(resolve => this.#o.clock.endOfTurn(resolve))

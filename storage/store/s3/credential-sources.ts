@@ -58,7 +58,8 @@ export async function findCredentials(o: SourceOptions): Promise<Credentials> {
 }
 
 function fixed(keys: CredentialOptions['keys'], names: readonly [string, string]): Credentials | null {
-  const [accessKeyId, secretAccessKey] = [keys.accessKeyId?.trim(), keys.secretAccessKey?.trim()]
+  const accessKeyId = keys.accessKeyId?.trim()
+  const secretAccessKey = keys.secretAccessKey?.trim()
   if (!accessKeyId && !secretAccessKey) return null
   if (!accessKeyId || !secretAccessKey) throw storeFailure(`${names.join(' and ')} are needed together`)
   const sessionToken = keys.sessionToken?.trim() || undefined
@@ -108,7 +109,8 @@ async function ofWebIdentity(o: SourceOptions): Promise<Credentials | null> {
     WebIdentityToken: token
   })
   const { status, body } = await o.ask('POST', url, { 'content-type': 'application/x-www-form-urlencoded' }, `${form}`)
-  const [xml, source] = [body.toString(), `web identity for ${role} at ${url.origin}`]
+  const xml = body.toString()
+  const source = `web identity for ${role} at ${url.origin}`
   if (status !== 200) throw refusalOf(source, status, textOf(xml, 'Code').replace(/\W/g, '').slice(0, 64))
   return temporary(source, name => textOf(xml, name === 'Token' ? 'SessionToken' : name))
 }
@@ -143,7 +145,8 @@ async function ofInstance({ asksInstance, env, ask }: SourceOptions): Promise<Cr
   const text = async (method: string, place: string, headers: Record<string, string>) =>
     bodyOf(source, await ask(method, new URL(`${origin}/latest/${place}`), headers))
   const token = await text('PUT', 'api/token', { 'x-aws-ec2-metadata-token-ttl-seconds': '300' })
-  const [roles, session] = ['meta-data/iam/security-credentials/', { 'x-aws-ec2-metadata-token': token }]
+  const roles = 'meta-data/iam/security-credentials/'
+  const session = { 'x-aws-ec2-metadata-token': token }
   const [role] = (await text('GET', roles, session)).split(/\s/)
   return inJson(source, await text('GET', `${roles}${role}`, session))
 }
@@ -181,7 +184,8 @@ function inJson(source: string, text: string): Credentials {
 }
 
 function temporary(source: string, field: (name: string) => string): Credentials {
-  const [accessKeyId, secretAccessKey] = [field('AccessKeyId'), field('SecretAccessKey')]
+  const accessKeyId = field('AccessKeyId')
+  const secretAccessKey = field('SecretAccessKey')
   if (accessKeyId === '' || secretAccessKey === '') throw storeFailure(`the answer of ${source} has no credentials`)
   const expiresMs = Date.parse(field('Expiration')) || Infinity
   return { accessKeyId, secretAccessKey, sessionToken: field('Token') || undefined, source, expiresMs }

@@ -166,7 +166,10 @@ function writeBody(outgoing: ClientRequest, body: readonly Buffer[], onProgress:
   const write = (): void => {
     onProgress()
     for (let next = slices.next(); !next.done; next = slices.next())
-      if (!outgoing.write(next.value)) return void outgoing.once('drain', write)
+      if (!outgoing.write(next.value)) {
+        outgoing.once('drain', write)
+        return
+      }
     outgoing.end()
   }
   write()
