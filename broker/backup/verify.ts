@@ -1,10 +1,12 @@
 // Compares the store with what the cluster's metadata says about it. Nothing is written. The cluster goes on meanwhile, so
 // a fault counts only if the entry still names the object afterwards.
+
 import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { isRestoring, type PartitionId, partitionsAmong } from '../../replication/metadata/store-state.ts'
 import { Limiter, severalAtOnce } from '../../storage/files/limiter.ts'
+import { MissingObject } from '../../storage/remote/documents.ts'
 import { dataKey } from '../../storage/remote/keys.ts'
 import { readIndex } from '../../storage/remote/segment-index.ts'
 import { readList } from '../../storage/remote/segment-lists.ts'
@@ -210,8 +212,8 @@ class Verification {
         return { value: await this.#reads.run(read) }
       } catch (error) {
         if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-        const { message } = error
-        if (attempt === 2) return { fault: { kind: message.endsWith('is missing') ? 'missing' : 'damaged', message } }
+        const kind = error instanceof MissingObject ? 'missing' : 'damaged'
+        if (attempt === 2) return { fault: { kind, message: error.message } }
       }
     }
   }

@@ -146,7 +146,7 @@ async function look(
 
 /** A listener that expects TLS or a login closes the connection without a reason. */
 function withAdvice(error: unknown, properties: SourceProperties): never {
-  if (!isFailure(error, 'ERR_DISCONNECTED') || error.message.includes('was refused')) throw error
+  if (!isFailure(error, 'ERR_DISCONNECTED') || isFailure(error.cause, 'ERR_REFUSED')) throw error
   const advice = `the brokers must reach the source, and --config must have its security.protocol (here: ${protocolOf(properties)})`
   throw new MoldauError(error.code, `${error.message}; ${advice}`)
 }

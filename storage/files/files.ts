@@ -102,14 +102,21 @@ const FAILURE_OF_CODE: Readonly<Record<string, FailureCode>> = {
   ENFILE: 'ERR_TOO_MANY_FILES'
 }
 
+/** An operation on a file that the system has refused. */
+interface FileFailure extends MoldauError {
+  readonly operation: string
+  readonly path: string
+}
+
 /** The only place where system errors are converted to MoldauErrors. */
 export function storageFailure(operation: string, path: string, cause: unknown): MoldauError {
   const code = (cause as { code?: string } | null)?.code ?? 'unknown error'
-  return new MoldauError(FAILURE_OF_CODE[code] ?? 'ERR_STORAGE', `${operation} ${path}: ${code}`, { cause })
+  const failure = new MoldauError(FAILURE_OF_CODE[code] ?? 'ERR_STORAGE', `${operation} ${path}: ${code}`, { cause })
+  return Object.assign(failure, { operation, path })
 }
 
 /** Whether an operation has failed for lack of space, and may be tried again. A failed sync may not, whatever its
  *  reason (rule 5 in storage/README.md). */
-export function isOutOfSpace(error: unknown): boolean {
-  return isFailure(error, 'ERR_NO_SPACE') && !error.message.startsWith('sync ')
+export function isOutOfSpace(error: unknown): error is MoldauError & Partial<FileFailure> {
+  return isFailure(error, 'ERR_NO_SPACE') && (error as Partial<FileFailure>).operation !== 'sync'
 }

@@ -9,9 +9,9 @@ import type { Sendfile } from './sendfile.ts'
  *  of the reserve file. The next start needs it if their write fails after all. */
 const KEPT_FROM_LOGS = 0.5
 /** These match paths relative to the log directory. The journal, or the directory of a topic that is not internal: */
-const OF_CLIENTS = /^(unreplayed-journal|(?!__)[^\\/]+-\d+(\.\w+-future)?)([\\/:]|$)/
+const OF_CLIENTS = /^(unreplayed-journal|(?!__)[^\\/]+-\d+(\.\w+-future)?)([\\/]|$)/
 /** An index, a producer snapshot or a compacted copy: */
-const REBUILDABLE = /[\\/]\d{20}\.(?!log(:|$))/
+const REBUILDABLE = /[\\/]\d{20}\.(?!log$)/
 
 export class ReservingFiles implements Files {
   readonly descriptorsMax: number
@@ -34,12 +34,11 @@ export class ReservingFiles implements Files {
     return reserve
   }
 
-  /** The reserve file for a path, or for the message of a failure, which contains the path. */
-  #reserveOf(text: string): { reserve: ReserveFile; keptShare: number } | null {
+  #reserveOf(file: string): { reserve: ReserveFile; keptShare: number } | null {
     for (const [prefix, reserve] of this.#reserves) {
-      const at = text.indexOf(prefix)
+      const at = file.indexOf(prefix)
       if (at < 0) continue
-      const inside = text.slice(at + prefix.length)
+      const inside = file.slice(at + prefix.length)
       return { reserve, keptShare: OF_CLIENTS.test(inside) || REBUILDABLE.test(inside) ? KEPT_FROM_LOGS : 0 }
     }
     return null
@@ -47,7 +46,7 @@ export class ReservingFiles implements Files {
 
   /** Throws the error unless it was for lack of space, and some space was given up. */
   #spendFor(error: unknown, { mayTakeAll = false } = {}): void {
-    const found = isOutOfSpace(error) ? this.#reserveOf((error as Error).message) : null
+    const found = isOutOfSpace(error) ? this.#reserveOf(error.path ?? '') : null
     if (!found?.reserve.spend(mayTakeAll ? 0 : found.keptShare)) throw error
   }
 

@@ -18,10 +18,16 @@ export function damaged(store: ObjectStore, key: string, what: string): MoldauEr
   return new MoldauError('ERR_REMOTE_CORRUPT', `${key} in ${store.url} ${what}`)
 }
 
+export class MissingObject extends MoldauError {
+  constructor(store: ObjectStore, key: string) {
+    super('ERR_REMOTE_CORRUPT', `${key} in ${store.url} is missing`)
+  }
+}
+
 /** Throws ERR_REMOTE_CORRUPT if the document is missing, damaged or of a later version. */
 export async function readDocument<T>(store: ObjectStore, key: string, kind: string): Promise<T> {
   const bytes = await store.get(key)
-  if (bytes === null) throw damaged(store, key, 'is missing')
+  if (bytes === null) throw new MissingObject(store, key)
   const [line = '', found, version, checksum = ''] =
     FIRST_LINE.exec(bytes.toString('latin1', 0, FIRST_LINE_BYTES_MAX)) ?? []
   const json = bytes.subarray(line.length)

@@ -7,7 +7,7 @@ import type { Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
 import type { EpochEntry } from '../log/segments/epochs.ts'
 import type { ObjectStore } from '../store/store.ts'
-import { damaged, readDocument } from './documents.ts'
+import { damaged, MissingObject, readDocument } from './documents.ts'
 import { dataKey, indexKey } from './keys.ts'
 
 export const INDEX = 'index'
@@ -76,7 +76,7 @@ export async function requestExtents(
   const last = extents.at(-1)!
   const key = dataKey(folder, segment, object)
   const answer = await store.get(key, { position, length: last.position + last.length - position, into })
-  if (answer === null) throw damaged(store, key, 'is missing')
+  if (answer === null) throw new MissingObject(store, key)
   const bytes = into === undefined || answer === into ? answer : into.subarray(0, answer.copy(into))
   return extent => {
     const piece = bytes.subarray(extent.position - position, extent.position - position + extent.length)

@@ -1,6 +1,6 @@
 // Lists the objects of a partition, and reads whole data objects.
 import { crc32c } from '../../../protocol/records/crc32c.ts'
-import { damaged } from '../../../storage/remote/documents.ts'
+import { damaged, MissingObject } from '../../../storage/remote/documents.ts'
 import { dataKey, type ObjectName, parseObjectName } from '../../../storage/remote/keys.ts'
 import type { Extent, SegmentIndex } from '../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
@@ -33,7 +33,7 @@ export async function readObject(
 ): Promise<Buffer> {
   const key = dataKey(folder, index.segment, object)
   const bytes = await store.get(key)
-  if (bytes === null) throw damaged(store, key, 'is missing')
+  if (bytes === null) throw new MissingObject(store, key)
   const size = sizeOfObject(index, object)
   if (bytes.length !== size) throw damaged(store, key, `has ${bytes.length} bytes instead of ${size}`)
   for (const { position, length, crc32c: checksum } of extentsOf(index, object)) {

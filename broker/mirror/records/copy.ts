@@ -53,6 +53,8 @@ export class PartitionCopy {
   readonly #uncommitted: { readonly endOffset: Offset; readonly bytes: number }[] = []
   #uncommittedBytes = 0
   #problem: string | null = null
+  /** Whether the problem is a missing right, which will not pass soon. */
+  #isDenied = false
   #failures = 0
   #retryMs = 0
   #epochSeenMs = 0
@@ -162,7 +164,8 @@ export class PartitionCopy {
     this.interrupt()
   }
 
-  failed(problem: string): void {
+  failed(problem: string, { isDenied = false } = {}): void {
+    this.#isDenied = isDenied
     this.#problem = problem
     this.interrupt()
     this.#backOff()
@@ -207,6 +210,7 @@ export class PartitionCopy {
     const wasCopying = this.#copy.phase === 'copying'
     const received = receive(records ?? NO_BYTES, this.leaderEpoch)
     this.#problem = null
+    this.#isDenied = false
     this.#step({ kind: 'fetched', received, highWatermark, nowMs: clock.nowMs(), tombstoneMs })
     const { phase, stop, endOffset } = this.#copy
     if (phase !== 'copying' || (stop !== null && !stop.isAccepted)) return
@@ -270,12 +274,12 @@ export class PartitionCopy {
 
   #refused(errorCode: number): void {
     const isDenied = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    this.failed(isDenied ? LACKS_READ : `the source answers ${errorName(errorCode)}`)
+    this.failed(isDenied ? LACKS_READ : `the source answers ${errorName(errorCode)}`, { isDenied })
   }
 
   #backOff(): void {
     const { clock, hurry } = this.#owner
-    const longestMs = this.stop || this.#problem === LACKS_READ ? STOPPED_BACKOFF_MS : LONGEST_BACKOFF_MS
+    const longestMs = this.stop || this.#isDenied ? STOPPED_BACKOFF_MS : LONGEST_BACKOFF_MS
     this.#retryMs = clock.monotonicMs() + backoffMs(++this.#failures, SHORTEST_BACKOFF_MS, longestMs)
     hurry()
   }

@@ -51,7 +51,7 @@ export class Source {
   }
 
   /** Of these topics, or of all. Never creates a topic. The brokers take turns, so that one that is cut off from its
-   *  cluster misleads only once. */
+   *  cluster misleads only once. If none answers and one has refused the connection, that is the `cause` of the failure. */
   async metadata(topics: readonly string[] | null): Promise<SourceMetadata> {
     const failures: MoldauError[] = []
     for (const address of this.#candidates()) {
@@ -63,10 +63,12 @@ export class Source {
       }
     }
     const telling = failures.find(each => each.code === 'ERR_AUTHENTICATION' || each.code === 'ERR_CONFIG')
+    if (telling !== undefined) throw telling
     const reasons = failures.map(each => each.message).sort()
-    throw (
-      telling ?? new MoldauError('ERR_DISCONNECTED', `the source does not answer: ${reasons.slice(0, 3).join('; ')}`)
-    )
+    const cause = failures.find(each => each.code === 'ERR_REFUSED')
+    throw new MoldauError('ERR_DISCONNECTED', `the source does not answer: ${reasons.slice(0, 3).join('; ')}`, {
+      cause
+    })
   }
 
   /** To the broker that has last answered `metadata`. */

@@ -4,7 +4,7 @@
 
 import path from 'node:path'
 import { METADATA_TOPIC } from '../../../protocol/constants.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { type FailureCode, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import {
@@ -129,7 +129,7 @@ export async function formatAhead(
   try {
     const stat = await o.files.stat(directory)
     if (stat !== null && !stat.isDirectory)
-      throw new MoldauError('ERR_STORAGE', `log directory ${directory}: it is a file, not a directory`)
+      throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     await o.files.mkdir(directory)
     if (stat === null) await o.files.syncDirectory(path.dirname(directory))
     const found = await readMeta(o.files, directory)
@@ -159,7 +159,7 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
   try {
     const stat = await o.files.stat(directory)
     if (stat !== null && !stat.isDirectory)
-      throw new MoldauError('ERR_STORAGE', `log directory ${directory}: it is a file, not a directory`)
+      throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
     await o.files.mkdir(state)
     // The store is opened while the directory is still being synced. That is safe, because the store is only a cache.
@@ -213,9 +213,10 @@ async function refuseForeignContent(files: Files, directory: string, mayHoldMeta
     const isOwn = (each: string): boolean =>
       each === path.basename(STATE_DIRECTORY) || each.startsWith(path.basename(BOOTSTRAP_SNAPSHOT))
     if (isMetadata && inside.every(isOwn)) continue
-    throw new MoldauError(
+    throw new DirectoryRefusal(
       'ERR_WRONG_DIRECTORY',
-      `log directory ${directory}: it holds ${name} but no ${META_PROPERTIES}, so the owner of these records is unknown`
+      directory,
+      `it holds ${name} but no ${META_PROPERTIES}, so the owner of these records is unknown`
     )
   }
 }
@@ -224,9 +225,10 @@ export type Owner = Pick<LogDirectoryOptions, 'nodeId' | 'clusterId'>
 
 export function refuseForeignOwner(o: Owner, directory: string, found: MetaProperties): void {
   if (found.nodeId !== o.nodeId) {
-    throw new MoldauError(
+    throw new DirectoryRefusal(
       'ERR_WRONG_DIRECTORY',
-      `log directory ${directory}: it belongs to node ${found.nodeId}, this is node ${o.nodeId} (node.id)`
+      directory,
+      `it belongs to node ${found.nodeId}, this is node ${o.nodeId} (node.id)`
     )
   }
   refuseOtherCluster(directory, found.clusterId, o.clusterId ?? found.clusterId)
@@ -234,10 +236,7 @@ export function refuseForeignOwner(o: Owner, directory: string, found: MetaPrope
 
 function refuseOtherCluster(directory: string, own: string, other: string): void {
   if (own === other) return
-  throw new MoldauError(
-    'ERR_WRONG_DIRECTORY',
-    `log directory ${directory}: it belongs to cluster ${own}, this is cluster ${other}`
-  )
+  throw new DirectoryRefusal('ERR_WRONG_DIRECTORY', directory, `it belongs to cluster ${own}, this is cluster ${other}`)
 }
 
 /** Writes meta.properties last, so that the file's existence proves that formatting is complete. If the directory was
@@ -274,8 +273,15 @@ const REASONS: Record<string, string> = {
 
 /** Prefixes the system's error message with the log directory and a reason in plain words. */
 export function explained(error: unknown, directory: string): unknown {
-  if (!isFailure(error) || error.message.includes(`log directory ${directory}`)) return error
+  if (!isFailure(error) || error instanceof DirectoryRefusal) return error
   const reason = REASONS[(error.cause as { code?: string } | undefined)?.code ?? '']
-  const message = `log directory ${directory}: ${reason ? `${reason} (${error.message})` : error.message}`
-  return new MoldauError(error.code, message, { cause: error.cause ?? error })
+  const why = reason ? `${reason} (${error.message})` : error.message
+  return new DirectoryRefusal(error.code, directory, why, { cause: error.cause ?? error })
+}
+
+/** A failure whose message names its log directory. */
+class DirectoryRefusal extends MoldauError {
+  constructor(code: FailureCode, directory: string, why: string, options?: { cause: unknown }) {
+    super(code, `log directory ${directory}: ${why}`, options)
+  }
 }
