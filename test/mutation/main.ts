@@ -2,45 +2,59 @@
 // each bug until one fails. A first run of each test file without a bug records which code it executes, so a bug is
 // tried only with the files that reach it. A bug that no test finds is a survivor: it needs a test, or a reason why it
 // changes nothing that matters.
+
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import path from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
+import { withCopyOfBuild } from './build-copy.ts'
 import type { Report } from './cpu-limit.ts'
 import { choose, type Mutant, mutantsOf, mutated } from './mutants.ts'
 
-const HELP = `npm run mutate -- [--seed 1] [--count 100] [AREA...]   plants bugs, and lists those that no test finds
+const HELP = `npm run mutate -- [--seed 1] [--count 140] [AREA...]   plants bugs, and lists those that no test finds
 npm run mutate -- --only ID,ID [--tests REGEX]         plants these bugs again, and runs the matching test files
   --seconds 4   the CPU time after which a test file is ended
   --budget 10   the CPU time after which no further test file is started for a bug`
 
 interface Area {
-  /** The area's part of the bugs. */
-  readonly share: number
+  /** The area's part of the bugs, in relation to the weights of all areas. */
+  readonly weight: number
   readonly sources: RegExp
   readonly tests: RegExp
 }
 
 const AREAS: Readonly<Record<string, Area>> = {
   replication: {
-    share: 0.3,
+    weight: 30,
     sources: /^replication\//,
     tests: /^test\/(replication\/|broker\/(controller\/controller|quorum\/metadata-log|rights\/acl-requests))/
   },
-  log: { share: 0.25, sources: /^storage\/log\//, tests: /^test\/storage\/log\// },
-  groups: { share: 0.15, sources: /^broker\/groups\//, tests: /^test\/broker\/groups\// },
-  transactions: { share: 0.1, sources: /^broker\/transactions\//, tests: /^test\/broker\/transactions\// },
-  shares: { share: 0.1, sources: /^broker\/shares\//, tests: /^test\/broker\/shares\// },
+  log: { weight: 25, sources: /^storage\/log\//, tests: /^test\/storage\/log\// },
+  groups: { weight: 15, sources: /^broker\/groups\//, tests: /^test\/broker\/groups\// },
+  transactions: { weight: 10, sources: /^broker\/transactions\//, tests: /^test\/broker\/transactions\// },
+  shares: { weight: 10, sources: /^broker\/shares\//, tests: /^test\/broker\/shares\// },
   rights: {
-    share: 0.1,
+    weight: 10,
     sources: /^broker\/(security\/acls\/|handlers\/.*(rights|guarded|base\/check)\.js)/,
     tests: /^test\/broker\/rights\//
+  },
+  tiering: {
+    weight: 10,
+    sources: /^(broker\/tiering|storage\/remote)\//,
+    tests: /^test\/(broker\/tiering|storage\/remote)\//
+  },
+  backup: { weight: 10, sources: /^broker\/backup\//, tests: /^test\/broker\/(backup\/|tiering\/deletion)/ },
+  mirror: { weight: 10, sources: /^broker\/mirror\//, tests: /^test\/broker\/mirror\// },
+  schemas: {
+    weight: 10,
+    sources: /^(broker\/schemas|protocol\/schema-formats)\//,
+    tests: /^test\/(broker\/schemas|protocol\/schema-formats)\//
   }
 }
+const ALL_WEIGHTS = Object.values(AREAS).reduce((sum, each) => sum + each.weight, 0)
 
-const BUILD = fileURLToPath(new URL('../..', import.meta.url))
 /** A bug can cause an endless loop, in which the limit on CPU time is never checked. */
 const TIMEOUT_MS = 45_000
 
@@ -48,7 +62,7 @@ const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     seed: { type: 'string', default: '1' },
-    count: { type: 'string', default: '100' },
+    count: { type: 'string', default: '140' },
     seconds: { type: 'string', default: '4' },
     budget: { type: 'string', default: '10' },
     only: { type: 'string' },
@@ -149,7 +163,7 @@ function isFound(copy: string, mutant: Mutant, baselines: readonly Baseline[]): 
   return finder !== undefined
 }
 
-function tryArea(copy: string, { share, sources, tests }: Area): boolean[] {
+function tryArea(copy: string, { weight, sources, tests }: Area): boolean[] {
   const files = readdirSync(copy, { recursive: true, encoding: 'utf8' })
     .map(file => file.replaceAll(path.sep, '/'))
     .filter(file => file.endsWith('.js'))
@@ -160,7 +174,7 @@ function tryArea(copy: string, { share, sources, tests }: Area): boolean[] {
   const ids = options.only?.split(',')
   const mutants = ids
     ? all.filter(({ id }) => ids.includes(id))
-    : choose(all, Number(options.seed), Math.round(share * Number(options.count)))
+    : choose(all, Number(options.seed), Math.round((weight * Number(options.count)) / ALL_WEIGHTS))
   if (mutants.length === 0) return []
   const near = options.tests === undefined ? tests : new RegExp(options.tests)
   const baselines = files
@@ -171,17 +185,12 @@ function tryArea(copy: string, { share, sources, tests }: Area): boolean[] {
 
 function main(): void {
   const names = positionals.length > 0 ? positionals : Object.keys(AREAS)
-  // The copy lies beside the build, so that its tests find the packages and the files of the repository.
-  const copy = mkdtempSync(path.join(BUILD, '../.build-mutation-'))
-  try {
-    cpSync(BUILD, copy, { recursive: true, filter: file => !/\.(map|d\.ts)$/.test(file) })
+  withCopyOfBuild(copy => {
     const results = names.flatMap(name => tryArea(copy, AREAS[name]!))
     const survivors = results.filter(found => !found).length
     console.log(`${results.length} bugs, ${survivors} survived, ${Math.round(totalCpuSeconds)} s of CPU`)
     if (survivors > 0 || results.length === 0) process.exitCode = 1
-  } finally {
-    rmSync(copy, { recursive: true, force: true })
-  }
+  })
 }
 
 if (options.help || positionals.some(name => !Object.hasOwn(AREAS, name))) {
