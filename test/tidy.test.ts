@@ -247,6 +247,20 @@ const logState: Rule = tree =>
     .filter(([, text]) => USE_OF_LOG_STATE.test(text))
     .map(([path]) => `${path} uses the state of a log`)
 
+/** The stores, what passes their calls on, and the one function that checks whether a broker may delete. */
+const MAY_DELETE_OBJECTS = [
+  'storage/store/',
+  'broker/tiering/access/watched-store.ts',
+  'clients/simulate/world/store.ts',
+  'broker/tiering/deletion.ts'
+]
+
+const storeDeletions: Rule = tree =>
+  sources(tree)
+    .filter(([path]) => isProduct(path) && !MAY_DELETE_OBJECTS.some(each => path.startsWith(each)))
+    .filter(([, text]) => /\bdeleteObjects\b/.test(text))
+    .map(([path]) => `${path} deletes from the store without deleteFromStore`)
+
 const noHiddenTime: Rule = tree =>
   sources(tree)
     .filter(
@@ -333,6 +347,7 @@ const RULES: Record<string, Rule> = {
   pureMachines,
   logImports,
   logState,
+  storeDeletions,
   noHiddenTime,
   noTimers,
   names,
@@ -356,6 +371,7 @@ const OFFENCES: Record<string, [string, string]> = {
   pureMachines: ['broker/groups/x.ts', "// x\nimport { a } from '../machine.ts'\n"],
   logImports: ['broker/x.ts', "// x\nimport { a } from '../storage/log/retention.ts'\n"],
   logState: ['broker/x.ts', '// x\nconst { segments } = partition.log.state\n'],
+  storeDeletions: ['broker/backup/x.ts', '// x\nawait own.deleteObjects(keys)\n'],
   noHiddenTime: ['replication/x.ts', '// x\nexport const now = Date.now()\n'],
   names: ['broker/string-utils.ts', '// x\n'],
   sizes: ['protocol/x.ts', `// x\n${'\n'.repeat(MAX_LINES + 1)}`],
