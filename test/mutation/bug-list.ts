@@ -1,0 +1,167 @@
+// Bugs that would lose data or open a door, each with the test file that must notice it. known-bugs.ts plants them in the
+// compiled program. The test files are cheap, and run the broker in their own process: the bundle in bin/ has no bug.
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+
+export interface KnownBug {
+  readonly name: string
+  /** The compiled file, in which `find` occurs once. */
+  readonly file: string
+  readonly find: string
+  readonly replace: string
+  /** Each of them must fail. */
+  readonly tests: readonly string[]
+}
+
+const DELETION_TEST = 'test/broker/tiering/deletion.test.ts'
+const FOLLOWING_TEST = 'test/broker/mirror/following.test.ts'
+const CHANGE_RIGHTS_TEST = 'test/broker/backup/rights.test.ts'
+const REGISTRY_RIGHTS_TEST = 'test/broker/schemas/registry/rights.test.ts'
+const WITHOUT_OWNER = 'access: { confirmOwner: async () => {} }'
+
+export const KNOWN_BUGS: readonly KnownBug[] = [
+  {
+    name: 'unfinished-uploads-are-deleted',
+    file: 'storage/remote/garbage.js',
+    find: 'object.sequence <= log.sequence',
+    replace: 'true',
+    tests: ['test/storage/remote/remote-log-changes.test.ts']
+  },
+  {
+    name: 'half-expired-segments-are-deleted',
+    file: 'broker/tiering/uploads/led-remote-log.js',
+    find: 'range.endOffset <= startOffset',
+    replace: 'range.baseOffset < startOffset',
+    tests: ['test/broker/tiering/uploads/uploads.test.ts']
+  },
+  {
+    name: 'diverged-local-segments-are-deleted',
+    file: 'storage/log/retention.js',
+    find: ' && continues(log, remote)',
+    replace: '',
+    tests: ['test/storage/log/tiers.test.ts']
+  },
+  {
+    name: 'replaced-cluster-deletes-segments',
+    file: 'broker/tiering/deletion.js',
+    find: 'await reason.access.confirmOwner();',
+    replace: '',
+    tests: [DELETION_TEST]
+  },
+  {
+    name: 'replaced-cluster-deletes-tiered-topic',
+    file: 'broker/tiering/uploads/deleted-topics.js',
+    find: 'guards: this.#o',
+    replace: `guards: { ...this.#o, ${WITHOUT_OWNER} }`,
+    tests: [DELETION_TEST]
+  },
+  {
+    name: 'replaced-cluster-deletes-compacted-topic',
+    file: 'broker/backup/rounds/compacted-backup.js',
+    find: 'guards: this.#writerParts',
+    replace: `guards: { ...this.#writerParts, ${WITHOUT_OWNER} }`,
+    tests: [DELETION_TEST]
+  },
+  {
+    name: 'replaced-cluster-commits-upload',
+    file: 'broker/tiering/segment-writer.js',
+    find: 'if (hasNewObjects)',
+    replace: 'if (false)',
+    tests: [DELETION_TEST]
+  },
+  {
+    name: 'unknown-topic-is-deleted-without-catching-up',
+    file: 'broker/tiering/deletion.js',
+    find: 'await guards.state.catchUp();',
+    replace: '',
+    tests: [DELETION_TEST]
+  },
+  {
+    name: 'segment-gets-offset-that-it-cannot-hold',
+    file: 'storage/log/segment-life.js',
+    find: '(last === undefined || active.offsetIndex.canHold(last))',
+    replace: 'true',
+    tests: ['test/storage/catalog/high-offsets.test.ts']
+  },
+  {
+    name: 'mirror-commits-beyond-its-copy',
+    file: 'broker/mirror/rounds/own-groups.js',
+    find: 'const offset = Math.min(wanted.offset, end)',
+    replace: 'const offset = wanted.offset',
+    tests: [FOLLOWING_TEST]
+  },
+  {
+    name: 'mirror-removes-acls-of-others',
+    file: 'broker/mirror/rounds/acls.js',
+    find: ' && acl.id === idOf(acl)',
+    replace: '',
+    tests: [FOLLOWING_TEST]
+  },
+  {
+    name: 'mirror-deletes-promoted-topics',
+    file: 'replication/controller/mirrors.js',
+    find: 'if (deletesTopics && isPromoted(mirror))',
+    replace: 'if (false)',
+    tests: [FOLLOWING_TEST]
+  },
+  {
+    name: 'new-leader-leaves-mirrored-transactions-open',
+    file: 'broker/partitions/partition/partition.js',
+    find: 'if (this.#mirror === null)',
+    replace: 'if (false)',
+    tests: ['test/broker/mirror/new-leader.test.ts']
+  },
+  {
+    name: 'changing-mirrors-needs-only-the-right-to-look',
+    file: 'broker/handlers/cluster/mirror-requests.js',
+    find: 'json.length <= STATUS_BYTES_MAX && isStatus(json)',
+    replace: 'true',
+    tests: [CHANGE_RIGHTS_TEST]
+  },
+  {
+    name: 'restoring-needs-only-the-right-to-look',
+    file: 'broker/handlers/cluster/store-requests.js',
+    find: "request.action === 'status' || request.action === 'verify'",
+    replace: 'true',
+    tests: [CHANGE_RIGHTS_TEST]
+  },
+  {
+    name: 'registry-forgets-highest-id',
+    file: 'broker/schemas/registry/routes/deletion.js',
+    find: 'id: state.highestId(context)',
+    replace: 'id: 0',
+    tests: ['test/broker/schemas/registry/records.test.ts']
+  },
+  {
+    name: 'registry-asks-no-majority',
+    file: 'broker/schemas/topic/brokers.js',
+    find: 'replicas.length < 3 ?',
+    replace: 'true ?',
+    tests: ['test/broker/schemas/registry/leader.test.ts']
+  },
+  {
+    name: 'registry-lets-references-reach-hidden-subjects',
+    file: 'broker/schemas/registry/routes/offered.js',
+    find: "rights.require('DESCRIBE', name);",
+    replace: ';',
+    tests: [REGISTRY_RIGHTS_TEST]
+  },
+  {
+    name: 'registry-lets-any-writer-choose-ids',
+    file: 'broker/schemas/registry/routes/registration.js',
+    find: "situation.rights.require('ALTER_CONFIGS', '');",
+    replace: '',
+    tests: [REGISTRY_RIGHTS_TEST]
+  }
+]
+
+/** The text of the bug's file in `build`, with the bug. Throws if the code has changed so that the bug has no place. */
+export function withBug({ name, file, find, replace }: KnownBug, build: string): string {
+  const parts = readFileSync(path.join(build, file), 'utf8').split(find)
+  if (parts.length !== 2) throw new Error(`${name}: found ${parts.length - 1} times in ${file}, not once: ${find}`)
+  return parts.join(replace)
+}
+
+export function builtTest(test: string, build: string): string {
+  return path.join(build, test.replace(/\.ts$/, '.js'))
+}
