@@ -93,8 +93,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   return { ...loaded, files, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace, journal }
 }
 
-// Watches the free space of a log directory, using the catalog's settings, and reports changes to the logger.
-
+/** Watches the free space of a log directory, using the catalog's settings, and reports changes to the logger. */
 export function watchedDisk(
   { files, clock, settings, onEvent }: Pick<CatalogOptions, 'files' | 'clock' | 'settings' | 'onEvent'>,
   directory: string,
@@ -112,11 +111,10 @@ export function watchedDisk(
   })
 }
 
-// Logs events about single partitions without flooding the log output. Consumers may read a damaged partition again and
-// again, and a deleted topic may have thousands of partitions.
-
 const READ_FAILURE_PAUSE_MS = 60_000
 
+/** Logs events about single partitions without flooding the log output. Consumers may read a damaged partition again and
+ *  again, and a deleted topic may have thousands of partitions. */
 export class LogReports {
   readonly #clock: StorageClock
   readonly #onEvent: CatalogOptions['onEvent']

@@ -1,5 +1,7 @@
-// Runs the truncations of a log. A truncation waits for other work on the log's files, lowers the offsets in the
-// checkpoint files, and truncates the files. Then the writer continues at the new end.
+// Truncates a log, to an offset or completely. There are three steps: find the first batch to remove; durably lower the
+// recovery point and the synced end in the checkpoint files; truncate the log files. The log accepts appends again only
+// when the truncation itself is durable. Otherwise, after a crash, old bytes could return under offsets that were
+// assigned again. A truncation first waits for other work on the log's files.
 
 import path from 'node:path'
 import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
@@ -130,11 +132,6 @@ export class Truncation {
     await log.snapshots.deleteAbove(end)
   }
 }
-
-// Truncates a log, to an offset or completely. There are three steps: find the first batch to remove; durably lower the
-// recovery point and the synced end in the checkpoint files; truncate the log files. The log accepts appends again only
-// when the truncation itself is durable. Otherwise, after a crash, old bytes could return under offsets that were
-// assigned again.
 
 /** Where to truncate the log. Everything after `position` in the segment at `index` is removed, and all later segments
  *  too. */

@@ -2,7 +2,11 @@
 // below that offset. A snapshot is written when a segment is rolled, at checkpoints, and when the log is closed. The
 // two newest snapshots are kept, and so is every snapshot at the base offset of a segment. If the log is truncated and
 // grows again, a snapshot beyond its end would be wrong. So recovery and truncation delete the snapshots beyond the log
-// end. An optional second file contains older batches of the producers (producer-snapshots.ts).
+// end.
+// The snapshots also store the metadata of each producer's recent batches, so that a retried batch is recognized as a duplicate after a
+// restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four previous
+// batches in a second file next to each snapshot. Kafka ignores the second file. That file is not synced and may be
+// lost in a power failure. If the file is missing, storage/log/older-search.ts finds the batches in the log.
 
 import {
   encodeProducerSnapshot,
@@ -16,11 +20,6 @@ import type { Offset } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { filePath } from '../segments/file-names.ts'
 import { lacksBatches, type ProducerStates, prependBatch } from './producers.ts'
-
-// Stores the metadata of each producer's recent batches, so that a retried batch is recognized as a duplicate after a
-// restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four previous
-// batches in a second file next to each snapshot. Kafka ignores the second file. That file is not synced and may be
-// lost in a power failure. If the file is missing, storage/log/older-search.ts finds the batches in the log.
 
 /** Position of the checksum in a producer snapshot. The file of older batches begins with a copy of that checksum,
  *  which identifies the snapshot that the file belongs to. */

@@ -32,14 +32,13 @@ import type { AbortedTransaction } from '../segments/aborted-index.ts'
 import { PackedProducers } from './packed-producers.ts'
 import type { LogProducers, ProducerMemory } from './producer-memory.ts'
 
-// The transactions of one log that limit its last stable offset: those without a marker, and those whose marker is not
-// below the high watermark yet (ProducerStateManager.java).
-
 interface Ended {
   readonly firstOffset: Offset
   readonly markerOffset: Offset
 }
 
+/** The transactions of one log that limit its last stable offset: those without a marker, and those whose marker is not
+ *  below the high watermark yet (ProducerStateManager.java). */
 export class OpenTransactions {
   /** The first offset of each transaction without a marker, in ascending order. */
   readonly #open = new Set<Offset>()

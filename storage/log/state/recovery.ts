@@ -416,8 +416,6 @@ class Recovery {
   }
 }
 
-// Finds the segments in a log's directory at startup, and determines which indexes recovery has to rebuild.
-
 export interface FoundSegments {
   /** Sorted by base offset. */
   readonly segments: Segment[]
@@ -425,6 +423,7 @@ export interface FoundSegments {
   readonly withoutIndexes: ReadonlySet<Segment>
 }
 
+/** Finds the segments in a log's directory at startup, and determines which indexes recovery has to rebuild. */
 export async function findSegments(o: LogOptions, names: ReadonlySet<string>): Promise<FoundSegments> {
   const { files, directory, clock } = o
   const segments: Segment[] = []
