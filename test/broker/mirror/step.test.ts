@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { matcherOfList } from '../../../broker/mirror/patterns.ts'
 import { receive, SPAN_MAX, summaryOf } from '../../../broker/mirror/records/batches.ts'
 import { Lag } from '../../../broker/mirror/records/lag.ts'
-import { beginCopy, type Copy, fetchOffsetOf, step } from '../../../broker/mirror/records/step.ts'
+import { beginCopy, type Copy, fetchOffsetOf, settleAcceptance, step } from '../../../broker/mirror/records/step.ts'
 import { seal, unseal } from '../../../broker/mirror/source/secrets.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
@@ -143,4 +143,14 @@ test('a login opens only with its secret, or if it was stored without one', asyn
     [login, login]
   )
   t.throws(() => unseal(seal(login, 'one', systemRandom), ''), /another moldau.mirror.secret/)
+})
+
+test("an accepted loss is over only when the committed records have reached the source's end", async t => {
+  const stop = { reason: 'dropped', message: '', offset: 10, isAccepted: true } as const
+  const stopAfter = (highWatermark: number, sourceEnd: number) => {
+    const copy = beginCopy({ endOffset: 10, last: null, stop, contactMs: 0 })
+    settleAcceptance(copy, highWatermark, sourceEnd)
+    return copy.stop
+  }
+  t.strictSame([stopAfter(10, -1), stopAfter(19, 20), stopAfter(20, 20)], [stop, stop, null])
 })

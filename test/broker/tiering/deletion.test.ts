@@ -90,6 +90,14 @@ for (const kind of ['tiered', 'compacted'] as const) {
     t.ok(cluster.store.objects.has(list))
   })
 
+  test(`the owner of the store deletes the objects of a deleted ${kind} topic`, async t => {
+    const cluster = await start(t)
+    const topic = await storedTopic(cluster, kind)
+    await cluster.send(deleteTopics, 6, { topics: [{ name: TOPIC }], timeoutMs: 1000 })
+    await cluster.world.run(3 * SWEEP_MS)
+    t.strictSame(cluster.store.keys(topic.folder), [])
+  })
+
   test(`a replaced cluster leaves the objects of a ${kind} topic that it deletes`, async t => {
     const cluster = await start(t)
     const topic = await storedTopic(cluster, kind)

@@ -1,4 +1,5 @@
 // A range of a log becomes objects from which its batches, aborted transactions and producers can be read again.
+
 import { test } from 'tap'
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -7,6 +8,7 @@ import { Limiter } from '../../../storage/files/limiter.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { joinedProducers } from '../../../storage/log/producers/producer-snapshots.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
+import { LocalPart } from '../../../storage/remote/local-part.ts'
 import { readExtents, readIndex } from '../../../storage/remote/segment-index.ts'
 import { type Uploaded, type UploadOptions, uploadSegment } from '../../../storage/remote/upload.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
@@ -117,4 +119,13 @@ test('every damaged or missing byte of an object is noticed', async t => {
     store.objects.set(key, whole)
   }
   t.strictSame([...codes], ['ERR_REMOTE_CORRUPT'])
+})
+
+test('the part of a segment that is not uploaded has its size once it is measured, and none before', async t => {
+  const { log, batches } = await fixture()
+  const part = new LocalPart(log)
+  const sizes = () => part.from(20).map(each => each.sizeInBytes)
+  t.strictSame(sizes(), [0])
+  await part.measure(20)
+  t.strictSame(sizes(), [Buffer.concat(batches.slice(20)).length])
 })
