@@ -95,14 +95,49 @@ const layers: Rule = tree =>
 const ORDERS: Record<string, readonly string[]> = {
   storage: ['files', 'store', 'journal', 'log', 'remote', 'cleaner', 'catalog'],
   broker: [
-    ...['version.ts', 'runtime', 'net', 'config', 'limits', 'security', 'quotas', 'quorum', 'partitions', 'controller'],
-    ...['tiering', 'coordination', 'fetch', 'shares', 'groups', 'group-checks', 'transactions', 'schemas', 'backup'],
-    ...['mirror', 'kafkajs', 'handlers', 'startup', 'broker.ts', 'metrics', 'http', 'start.ts']
+    'version.ts',
+    'runtime',
+    'net',
+    'config',
+    'limits',
+    'security',
+    'quotas',
+    'quorum',
+    'partitions',
+    'controller',
+    'tiering',
+    'coordination',
+    'fetch',
+    'shares',
+    'groups',
+    'group-checks',
+    'transactions',
+    'schemas',
+    'backup',
+    'mirror',
+    'kafkajs',
+    'handlers',
+    'startup',
+    'broker.ts',
+    'metrics',
+    'http',
+    'start.ts'
   ],
   'clients/console/api': ['records', 'moves', 'cluster', 'schemas', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
   'clients/console/page': [
-    ...['text', 'state', 'components', 'schemas', 'records', 'topics', 'groups', 'security', 'cluster'],
-    ...['outage.tsx', 'mirrors.tsx', 'overview.tsx', 'main.tsx']
+    'text',
+    'state',
+    'components',
+    'schemas',
+    'records',
+    'topics',
+    'groups',
+    'security',
+    'cluster',
+    'outage.tsx',
+    'mirrors.tsx',
+    'overview.tsx',
+    'main.tsx'
   ],
   // dev comes last, so that production code does not import it.
   'clients/launch': ['processes', 'in-process', 'machine', 'dev']
@@ -139,7 +174,8 @@ const localImports = (path: string, text: string): string[] =>
 
 /** The two entries of one folder that contain the two files. */
 function entriesOf(from: string, to: string): [string, string] {
-  const [one, other] = [from.split('/'), to.split('/')]
+  const one = from.split('/')
+  const other = to.split('/')
   const shared = one.slice(0, -1).findIndex((name, index) => name !== other[index])
   const length = shared < 0 ? one.length : shared + 1
   return [one.slice(0, length).join('/'), other.slice(0, length).join('/')]

@@ -6,7 +6,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: '17 3 * * 1'
+    - cron: "17 3 * * 1"
   workflow_dispatch:
 
 permissions:
@@ -43,7 +43,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [short lint types files node-24, fast-suites, suites, properties simulator crashes kills fuzz, known-bugs plants]
+        parts:
+          [
+            short lint types files node-24,
+            fast-suites,
+            suites,
+            properties simulator crashes kills fuzz,
+            known-bugs plants,
+          ]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:

@@ -21,7 +21,8 @@ process.stdout.setMaxListeners(0)
 
 async function call(line: string): Promise<Result> {
   const { stdout, stderr } = process
-  const [writeOut, writeErr] = [stdout.write, stderr.write]
+  const writeOut = stdout.write
+  const writeErr = stderr.write
   const result = { out: '', err: '' }
   const collect = (name: keyof typeof result) => (text: string) => {
     result[name] += text
@@ -141,7 +142,8 @@ test('kafka-configs and kafka-acls prepare a user, who logs in with --command-co
   t.strictSame(rights, ['g', 'READ', 'a', 'DESCRIBE', 'READ'])
 
   const directory = temporaryDirectory()
-  const [file, jaas] = [join(directory, 'client.properties'), join(directory, 'jaas.conf')]
+  const file = join(directory, 'client.properties')
+  const jaas = join(directory, 'jaas.conf')
   const login = (password: string) =>
     `org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="${password}";`
   const list = (more: string) => {
@@ -210,8 +212,13 @@ test('the image has the scripts at the paths of the other images', needsUnix('a 
   const root = temporaryDirectory()
   execFileSync(fileURLToPath(new URL('../../../container/install-kafka-scripts', import.meta.url)), [root])
   const paths = [
-    ...['usr/bin/kafka-topics', 'bin/kafka-configs', 'opt/kafka/bin/kafka-broker-api-versions.sh'],
-    ...['opt/bitnami/kafka/bin/kafka-cluster.sh', 'usr/bin/kafka-dump-log.sh', 'usr/bin/cub', 'usr/bin/nc']
+    'usr/bin/kafka-topics',
+    'bin/kafka-configs',
+    'opt/kafka/bin/kafka-broker-api-versions.sh',
+    'opt/bitnami/kafka/bin/kafka-cluster.sh',
+    'usr/bin/kafka-dump-log.sh',
+    'usr/bin/cub',
+    'usr/bin/nc'
   ]
   for (const path of paths) t.equal(readlinkSync(join(root, path)), '/opt/moldau/kafka-script', path)
 })

@@ -47,7 +47,8 @@ for (const brokers of [1, 3]) {
     const register = async (client: number): Promise<void> => {
       for (let count = 0; !isOver; count++) {
         const fields = [{ name: `f${client}x${count}`, type: 'int', default: 0 }]
-        const [subject, schema] = [`subject-${count % 3}`, JSON.stringify({ type: 'record', name: 'R', fields })]
+        const subject = `subject-${count % 3}`
+        const schema = JSON.stringify({ type: 'record', name: 'R', fields })
         const answer = await askUntilAnswered(client, `/subjects/${subject}/versions`, { schema })
         if (answer?.status !== 200) wrong.push(answer)
         else acknowledged.push({ subject, schema, id: answer.body.id, version: answer.body.version })

@@ -49,7 +49,9 @@ test('the soak check reports replicas that differ in one byte, but ignores where
     writeFileSync(`${folder}/${'0'.padStart(20, '0')}.index`, `${node}`)
     return `${directory}/${node}`
   }
-  const [one, two, three] = [copy(1, 'abc', 'def'), copy(2, 'abcd', 'ef'), copy(3, 'abc', 'deF')]
+  const one = copy(1, 'abc', 'def')
+  const two = copy(2, 'abcd', 'ef')
+  const three = copy(3, 'abc', 'deF')
   t.strictSame(checkCopies([one, two], 0), [])
   t.match(checkCopies([one, two, three], 0).join(), /the copies on nodes 1 and 3 differ \(6 and 6 bytes\)/)
 })

@@ -89,7 +89,8 @@ test('the chart has the version of the package, and the alert rules of the docum
   const versions = readFileSync('chart/Chart.yaml', 'utf8').match(/(?<=^(version|appVersion): )\S+/gm) ?? []
   t.strictSame([...versions], [version, version])
   // Helm reads no file outside of the chart.
-  const [rules, copy] = [readFileSync('docs/alerts.yml', 'utf8'), 'chart/files/alerts.yml']
+  const rules = readFileSync('docs/alerts.yml', 'utf8')
+  const copy = 'chart/files/alerts.yml'
   if (process.env.UPDATE === '1') writeFileSync(copy, rules)
   t.ok(readFileSync(copy, 'utf8') === rules, `${copy} is current; UPDATE=1 writes it`)
   t.end()

@@ -53,7 +53,8 @@ function messages(): Target[] {
 /** Decodes the bytes with both codecs. Either both must refuse them, or both must return the same value and end at the
  *  same byte. */
 function agreed(fast: Codec, slow: Codec, bytes: Buffer): unknown {
-  const [a, b] = [outcome(fast, bytes), outcome(slow, bytes)]
+  const a = outcome(fast, bytes)
+  const b = outcome(slow, bytes)
   assert.deepEqual(a, b)
   return a
 }

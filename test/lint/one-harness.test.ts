@@ -35,7 +35,11 @@ test('the lint reports each way around the harness, and nothing else', async t =
     JSON.stringify(resolve(JSON.parse(path)))
   )
   const lines = [...REFUSED, ...ACCEPTED]
-  const cwd = directoryInProject({ 'biome.json': config, '.gitignore': 'build', test: { 'planted.ts': lines.join('\n') } })
+  const cwd = directoryInProject({
+    'biome.json': config,
+    '.gitignore': 'build',
+    test: { 'planted.ts': lines.join('\n') }
+  })
   const biome = resolve('node_modules', '@biomejs', 'biome', 'bin', 'biome')
   const words = ['lint', '--reporter=github', '--max-diagnostics=none', 'test/planted.ts']
   const { stdout } = spawnSync(process.execPath, [biome, ...words], { cwd, encoding: 'utf8' })

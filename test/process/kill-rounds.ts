@@ -6,6 +6,7 @@ import type { Connection } from '../../clients/connection.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
+import { until } from '../harness/waiting.ts'
 import {
   batchFor,
   commit,
@@ -17,7 +18,6 @@ import {
   readAll,
   send
 } from './load.ts'
-import { until } from '../harness/waiting.ts'
 
 const TOPIC = 'orders'
 const GROUP = 'shop'
@@ -122,7 +122,8 @@ export async function killRounds(o: KillOptions): Promise<KillReport> {
       const isLast = round === o.rounds - 1
       const untilKill = async (): Promise<void> => {
         // On a slow machine, all other kills may come before the first response.
-        if (isLast) await until(() => violations.length > 0 || (group.count > 0 && producers.every(each => each.sent > 0)))
+        if (isLast)
+          await until(() => violations.length > 0 || (group.count > 0 && producers.every(each => each.sent > 0)))
         await pause(20 + Math.floor(o.random() * 400))
       }
       await runUntilKilled(broker, [...producers, group], untilKill, violations)

@@ -75,7 +75,8 @@ async function beat({ port, pid }: Place): Promise<void> {
   const delayMs = () => runDelayMs(`${pid}/task/${pid}`) + runDelayMs('thread-self')
   try {
     while (!isOver) {
-      const [beganMs, delayedMs] = [performance.now(), delayMs()]
+      const beganMs = performance.now()
+      const delayedMs = delayMs()
       const { errorCode } = await connection.send(heartbeat, 3, member)
       const tookMs = performance.now() - beganMs - (delayMs() - delayedMs)
       beats.count++

@@ -98,7 +98,9 @@ const openedMany = (port: number, count: number): Promise<net.Socket[]> =>
 /** Reads from the socket until `count` complete frames have arrived, then stops reading. Resolves with the size of
  *  these frames. After each chunk, reading pauses for `restMs`. */
 function framesOf(socket: net.Socket, count: number, restMs: () => number = () => 0): Promise<number> {
-  let [frames, total, missing] = [0, 0, 0]
+  let frames = 0
+  let total = 0
+  let missing = 0
   let head = Buffer.alloc(0)
   return new Promise((resolve, reject) => {
     const onClose = () => reject(new Error(`closed after ${frames} of ${count} answers`))
@@ -261,7 +263,8 @@ test(
   async t => {
     const { broker, connection, end } = await watchedBroker(t)
     const partitions = 8
-    const [producers, each] = [200, 6]
+    const producers = 200
+    const each = 6
     await createTopic(connection, 'wide', partitions)
     const records = large(100 * 1024)
     // The broker cannot keep all these records in memory, so the readers get them from the disk.

@@ -111,7 +111,8 @@ test('the interpreter and the compiled codec agree on metadata and coordinator r
     const of = schemas.get(line.record) as Message
     // Skips the type or version of a coordinator's record, or the three varints of a metadata record.
     const body = Buffer.from(line.hex, 'hex').subarray(line.topic === undefined ? 3 : 2)
-    const [slow, fast] = [interpret(of, line.version), compile(of, line.version)]
+    const slow = interpret(of, line.version)
+    const fast = compile(of, line.version)
     const value = slow.read(new Cursor(body))
     t.strictSame(value, fast.read(new Cursor(body)), `${line.record} ${line.version} ${line.case}`)
     t.strictSame(encodeBody(slow, value), encodeBody(fast, value))

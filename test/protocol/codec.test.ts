@@ -248,11 +248,13 @@ test('the compiled codec and the interpreter agree on generated values', async t
   for (const one of APIS as readonly Api[]) {
     for (const of of [one.request, one.response]) {
       for (const version of telling(of)) {
-        const [fast, slow] = [compile(of, version), interpret(of, version)]
+        const fast = compile(of, version)
+        const slow = interpret(of, version)
         const agree = (draft: Record<string, unknown>): boolean => {
           const encoded = encodeBody(fast, draft)
           if (!encoded.equals(encodeBody(slow, draft))) return false
-          const [read, expected] = [fast.read(new Cursor(encoded)), slow.read(new Cursor(encoded))]
+          const read = fast.read(new Cursor(encoded))
+          const expected = slow.read(new Cursor(encoded))
           return deepEqual(read, expected) && encodeBody(fast, read).equals(encoded)
         }
         t.doesNotThrow(

@@ -163,7 +163,9 @@ test('each assertion of a partition change fails for the change that it describe
 })
 
 test('every step and every partition change is checked', async t => {
-  const [leader, follower, node] = [leaderOf([1, 2]), followerOf(), quorumLeader()]
+  const leader = leaderOf([1, 2])
+  const follower = followerOf()
+  const node = quorumLeader()
   for (const state of [leader, follower, node.quorum]) sinkHighWatermark(state)
   t.throws(() => leaders.step(leader, { kind: 'ticked', nowMs: 1 }), /never decreases/)
   t.throws(() => followers.step(follower, { kind: 'not-located' }), /only a truncation/)
@@ -193,8 +195,14 @@ test('no input makes an assertion of the leader fail', async t => {
     ['appended', 'synced', 'fetched', 'fetched', 'ticked', 'isr-decided', 'isr-answered', 'isr-refused', 'configured'],
     {
       ...numbers('logEndOffset syncedEndOffset from logStartOffset minInsyncReplicas replicaLagTimeMaxMs'),
-      ...{ by: id, isr: ids, replicas: fc.option(ids, { nil: undefined }), takesRecords: flag, isRecovering: flag },
-      ...{ partitionEpoch: number.map(n => n + 5), proposedAt: number.map(n => n + 5), nowMs: fc.nat(1000) },
+      by: id,
+      isr: ids,
+      replicas: fc.option(ids, { nil: undefined }),
+      takesRecords: flag,
+      isRecovering: flag,
+      partitionEpoch: number.map(n => n + 5),
+      proposedAt: number.map(n => n + 5),
+      nowMs: fc.nat(1000),
       brokerEpoch: fc.constantFrom(-1, -1, 12, 13)
     }
   )
@@ -212,7 +220,9 @@ test('no input makes an assertion of the follower fail', async t => {
     ['answered', 'answered', 'appended', 'refused', 'synced', 'cut', 'located', 'not-located'],
     {
       ...numbers('highWatermark logStartOffset baseOffset syncedEndOffset startOffset endOffset'),
-      ...{ log, hasRecords: flag, errorCode: fc.constantFrom(0, 0, ErrorCode.OFFSET_OUT_OF_RANGE, 6) },
+      log,
+      hasRecords: flag,
+      errorCode: fc.constantFrom(0, 0, ErrorCode.OFFSET_OUT_OF_RANGE, 6),
       divergingEpoch: fc.option(fc.record({ epoch: number, endOffset: number }), { freq: 2 }),
       ownEnd: fc.option(fc.record({ leaderEpoch: number, endOffset: number }))
     }
@@ -240,9 +250,16 @@ test('no input and no stored vote makes an assertion of the quorum fail', async 
     ],
     {
       ...numbers('token lastOffset lastOffsetEpoch highWatermark logEndOffset lastEpoch syncedEndOffset forMs from'),
-      ...{ epoch: fc.constantFrom(-1, 0, 0, 0, 0, 1), candidateId: id, leaderId: id, by: id, preferredSuccessors: ids },
-      ...{ isPreVote: flag, isGranted: flag, directoryId: directory },
-      ...{ candidateDirectoryId: directory, voterDirectoryId: directory },
+      epoch: fc.constantFrom(-1, 0, 0, 0, 0, 1),
+      candidateId: id,
+      leaderId: id,
+      by: id,
+      preferredSuccessors: ids,
+      isPreVote: flag,
+      isGranted: flag,
+      directoryId: directory,
+      candidateDirectoryId: directory,
+      voterDirectoryId: directory,
       voterSet: fc
         .tuple(voters, voters, number)
         .map(([set, previous, end]) => ({ ...dynamicVoters(set, end), previous }))

@@ -39,28 +39,25 @@ test('replicas lose no committed record in any order of crashes, elections and l
 test('a follower ignores the response to a fetch sent before a truncation, even if the log has regrown', async t => {
   const cluster = new SimulatedReplicas()
   const moves = [
-    ...[
-      [8, 0],
-      [0, 0],
-      [0, 0],
-      [2, 0, 1],
-      [10, 2, 1],
-      [8, 2],
-      [8, 0],
-      [0, 2],
-      [0, 2]
-    ],
-    ...[
-      [4, 0],
-      [12, 0],
-      [6, 0],
-      [4, 0],
-      [6, 0],
-      [2, 0, 1],
-      [13, 0],
-      [4, 0],
-      [6, 0]
-    ]
+    [8, 0],
+    [0, 0],
+    [0, 0],
+    [2, 0, 1],
+    [10, 2, 1],
+    [8, 2],
+    [8, 0],
+    [0, 2],
+    [0, 2],
+
+    [4, 0],
+    [12, 0],
+    [6, 0],
+    [4, 0],
+    [6, 0],
+    [2, 0, 1],
+    [13, 0],
+    [4, 0],
+    [6, 0]
   ]
   for (const [what = 0, who = 0, by = 0] of moves) perform(cluster, { what, who, by })
   const [follower, , leader] = cluster.nodes

@@ -60,7 +60,8 @@ test('a file that never ends fails', async t => {
 })
 
 test('a folder without tests and a wrong option are errors', async t => {
-  const [empty, wrong] = [run({}), run({ file: PASSES }, '--jobs', '0')]
+  const empty = run({})
+  const wrong = run({ file: PASSES }, '--jobs', '0')
   t.strictSame([empty.status, wrong.status], [2, 2])
   t.match(empty.stderr, 'has no tests')
   t.match(wrong.stderr, '--jobs must be')

@@ -70,8 +70,10 @@ test('the load generator gives each frame its own correlation id, whatever the s
   for (const recordBytes of [10, 10_000]) {
     const batch = batchOf({ recordBytes, recordsPerBatch: 1 })
     const frame = produceFrame('topic', [0], 1, batch)
-    const [one, two] = [new Slot(), new Slot()]
-    const [first, second] = [Buffer.concat(one.of(frame)), Buffer.concat(two.of(frame))]
+    const one = new Slot()
+    const two = new Slot()
+    const first = Buffer.concat(one.of(frame))
+    const second = Buffer.concat(two.of(frame))
     t.not(first.readInt32BE(8), second.readInt32BE(8))
     t.ok(first.subarray(12).equals(frame.subarray(12)))
     const answer = Buffer.alloc(4)
@@ -239,10 +241,8 @@ test('the profile lists self time by function, and system calls by name', async 
     // The same function again, but called by another function.
     { id: 4, callFrame: frame('parse', 'file:///x/build/protocol/records/batch.js', 9) }
   ]
-  const [samples, timeDeltas] = [
-    [3, 1, 2, 3, 4, 1, 2],
-    [100, 5000, 1000, 1000, 2000, 9000, 5000]
-  ]
+  const samples = [3, 1, 2, 3, 4, 1, 2]
+  const timeDeltas = [100, 5000, 1000, 1000, 2000, 9000, 5000]
   const span = { fromMicros: 6000, untilMicros: 20_000 }
   const times = selfTimes({ nodes, samples, timeDeltas, startTime: 1000 }, span)
   t.strictSame(times, [

@@ -81,7 +81,8 @@ async function produceOn(client: SimClient, acked: Acked, name: string): Promise
     const connection = await connect('broker-1', 9092, client)
     client.clock.after(PRODUCING_MS, () => connection.destroy())
     for (let n = 0; ; n++) {
-      const [index, value] = [n % 3, `${name}, ${n}`]
+      const index = n % 3
+      const value = `${name}, ${n}`
       const records = buildBatch({
         records: [{ timestamp: client.clock.nowMs(), key: null, value: Buffer.from(value) }]
       })

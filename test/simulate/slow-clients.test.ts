@@ -18,7 +18,8 @@ async function clusterOf(t: Test, brokerIds = [1, 2, 3]) {
   await world.start()
   const leader = world.node(1)
   const { memory } = leader.broker as NonNullable<typeof leader.broker>
-  const [good, bad] = [world.client('good'), world.client('bad')]
+  const good = world.client('good')
+  const bad = world.client('bad')
   const open = () => connect(leader.host, BROKER_PORT, { network: good.network })
   const admin = await world.until(open(), 1000)
   await world.until(createAll(admin, brokerIds), 10_000)

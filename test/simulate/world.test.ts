@@ -19,7 +19,9 @@ import { shows } from '../harness/shows.ts'
 import { tell } from './replay.ts'
 
 test('a seed gives the same simulated run in this process and in another', async t => {
-  const [first, again, other] = [await tell(11), await tell(11), await tell(12)]
+  const first = await tell(11)
+  const again = await tell(11)
+  const other = await tell(12)
   t.strictSame(again, first)
   t.not(other.hash, first.hash)
   const [program, ...options] = UNHOOKED
@@ -115,7 +117,8 @@ test('a simulated process does nothing after it exits; after a pause, its timers
 /** Two machines. The second machine listens on port 1, and keeps what it receives. */
 async function pair(seed: number) {
   const world = new SimulatedCluster({ seed })
-  const [near, far] = [world.client('near'), world.client('far')]
+  const near = world.client('near')
+  const far = world.client('far')
   const accepted: ByteStream[] = []
   const heard: string[] = []
   await far.network.listen(
@@ -170,7 +173,9 @@ test('a simulated connection delivers bytes in order, and can be closed by one s
 
 test('a simulated connection fails like a real one if there is no listener, no response or no host', async t => {
   const { world, near, far } = await pair(2)
-  const [refused, unknown, silent]: string[][] = [[], [], []]
+  const refused: string[] = []
+  const unknown: string[] = []
+  const silent: string[] = []
   call(near, refused as string[], 'far', 2)
   call(near, unknown as string[], 'nowhere')
   await world.run(50)

@@ -6,8 +6,23 @@ import { WindowsFiles } from '../../storage/files/files-windows.ts'
 
 /** The other operations of MemoryFiles call these. */
 const OPERATIONS = [
-  ...['open', 'close', 'writev', 'readSync', 'read', 'ftruncate', 'fdatasync', 'rename', 'sizeOf', 'readFileSync'],
-  ...['stat', 'readdir', 'mkdir', 'unlink', 'removeDirectory', 'syncDirectory', 'diskUsage']
+  'open',
+  'close',
+  'writev',
+  'readSync',
+  'read',
+  'ftruncate',
+  'fdatasync',
+  'rename',
+  'sizeOf',
+  'readFileSync',
+  'stat',
+  'readdir',
+  'mkdir',
+  'unlink',
+  'removeDirectory',
+  'syncDirectory',
+  'diskUsage'
 ]
 /** No other program holds a file in these tests, so no rename is tried again after a time. */
 const NO_TIMERS = { after: () => ({ cancel() {} }) }

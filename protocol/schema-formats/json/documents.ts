@@ -22,13 +22,29 @@ const DEFAULT_DRAFT = 7
 /** The base of a schema without `$id`. */
 const DEFAULT_URL = 'schema://registry/'
 const WITH_SCHEMAS = new Set([
-  ...['items', 'prefixItems', 'additionalItems', 'unevaluatedItems', 'contains'],
-  ...['additionalProperties', 'unevaluatedProperties', 'propertyNames'],
-  ...['allOf', 'anyOf', 'oneOf', 'not', 'if', 'then', 'else']
+  'items',
+  'prefixItems',
+  'additionalItems',
+  'unevaluatedItems',
+  'contains',
+  'additionalProperties',
+  'unevaluatedProperties',
+  'propertyNames',
+  'allOf',
+  'anyOf',
+  'oneOf',
+  'not',
+  'if',
+  'then',
+  'else'
 ])
 const WITH_NAMED_SCHEMAS = new Set([
-  ...['properties', 'patternProperties', 'dependencies', 'dependentSchemas'],
-  ...['definitions', '$defs']
+  'properties',
+  'patternProperties',
+  'dependencies',
+  'dependentSchemas',
+  'definitions',
+  '$defs'
 ])
 
 export class Documents {

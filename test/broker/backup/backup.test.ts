@@ -84,7 +84,8 @@ test('a tombstone that compaction has removed leads to a full copy', async t => 
 })
 
 test('a cluster that moves to another store backs everything up there', longOnly, async t => {
-  const [first, second] = [new Bucket(), new Bucket()]
+  const first = new Bucket()
+  const second = new Bucket()
   const site = await Site.start(t, first)
   await site.create('table', COMPACTED)
   await site.writeSegments('table', ['a=1'], ['b=2'])

@@ -244,7 +244,8 @@ export function coverageOf({ topics }: RestoreReport): string[] {
 export async function committedRecords(remote: Remote, topic: string, partition: number): Promise<string[]> {
   const at = async (timestamp: number, isolation?: 'read_committed') =>
     (await offsetsAt(remote, [{ topic, partition, timestamp }], isolation))[0]!.offset
-  const [from, to] = [await at(START), await at(END)]
+  const from = await at(START)
+  const to = await at(END)
   await until(async () => (await at(END, 'read_committed')) >= to, `${topic} has no open transaction`)
   const texts: string[] = []
   for await (const { records } of readSpans(remote, [{ topic, partition, from, to }], {

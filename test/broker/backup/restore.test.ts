@@ -153,7 +153,8 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
 })
 
 test('a living cluster is only read by a drill, and loses its store only to --take-over', longOnly, async t => {
-  const [bucket, other] = [new Bucket(), new Bucket()]
+  const bucket = new Bucket()
+  const other = new Bucket()
   const old = await Site.start(t, bucket)
   await old.create('orders', TIERED)
   await old.create('table', COMPACTED)
@@ -192,7 +193,8 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
 })
 
 test('a restore is refused without a store, without a back-up, and in a cluster with topics', longOnly, async t => {
-  const [bucket, own] = [await copyOfLost(t), new Bucket()]
+  const bucket = await copyOfLost(t)
+  const own = new Bucket()
   const site = await Site.start(t, null)
   await t.rejects(site.preview(bucket), /this cluster has no store; start the brokers with moldau.remote.store=/)
   await t.rejects(verify(site.remote, false), /this cluster has no store/)

@@ -31,7 +31,9 @@ export class TransactionalLoad {
   async start(kafka: Kafka): Promise<void> {
     const admin = kafka.admin()
     const topics = Object.entries(TOPICS).map(([topic, setting]) => ({
-      ...{ topic, numPartitions: PARTITIONS.length, replicationFactor: 3 },
+      topic,
+      numPartitions: PARTITIONS.length,
+      replicationFactor: 3,
       configEntries: [setting, { name: 'min.insync.replicas', value: '2' }]
     }))
     await admin.createTopics({ topics, waitForLeaders: false })

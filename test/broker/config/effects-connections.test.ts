@@ -81,7 +81,8 @@ test('max.connections.per.ip and its overrides limit the number of connections f
 
 test('connections.max.idle.ms: an idle connection is closed, an active one is not', async t => {
   const world = await worldOf(t, 'connections.max.idle.ms=1000')
-  const [silent, busy] = [await world.connect(), await world.connect()]
+  const silent = await world.connect()
+  const busy = await world.connect()
   let ended = false
   void silent.closed.then(() => {
     ended = true

@@ -137,7 +137,8 @@ test('a disconnected broker keeps its session if a connection to its address suc
 
 test('a heartbeat on any connection cancels the address check of a disconnected broker', async t => {
   const watch = new Watch()
-  const [first, second] = [connection(1), connection(2)]
+  const first = connection(1)
+  const second = connection(2)
   watch.beat(first)
   let go = (): void => {}
   watch.held = new Promise(resolve => {

@@ -182,7 +182,7 @@ test('a coordinator keeps working when its log changes directory, and resigns wh
     const topics = [{ name: 'one', topicId, partitions: [{ committedOffset }] }]
     return (await node.send(offsetCommit, { groupId: 'group', topics })).topics[0]?.partitions[0]?.errorCode
   }
-  while ((await commit(0)) === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS);
+  await until(async () => (await commit(0)) !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
   await node.move('__consumer_offsets', '/b')
   let offset = 0
   do assert.equal(await commit(++offset), ErrorCode.NONE)
@@ -193,7 +193,7 @@ test('a coordinator keeps working when its log changes directory, and resigns wh
   node.files.heal()
   await node.start()
   const fetched = async () => (await node.send(offsetFetch, { groups: [{ groupId: 'group', topics: null }] })).groups[0]
-  while ((await fetched())?.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS);
+  await until(async () => (await fetched())?.errorCode !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
   t.equal((await fetched())?.topics[0]?.partitions[0]?.committedOffset, offset)
 })
 

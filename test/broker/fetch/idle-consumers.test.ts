@@ -16,7 +16,8 @@ const SKIPPED = 3
 async function caughtUp(t: Test) {
   const world = await worldOf(t)
   await world.create('t', {}, PARTITIONS.length)
-  const [producer, consumer] = [await world.client(), await world.client()]
+  const producer = await world.client()
+  const consumer = await world.client()
   const { services } = world.broker
   const append = (index: number) =>
     producer.send(produce, 9, {

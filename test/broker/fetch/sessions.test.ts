@@ -117,7 +117,8 @@ test('in a full session cache, followers can evict any consumer session, and con
   const cache = sessions(2)
   const open = (nowMs: number, more: Partial<SessionRequest> = {}) =>
     opened(cache, ask(0, 0, [target(0)], more), nowMs).finish([result(0)]).sessionId
-  const [a, b] = [open(0), open(0)]
+  const a = open(0)
+  const b = open(0)
   t.equal(open(1000), 0, 'a full cache: the fetch works without a session')
   const follower = open(1000, { isFollower: true })
   t.not(follower, 0)

@@ -19,7 +19,8 @@ for (const cacheBytes of [0, 2 ** 24]) {
 
     refuseSpans(world.broker.services.partitions.locate('t', null, 0).partition!.log)
     const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 1, partitionMaxBytes: 1000 }] }]
-    const [staying, leaving] = [await world.connect(), await world.connect()]
+    const staying = await world.connect()
+    const leaving = await world.connect()
     const answer = staying.send(fetch, 12, { maxWaitMs: 0, topics })
     leaving.send(fetch, 12, { maxWaitMs: 0, topics }).catch(() => {})
     await until(() => consumer.waiting === 2, 'the wait for memory')

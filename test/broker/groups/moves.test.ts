@@ -47,7 +47,8 @@ class CoordinatorReplicas {
   }
 
   #follow(id: number): void {
-    const [log, leading] = [this.log(id), this.log(this.leader)]
+    const log = this.log(id)
+    const leading = this.log(this.leader)
     this.coordinator(id).resignPartition(0)
     const same = log.batches.findIndex((batch, at) => !leading.batches[at]?.equals(batch))
     if (same >= 0) log.batches.splice(same)
@@ -68,7 +69,8 @@ class CoordinatorReplicas {
 
   /** Copies all records and the high watermark from the leader to this broker. */
   fetch(id: number): void {
-    const [log, leading] = [this.log(id), this.log(this.leader)]
+    const log = this.log(id)
+    const leading = this.log(this.leader)
     for (const batch of leading.batches.slice(log.batches.length)) log.batches.push(Buffer.from(batch))
     log.commit(leading.highWatermark)
   }

@@ -100,7 +100,8 @@ test('ListOffsets waits until records with acks=1 are synced before it returns t
   const world = await worldOf(t)
   await world.create('t')
   await world.produce('t', [{ value: 'a' }])
-  const [client, other] = [await world.connect(), await world.connect()]
+  const client = await world.connect()
+  const other = await world.connect()
   const release = world.holdSyncs()
   const timestamp = world.clock.nowMs() + 5000
   await world.produce('t', [{ value: 'b', timestamp }], {}, 1)
@@ -236,7 +237,8 @@ test('DescribeLogDirs returns the directory, the size of its volume, and the req
       replicas: result!.topics.flatMap(({ name, partitions }) => partitions.map(each => ({ name, ...each })))
     }
   }
-  const [total, usable] = [(await ask(null)).totalBytes ?? 0, (await ask(null)).usableBytes ?? 0]
+  const total = (await ask(null)).totalBytes ?? 0
+  const usable = (await ask(null)).usableBytes ?? 0
   t.ok(usable > 0 && total > usable)
   shows(t, await ask(null, 3), { totalBytes: -1, usableBytes: -1, logDir: world.directory, errorCode: 0 })
   for (let version = 1; version <= 5; version++) {

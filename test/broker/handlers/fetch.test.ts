@@ -330,7 +330,8 @@ test('fetches woken by the same append each get the records that they requested'
 test('a waiting fetch ends when enough bytes arrive, on a timeout or error, or if the client disconnects', async t => {
   const world = await worldOf(t)
   await world.create('t', {}, 2)
-  const [client, producer] = [await world.connect(), await world.connect()]
+  const client = await world.connect()
+  const producer = await world.connect()
   const enough = get(client, [at(0, 0), at(1, 0)], { maxWaitMs: 60_000, minBytes: 2 * BATCH.length })
   await fill(producer, 't', [1])
   let isAnswered = false

@@ -61,7 +61,8 @@ async function isPending(work: Promise<unknown>): Promise<boolean> {
 test('Produce responds after the sync with acks=-1, after the write with acks=1, and never with acks=0', async t => {
   const world = await worldOf(t)
   await world.create('t')
-  const [first, second] = [await world.connect(), await world.connect()]
+  const first = await world.connect()
+  const second = await world.connect()
   const release = world.holdSyncs()
   const all = send(first, 9, askFor('t', [{ index: 0, records: batchOf(2) }]))
   const one = await send(second, 9, askFor('t', [{ index: 0, records: batchOf(3) }], 1))

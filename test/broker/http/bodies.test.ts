@@ -7,7 +7,8 @@ import { RealTurnsClock } from '../../harness/clock.ts'
 const MIB = 1024 * 1024
 
 function setUp() {
-  const [clock, limit] = [new RealTurnsClock(), new MemoryLimit(() => 4 * MIB)]
+  const clock = new RealTurnsClock()
+  const limit = new MemoryLimit(() => 4 * MIB)
   const bodies = new Bodies(limit, clock)
   const open = (principal: string | null, bytes = MIB) => {
     const socket = {
@@ -37,7 +38,10 @@ test('bodies are limited for each user and in total, and small ones are always a
 
 test('only a client that makes no progress loses its memory, and only if another one needs it', async t => {
   const { clock, open } = setUp()
-  const [uploading, downloading, waiting, frozen] = [open(null), open(null), open(null), open(null)]
+  const uploading = open(null)
+  const downloading = open(null)
+  const waiting = open(null)
+  const frozen = open(null)
   waiting.body.waitsForClient = false
   t.notOk(open(null).isAdmitted)
   for (let checks = 0; checks < 2; checks++) {

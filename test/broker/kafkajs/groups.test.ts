@@ -144,7 +144,8 @@ test('groups', async t => {
   await t.test('two joins of one member on one connection both succeed', async t => {
     const request = { groupId: 'twice', sessionTimeoutMs: 60_000, protocolType: 'jobs', protocols: [{ name: 'any' }] }
     const open = () => brokers.open(brokers.state(CONSUMER_OFFSETS)!.leader)
-    const [one, other] = [await open(), await open()]
+    const one = await open()
+    const other = await open()
     const first = { ...request, memberId: (await one.send(joinGroup, 5, request)).memberId }
     await one.send(joinGroup, 5, first)
     const second = { ...request, memberId: (await other.send(joinGroup, 5, request)).memberId }

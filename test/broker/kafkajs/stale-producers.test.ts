@@ -29,7 +29,9 @@ async function startProxy(t: Test, brokerPort: number): Promise<number> {
 /** Three brokers with the topic 'orders'. */
 async function startBehindProxies(t: Test): Promise<{ brokers: RunningBroker[]; kafka: Kafka }> {
   const ports = await freePorts(9)
-  const [forClients, forBrokers, controllers] = [ports.slice(0, 3), ports.slice(3, 6), ports.slice(6)]
+  const forClients = ports.slice(0, 3)
+  const forBrokers = ports.slice(3, 6)
+  const controllers = ports.slice(6)
   const addresses = await Promise.all(forClients.map(async port => `${HOST}:${await startProxy(t, port)}`))
   const directory = temporaryDirectory()
   const starting = addresses.map((address, index) => {

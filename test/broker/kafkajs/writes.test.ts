@@ -80,7 +80,8 @@ test('writes at a former leader', async t => {
     await brokers.create('ordered', [[1, 2, 3]])
     const connection = await brokers.open(1)
     const offsets: unknown[] = []
-    let [count, isMoving] = [0, true]
+    let count = 0
+    let isMoving = true
     const loops = Array.from({ length: 8 }, async () => {
       while (isMoving) {
         const number = count++
@@ -96,7 +97,8 @@ test('writes at a former leader', async t => {
 
   await t.test('a batch that overtakes its predecessor waits for it', async t => {
     await brokers.create('overtaken', [[2, 3, 1]])
-    const [former, leader] = [await brokers.open(1), await brokers.open(2)]
+    const former = await brokers.open(1)
+    const leader = await brokers.open(2)
     const at = (baseSequence: number) => ({ producerId: 900, producerEpoch: 0, baseSequence })
     await write(former, 'overtaken', 'a', at(0))
     const results = await Promise.all([write(leader, 'overtaken', 'c', at(2)), write(former, 'overtaken', 'b', at(1))])

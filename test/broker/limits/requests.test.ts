@@ -31,7 +31,8 @@ test('a request with too many elements or too much text gets an error code, or l
 test('if waiting requests take too much memory, the connection with the most is closed', async t => {
   const { world, limits } = await smallWorld(t)
   const waiting = { ...fetchOf(20), maxWaitMs: 60_000, minBytes: 1 }
-  const [modest, greedy] = [await world.connect(), await world.connect()]
+  const modest = await world.connect()
+  const greedy = await world.connect()
   const answered = modest.send(fetch, 12, waiting)
   await until(() => limits['waiting-requests'].usedBytes > 0, 'the limit')
   await t.rejects(Promise.all(upTo(50).map(() => greedy.send(fetch, 12, waiting))), { code: 'ERR_DISCONNECTED' })
@@ -65,7 +66,8 @@ test('repeated names do not multiply a response without limit', async t => {
 test('consumers fetch without a session if sessions have too many partitions', async t => {
   const { client, limits } = await smallWorld(t)
   const open = () => client.send(fetch, 12, { ...fetchOf(400), sessionEpoch: 0 })
-  const [{ sessionId }, second] = [await open(), await open()]
+  const { sessionId } = await open()
+  const second = await open()
   t.strictSame([sessionId > 0, second.sessionId, second.responses[0]?.partitions.length], [true, 0, 400])
   const grown = await client.send(fetch, 12, { ...fetchOf(400, 400), sessionId, sessionEpoch: 1 })
   t.strictSame([grown.errorCode, limits['fetch-sessions'].usedBytes], [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, 0])

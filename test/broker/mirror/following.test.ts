@@ -110,8 +110,13 @@ test('ACLs follow on request, except those of the cluster and of other topics, a
   const pair = await Pair.start(t, { source: WITH_ACLS, target: WITH_ACLS })
   const { source, target } = pair
   const acl = (resourceType: number, resourceName: string, resourcePatternType: number = AclPattern.LITERAL) => ({
-    ...{ resourceType, resourceName, resourcePatternType, principal: 'User:app', host: '*' },
-    ...{ operation: AclOperation.DESCRIBE, permissionType: AclPermission.ALLOW }
+    resourceType,
+    resourceName,
+    resourcePatternType,
+    principal: 'User:app',
+    host: '*',
+    operation: AclOperation.DESCRIBE,
+    permissionType: AclPermission.ALLOW
   })
   const { TOPIC, GROUP, CLUSTER } = AclResource
   await source.create('orders')

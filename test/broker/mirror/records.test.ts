@@ -51,7 +51,8 @@ test('a mirrored topic refuses changes, and a promotion aborts open transactions
   const pair = await Pair.start(t)
   const { source, target } = pair
   await source.create('orders')
-  const [first, second] = [await source.transactional(t, 'first'), await source.transactional(t, 'second')]
+  const first = await source.transactional(t, 'first')
+  const second = await source.transactional(t, 'second')
   await first.write('orders', 'a=committed')
   await first.producer.finish(true)
   await first.write('orders', 'b=aborted')

@@ -96,7 +96,9 @@ test('a gap stops the copy only after an absence longer than delete.retention.ms
 })
 
 test('the copy ends before a batch of an old format, and takes no damaged one', async t => {
-  const [copy, old, damaged] = [resumed(), batchAt(12), batchAt(12)]
+  const copy = resumed()
+  const old = batchAt(12)
+  const damaged = batchAt(12)
   old[16] = 1
   damaged[70]! ^= 1
   fetched(copy, [batchAt(8)])

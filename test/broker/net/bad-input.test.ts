@@ -128,7 +128,8 @@ test('bytes after a request body are ignored, as in Kafka', async t => {
 
 test('a connection with an incomplete frame is closed by the idle timeout without a log line', async t => {
   const world = await worldOf(t, 'connections.max.idle.ms=5000')
-  const [silent, slow] = [await open(world), await open(world)]
+  const silent = await open(world)
+  const slow = await open(world)
   let isClosed = false
   silent.once('close', () => {
     isClosed = true

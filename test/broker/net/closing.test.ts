@@ -99,7 +99,8 @@ test('a stopping broker completes responses that clients read, and waits only br
   const answer = Buffer.alloc(30_000_000, 'x')
   const { clock, pass } = heldClock()
   const { listeners, port } = await serve(() => [answer], {}, clock)
-  const [deaf, reader] = [await open(port), await open(port)]
+  const deaf = await open(port)
+  const reader = await open(port)
   deaf.pause().on('error', () => {})
   deaf.write(frame('a'))
   const all = readUntil(reader, answer.length)

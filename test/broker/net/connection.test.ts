@@ -65,7 +65,8 @@ test('the broker stops reading from a client that does not read its responses, a
 
 test('a connection with an invalid frame is closed after the responses to earlier requests', async t => {
   const { listeners, port } = await serve(request => [request])
-  const [bad, good] = [await open(port), await open(port)]
+  const bad = await open(port)
+  const good = await open(port)
   const answer = readUntil(bad, 2)
   const end = closed(bad)
   bad.write(Buffer.concat([frame('ok'), Buffer.from('GET / HTTP/1.1\r\n\r\n')]))
@@ -122,7 +123,8 @@ test('an idle connection is closed, and one with a request in progress stays ope
   const { listeners, port } = await serve(request => (String(request) === 'wait' ? new Promise(() => {}) : [request]), {
     idleMs: 60
   })
-  const [idle, waiting] = [await open(port), await open(port)]
+  const idle = await open(port)
+  const waiting = await open(port)
   waiting.write(frame('wait'))
   await closed(idle)
   t.notOk(waiting.destroyed)
@@ -163,7 +165,8 @@ test('hundreds of requests sent at once are handled over several event-loop turn
 
 test('when a connection ends, the memory of its requests is released, even for requests not yet started', async t => {
   for (const others of [0, 2 ** 27]) {
-    let [taken, begun] = [0, 0]
+    let taken = 0
+    let begun = 0
     let finish = (): void => {}
     const work = () => {
       begun++

@@ -94,7 +94,8 @@ test('each listener returns its own advertised address', async t => {
     'inter.broker.listener.name=INSIDE',
     'advertised.listeners=INSIDE://10.0.0.1:0,OUTSIDE://broker.example.org:39092'
   )
-  const [inside, outside] = [portOf(world, 'INSIDE'), portOf(world, 'OUTSIDE')]
+  const inside = portOf(world, 'INSIDE')
+  const outside = portOf(world, 'OUTSIDE')
   t.strictSame(await told('127.0.0.1', inside), Array(3).fill(`10.0.0.1 ${inside}`))
   t.strictSame(await told('127.0.0.1', outside), Array(3).fill('broker.example.org 39092'))
 })

@@ -157,7 +157,9 @@ test('memory that the operating system may still read is retained after the conn
   const pool = new MemoryPool()
   const { turnWork } = loop()
   const { peer, outlet, sent } = opened(turnWork)
-  const [first, second, third] = [held(pool, 2 * MIB), held(pool, 2 * MIB), held(pool, 2 * MIB)] as const
+  const first = held(pool, 2 * MIB)
+  const second = held(pool, 2 * MIB)
+  const third = held(pool, 2 * MIB)
   for (const { bytes, holds } of [first, second]) {
     outlet.queue([bytes])
     outlet.hold(holds)

@@ -116,7 +116,8 @@ async function taken(world: TestBroker, client: Connection, count: number, bytes
 test('the requests and bytes in progress are limited per connection, so other connections are served', async t => {
   const world = await worldOf(t)
   await world.create('t', { 'max.message.bytes': '4000000' })
-  const [client, other] = [await world.connect(), await world.connect()]
+  const client = await world.connect()
+  const other = await world.connect()
   for (const [count, bytes, most] of [
     [400, 10, 256],
     [30, 3_000_000, 12]
@@ -233,7 +234,9 @@ test('consumers that do not read their responses delay neither other consumers, 
   t.teardown(() => controllers.close())
   const { brokerEpoch, topicId } = await followedBy2(world, controllers)
   shows(t, await world.produce('t', [{ value: Buffer.alloc(3_000_000) }], {}, 1), { errorCode: 0 })
-  const [consumer, follower, stranger] = [await world.connect(), await world.connect(), await world.connect()]
+  const consumer = await world.connect()
+  const follower = await world.connect()
+  const stranger = await world.connect()
   const fetchAs = (client: Connection, replicaEpoch: number, replicaId = 2, more = {}) =>
     client.send(fetch, 17, {
       replicaState: { replicaId, replicaEpoch },

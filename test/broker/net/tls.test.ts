@@ -237,7 +237,8 @@ test('the certificate is reloaded after a file change or AlterConfigs; a bad cer
     await until(() => linesOf(world, event).length > 0, event)
     await world.broker.services.security.refresh()
   }
-  const [second, third] = [await renewed(29), await renewed()]
+  const second = await renewed(29)
+  const third = await renewed()
   save('a.pem', { ...ofBroker, key: second.key })
   await poll('security-change-refused')
   t.equal(await shownCertificate(world), ofBroker.certificate)

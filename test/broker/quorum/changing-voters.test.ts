@@ -84,7 +84,8 @@ test('the voter set survives snapshots and power loss, and a node with an outdat
 
 test('truncating the metadata log reverts a change of the voter set', async t => {
   const world = await grown(t, [2, 3])
-  const [first, others] = [world.node(1), world.followers]
+  const first = world.node(1)
+  const others = world.followers
   const change = { kind: 'remove', voter: logOf(world.node(3)).quorum } as const
   for (const node of others) node.kill()
   const outcome = requestsOf(world).change(change, { sinceMs: 0, untilMs: 2 ** 30 })

@@ -109,10 +109,8 @@ test('a leader writes a new metadata snapshot if the snapshot that a follower ne
 
 test('a leader without an intact snapshot never makes a follower truncate its log', async t => {
   const epochs = { endOffsetFor: () => ({ leaderEpoch: -1, endOffset: -1 }), latest: { epoch: 4 } }
-  const [id, ofLog] = [
-    { endOffset: 10, epoch: 3 },
-    { logStartOffset: 10, logEndOffset: 20, epochs }
-  ]
+  const id = { endOffset: 10, epoch: 3 }
+  const ofLog = { logStartOffset: 10, logEndOffset: 20, epochs }
   const quorumLog = (latest?: typeof id) =>
     new QuorumLog(
       ofLog as unknown as Log,

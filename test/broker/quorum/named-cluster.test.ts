@@ -41,7 +41,8 @@ test("a node without a cluster id adopts another voter's id, and drops the id if
 })
 
 test("two voters that still report the old cluster id to each other adopt the third voter's new id", t => {
-  const [two, three] = [listener().cluster, listener().cluster]
+  const two = listener().cluster
+  const three = listener().cluster
   // Voter 1 now belongs to cluster b and not to cluster a. The other two voters still report cluster a to each other.
   two.hear(3, 'a')
   three.hear(2, 'a')

@@ -147,9 +147,12 @@ export class QuorumNode {
     this.id = id
     this.disk = new SimDisk({ agenda, trace, dice: dice.of(`disk ${id}`), directories: ['/disk', '/tmp'] })
     this.set = [
-      ...[`node.id=${id}`, 'process.roles=broker,controller', `controller.quorum.voters=${voters}`],
+      `node.id=${id}`,
+      'process.roles=broker,controller',
+      `controller.quorum.voters=${voters}`,
       `listeners=PLAINTEXT://node-${id}:9092,CONTROLLER://node-${id}:${PORT}`,
-      ...['controller.listener.names=CONTROLLER', `log.dirs=${DIRECTORY}`],
+      'controller.listener.names=CONTROLLER',
+      `log.dirs=${DIRECTORY}`,
       'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
       ...set
     ]

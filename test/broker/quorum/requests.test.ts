@@ -269,7 +269,8 @@ test('metadata fetches of one node use a limited amount of memory', async t => {
     view: () => ({ epoch: 1, leaderId: 1, isLeader: true }),
     onOwn() {}
   } as unknown as ConstructorParameters<typeof QuorumServer>[0])
-  const [maxBytes, currentLeaderEpoch] = [0x7fffffff, 1]
+  const maxBytes = 0x7fffffff
+  const currentLeaderEpoch = 1
   const piece = { partition: 0, currentLeaderEpoch, snapshotId: { endOffset: 5, epoch: 1 }, position: 0 }
   const topics = [{ name: METADATA_TOPIC, partitions: [piece] }]
   await server.fetchSnapshot(completed(fetchSnapshot.request, 1, { clusterId: null, maxBytes, topics }))

@@ -70,8 +70,15 @@ test('every API with a guard has a sample request, and only the known APIs have 
   const sampled = new Set(samplesOf(NAME, UNKNOWN_ID).map(each => each.api.name))
   t.strictSame([...sampled].sort(), namesOf(true))
   t.strictSame(namesOf(false), [
-    ...['ApiVersions', 'CreateDelegationToken', 'DescribeDelegationToken', 'ExpireDelegationToken'],
-    ...['GetTelemetrySubscriptions', 'PushTelemetry', 'RenewDelegationToken', 'SaslAuthenticate', 'SaslHandshake']
+    'ApiVersions',
+    'CreateDelegationToken',
+    'DescribeDelegationToken',
+    'ExpireDelegationToken',
+    'GetTelemetrySubscriptions',
+    'PushTelemetry',
+    'RenewDelegationToken',
+    'SaslAuthenticate',
+    'SaslHandshake'
   ])
   t.ok(
     rightsAsMarkdown().includes('| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |')

@@ -75,7 +75,8 @@ test("the operating system's CPU statistics are read only after some millisecond
 test('the measurement of event-loop turns does not wake an idle event loop', async t => {
   let turns = 0
   const hook = systemLoop.everyTurn(() => turns++)
-  const [idleMs, cpuMs] = [systemLoop.idleMs(), systemLoop.cpuMs()]
+  const idleMs = systemLoop.idleMs()
+  const cpuMs = systemLoop.cpuMs()
   for (let i = 0; i < 10; i++) await new Promise(resolve => setTimeout(resolve, 5))
   t.ok(turns >= 5, 'the hook runs in every turn')
   t.ok(turns < 1000, 'the hook causes no turns of its own')

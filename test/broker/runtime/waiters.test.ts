@@ -114,7 +114,8 @@ test('all fetches that wait for the same abort signal are woken by one listener'
   const abort = new AbortController()
   const readers = waitersFor(abort.signal)
   t.equal(waitersFor(abort.signal), readers)
-  const [one, gone] = [new Reader(readers), new Reader(readers)]
+  const one = new Reader(readers)
+  const gone = new Reader(readers)
   readers.delete(gone)
   abort.abort()
   t.strictSame([one.wakes, gone.wakes], [1, 0])

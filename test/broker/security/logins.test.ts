@@ -146,11 +146,9 @@ test('the broker closes connections with endless, oversized or stalled logins, a
 
 test('a session ends after connections.max.reauth.ms unless the same user logs in again', async t => {
   const world = await saslWorld(t, { 'listener.name.secure.plain.connections.max.reauth.ms': '1000' })
-  const [renewing, lazy, changing] = [
-    await connectWith(world, ALICE),
-    await world.connect('SECURE'),
-    await world.connect('SECURE')
-  ]
+  const renewing = await connectWith(world, ALICE)
+  const lazy = await world.connect('SECURE')
+  const changing = await world.connect('SECURE')
   for (const each of [lazy, changing]) t.equal((await firstStep(each, 'PLAIN', '\0bob\0his')).sessionLifetimeMs, 1000)
   t.equal((await firstStep(changing, 'PLAIN', '\0alice\0right')).errorCode, ErrorCode.SASL_AUTHENTICATION_FAILED)
   world.clock.advance(999)
@@ -209,11 +207,9 @@ test("a delegation token authenticates a client as the token's owner until the t
     'delegation.token.max.lifetime.ms': '1500',
     'delegation.token.expiry.check.interval.ms': '2000'
   })
-  const [alice, bob, carol] = [
-    await connectWith(world, ALICE),
-    await connectWith(world, BOB),
-    await connectWith(world, passwordLogin('PLAIN', 'carol', 'hers'))
-  ]
+  const alice = await connectWith(world, ALICE)
+  const bob = await connectWith(world, BOB)
+  const carol = await connectWith(world, passwordLogin('PLAIN', 'carol', 'hers'))
   const create = (client: Connection, ownerPrincipalName: string | null = null) =>
     client.send(createDelegationToken, 3, {
       ownerPrincipalType: 'User',
@@ -224,7 +220,8 @@ test("a delegation token authenticates a client as the token's owner until the t
     connectWith(world, passwordLogin('SCRAM-SHA-512', tokenId, hmac.toString('base64'), more))
   const shownTo = async (client: Connection) =>
     (await client.send(describeDelegationToken, 3, { owners: null })).tokens.length
-  const [token, revoked] = [await create(alice), await create(alice)]
+  const token = await create(alice)
+  const revoked = await create(alice)
   const job = await logIn(token)
   t.equal(await userOf(job), 'alice')
   await t.rejects(logIn(token, ''), REFUSED)

@@ -145,7 +145,9 @@ test('a token that expired within the clock skew gets a session for the rest of 
 
 test('a key set may repeat ids and have unusual fields; keys for other purposes verify nothing', async t => {
   const newKey = () => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
-  const [key, other, unknown] = [newKey(), newKey(), newKey()]
+  const key = newKey()
+  const other = newKey()
+  const unknown = newKey()
   const { d, ...jwk } = key.export({ format: 'jwk' })
   const fit = {
     twice: {},
@@ -159,7 +161,10 @@ test('a key set may repeat ids and have unusual fields; keys for other purposes 
   }
   const unfit = { enc: { use: 'enc' }, wraps: { key_ops: ['wrapKey'] }, longer: { alg: 'ES384' }, broken: { x: '' } }
   const keys = [
-    ...[null, 'text', { kty: 'new' }, { kty: 'oct', k: 'AAAA' }],
+    null,
+    'text',
+    { kty: 'new' },
+    { kty: 'oct', k: 'AAAA' },
     { ...other.export({ format: 'jwk' }), kid: 'shared' },
     { ...jwk, kid: 'twice' },
     ...Object.entries({ ...fit, ...unfit }).map(([kid, fields]) => ({ ...jwk, kid, ...fields }))
@@ -183,10 +188,8 @@ test('a key set may repeat ids and have unusual fields; keys for other purposes 
 
 test("the ssl. options of the JAAS entry apply to the provider's keys and tokens", async t => {
   const issuer = makeCertificate('company', { extensions: [AUTHORITY] })
-  const [own, client] = [
-    makeCertificate('provider', { issuer, extensions: [LOOPBACK] }),
-    makeCertificate('a', { issuer })
-  ]
+  const own = makeCertificate('provider', { issuer, extensions: [LOOPBACK] })
+  const client = makeCertificate('a', { issuer })
   const directory = temporaryDirectory({ trust: issuer.certificate, own: client.key + client.certificate })
   const tls = { key: own.key, cert: own.certificate, ca: issuer.certificate, requestCert: true }
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() }, tls)
@@ -233,7 +236,8 @@ test('unsigned tokens are accepted if the validator for unsigned tokens is confi
 
 test('a client that overlooks the refusal of its token learns of it from its next request', async t => {
   const { provider, world } = await withProvider(t)
-  const [good, expired] = [await provider.sign({ sub: 'ann' }), await provider.sign({ sub: 'ann', exp: 1 })]
+  const good = await provider.sign({ sub: 'ann' })
+  const expired = await provider.sign({ sub: 'ann', exp: 1 })
   for (const tokens of [[expired], [good, expired]]) {
     const client = await world.connect('SECURE')
     for (const token of tokens) {

@@ -35,7 +35,8 @@ import {
 
 const BROKER = 4
 const authorityOf = (name: string): Made => makeCertificate(name, { extensions: [AUTHORITY] })
-const [root, otherRoot] = [authorityOf('root'), authorityOf('other root')]
+const root = authorityOf('root')
+const otherRoot = authorityOf('other root')
 const nodeOf = (issuer: Made, ...more: Buffer[]): Made =>
   makeCertificate('node', { issuer, extensions: [LOOPBACK, ...more] })
 const storesOf = (own: Issued, ...trusted: Issued[]): Settings => ({ ...keyStoreOf(own), ...trustOf(...trusted) })
@@ -63,7 +64,8 @@ async function outcomeOf(before: Settings, change: Settings, isInCluster = true)
 }
 
 test('a new certificate must work in each role that the listener gives it', async t => {
-  const [asServer, asClient] = [/does not work for a server.*serverAuth/, /does not work for a client.*clientAuth/]
+  const asServer = /does not work for a server.*serverAuth/
+  const asClient = /does not work for a client.*clientAuth/
   const cases: [Settings, ofServerOnly: RegExp, ofClientOnly: RegExp][] = [
     [BETWEEN_NODES, asClient, asServer],
     [{ ...BETWEEN_NODES, 'ssl.client.auth': 'requested' }, asClient, asServer],
@@ -83,7 +85,8 @@ test('a new certificate must work in each role that the listener gives it', asyn
 
 test('between nodes, a new authority must be in the trust store before its certificates are used', async t => {
   for (const newRoot of [otherRoot, authorityOf(root.name)]) {
-    const [present, moved] = [nodeOf(root), nodeOf(newRoot)]
+    const present = nodeOf(root)
+    const moved = nodeOf(newRoot)
     const steps = [
       storesOf(present, root),
       storesOf(present, root, newRoot),
@@ -184,7 +187,10 @@ test('keys behind a config provider are read again, also if AlterConfigs has set
   const directory = temporaryDirectory()
   const save = (name: string, { key, certificate }: Issued) => writeFileSync(`${directory}/${name}`, key + certificate)
   const placeholder = (name: string): string => `$\{dir:${directory}:${name}}`
-  const [first, second, third, fourth] = [nodeOf(root), nodeOf(root), nodeOf(root), nodeOf(root)]
+  const first = nodeOf(root)
+  const second = nodeOf(root)
+  const third = nodeOf(root)
+  const fourth = nodeOf(root)
   save('a', first)
   const world = await secureWorld(t, 'SSL', {
     'config.providers': 'dir',

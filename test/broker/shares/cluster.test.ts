@@ -28,7 +28,9 @@ function creating(name: string, brokerIds: number[]) {
 test('share sessions obey ACL changes, and a new leader resumes retry pauses and dead-letter writes', async t => {
   const { cluster, nodes, onEachBroker } = await securedCluster(t, 3)
   const admins = await onEachBroker('admin')
-  const [admin, second, alice] = [admins[0]!, admins[1]!, (await onEachBroker('alice'))[0]!]
+  const admin = admins[0]!
+  const second = admins[1]!
+  const alice = (await onEachBroker('alice'))[0]!
   const configs = [
     { name: 'errors.deadletterqueue.topic.name', value: 'dlq.jobs' },
     { name: 'moldau.share.retry.backoff.ms', value: '600000' }

@@ -40,7 +40,9 @@ test('share.auto.offset.reset determines the start offset, which is stored at th
 
 test('after an offset reset or a group deletion, the leader discards its in-memory delivery state', async t => {
   const { world, worker, add, persister, key, shares } = await queueOf(t)
-  const [a, b, c] = [await worker('a'), await worker('b'), await worker('c')]
+  const a = await worker('a')
+  const b = await worker('b')
+  const c = await worker('c')
   await add(5)
   await a.take()
   await persister.initialize(key, { stateEpoch: 2, startOffset: 0 })
@@ -60,7 +62,8 @@ test('after an offset reset or a group deletion, the leader discards its in-memo
 
 test('while the share coordinator is down, acknowledgements fail retriably and new sessions get no error', async t => {
   const { worker, add, persister, view } = await queueOf(t)
-  const [a, b] = [await worker('a'), await worker('b')]
+  const a = await worker('a')
+  const b = await worker('b')
   await add(2)
   await a.take()
   await add(1)
@@ -76,7 +79,8 @@ test('while the share coordinator is down, acknowledgements fail retriably and n
 
 test('an acknowledgement below the start offset succeeds only after that start offset has been stored', async t => {
   const { worker, add, persister, view } = await queueOf(t, { 'share.delivery.count.limit': '2' })
-  const [a, again] = [await worker('a'), await worker('a')]
+  const a = await worker('a')
+  const again = await worker('a')
   await add(1)
   await a.take()
   t.equal(await a.take(a.acknowledging(0, 0, RELEASE)), '0-0#2')
@@ -93,7 +97,8 @@ test('transaction markers are never delivered; read_committed also hides open an
     { 'share.isolation.level': 'read_committed' },
     'transaction.state.log.num.partitions=1'
   )
-  const [a, producer] = [await worker('a'), new TestProducer(admin, 'writer', 2)]
+  const a = await worker('a')
+  const producer = new TestProducer(admin, 'writer', 2)
   await producer.init()
   await producer.write('jobs', 'aborted')
   await producer.finish(false)

@@ -18,7 +18,8 @@ test('records can be acquired, acknowledged and renewed, and are redelivered whe
     { 'share.record.lock.duration.ms': '20000' },
     'broker.session.timeout.ms=60000'
   )
-  const [a, b] = [await worker('a'), await worker('b')]
+  const a = await worker('a')
+  const b = await worker('b')
   // Advances the clock in small steps. A larger step would count as a pause of the process, and pauses do not count
   // towards the lock duration.
   const advance = (ms: number): void => {
@@ -56,7 +57,8 @@ test('records can be acquired, acknowledged and renewed, and are redelivered whe
 
 test('a share request is refused if it is malformed, has a wrong epoch, or exceeds the session limit', async t => {
   const { world, worker, shares } = await queueOf(t, {}, 'group.share.max.share.sessions=1', 'group.share.max.size=1')
-  const [a, b] = [await worker('a'), await worker('b')]
+  const a = await worker('a')
+  const b = await worker('b')
   const unknown = [{ partitions: Array.from({ length: 1001 }, (_, partitionIndex) => ({ partitionIndex })) }]
   const malformed = [
     { groupId: null },
@@ -81,7 +83,10 @@ test('a share request is refused if it is malformed, has a wrong epoch, or excee
 
 test('locks are released when a share session or its current connection closes, not an older connection', async t => {
   const { worker, add } = await queueOf(t)
-  const [a, again, b, c] = [await worker('a'), await worker('a'), await worker('b'), await worker('c')]
+  const a = await worker('a')
+  const again = await worker('a')
+  const b = await worker('b')
+  const c = await worker('c')
   await add(3)
   t.equal(await a.take(), '0-2#1')
   t.equal(await again.take(), '')
@@ -132,7 +137,8 @@ test("a pending ShareFetch ends on enough data, a timeout, the member's next req
 
 test('byte limits and the consumer quota apply before records are locked', async t => {
   const { world, worker, add, admin, view } = await queueOf(t)
-  const [a, b] = [await worker('a'), await worker('b')]
+  const a = await worker('a')
+  const b = await worker('b')
   for (let batch = 0; batch < 3; batch++) await add(100)
   t.equal(await a.take({ maxBytes: 0 }), '')
   t.equal(await a.take({ maxBytes: 1 }), '0-99#1')
@@ -157,7 +163,8 @@ test('lowering share.version to 0 closes the share sessions, and further share r
 
 test('while one fetch reads records from the disk, a second fetch does not read them too', async t => {
   const { worker, add, shares, untilWaiting } = await queueOf(t)
-  const [a, b] = [await worker('a'), await worker('b')]
+  const a = await worker('a')
+  const b = await worker('b')
   const waiting = [a.take(LONG), b.take(LONG)]
   await untilWaiting(2)
   const { log } = [...shares.partitions.all()][0]!.partition

@@ -5,7 +5,8 @@ import { LONG, queueOf } from './fixture.ts'
 
 test('a released record goes to a member that is already waiting', async t => {
   const { worker, add, untilWaiting } = await queueOf(t)
-  const [a, b] = [await worker('a'), await worker('b')]
+  const a = await worker('a')
+  const b = await worker('b')
   await add(1)
   t.equal(await a.take(), '0-0#1')
   const waiting = b.take(LONG)

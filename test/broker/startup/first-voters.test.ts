@@ -5,7 +5,8 @@ import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { type FirstVoterFlags, firstVotersOf } from '../../../broker/startup/first-voters.ts'
 import { shows } from '../../harness/shows.ts'
 
-const [ONE, TWO] = [systemRandom.uuid(), systemRandom.uuid()]
+const ONE = systemRandom.uuid()
+const TWO = systemRandom.uuid()
 const CONTROLLER = ['node.id=1', 'process.roles=controller', 'listeners=C://a:1', 'controller.listener.names=C']
 const JOINING = [...CONTROLLER, 'controller.quorum.bootstrap.servers=b:1']
 const BROKER = [...JOINING, 'process.roles=broker', 'listeners=PLAINTEXT://a:2']

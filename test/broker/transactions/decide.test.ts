@@ -144,7 +144,8 @@ test('re-adding a partition to a transaction writes no record; only the first ad
 
 test('transaction.version 0 writes state records in version 0, and unreadable records are skipped', async t => {
   const record = { id: 'a', value: inState('PrepareCommit', { nextProducerId: 9, clientVersion: 2 }) }
-  const [old, current] = [encodeRecord(record, 0), encodeRecord(record, 2)]
+  const old = encodeRecord(record, 0)
+  const current = encodeRecord(record, 2)
   t.strictSame([old.value?.readInt16BE(0), current.value?.readInt16BE(0)], [0, 1])
   t.strictSame(decodeRecord(current.key, current.value), record)
   t.strictSame(decodeRecord(old.key, old.value)?.value, inState('PrepareCommit'))

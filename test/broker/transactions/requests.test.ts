@@ -106,7 +106,8 @@ test('a transactional offset commit is fenced by member id, generation and group
 
 test('a later offset commit or a deletion of the group overrides a pending transactional offset commit', async t => {
   const world = await worldWithTopics(t)
-  const [first, second] = [await producerOn(world, 'first', 2), await producerOn(world, 'second', 2)]
+  const first = await producerOn(world, 'first', 2)
+  const second = await producerOn(world, 'second', 2)
   for (const group of ['plain', 'deleted', 'both']) await first.commitOffset(group, 'a', 1)
   const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, committedOffset: 2 }] }]
   await first.client.send(offsetCommit, 8, { groupId: 'plain', topics })
@@ -177,7 +178,8 @@ test('after a restart, an open transaction continues, and the records of an abor
 
 test('ListTransactions filters by state, producer id, duration and pattern', async t => {
   const world = await worldWithTopics(t)
-  const [idle, busy] = [await producerOn(world, 'shop-1', 2), await producerOn(world, 'shop-22', 2)]
+  const idle = await producerOn(world, 'shop-1', 2)
+  const busy = await producerOn(world, 'shop-22', 2)
   await busy.write('a', 'x')
   world.clock.advance(500)
   const list = async (request: object) =>

@@ -60,7 +60,8 @@ test('a transaction is aborted after its timeout, and an unused transactional id
 
 test('in transaction version 2, Produce adds partitions to the transaction even if verification is off', async t => {
   const world = await worldWithTopics(t, 'transaction.partition.verification.enable=false')
-  const [old, current] = [await producerOn(world, 'old', 0), await producerOn(world, 'current', 2)]
+  const old = await producerOn(world, 'old', 0)
+  const current = await producerOn(world, 'current', 2)
   t.strictSame([await old.produce('a', 'x'), await old.state()], ['NONE', 'Empty'])
   t.equal(await current.produce('b', 'x', { sequence: 1 }), 'OUT_OF_ORDER_SEQUENCE_NUMBER')
   t.strictSame([await current.produce('b', 'x', { sequence: 0 }), await current.state()], ['NONE', 'Ongoing'])

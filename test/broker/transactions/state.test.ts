@@ -22,7 +22,8 @@ test('a snapshot without transactional ids has no chunk', async t => {
 })
 
 test('a snapshot restores its transactional ids, also from byte arrays that are not buffers', async t => {
-  const [state, restored] = [new TransactionsState({ bytes: 0 }), new TransactionsState({ bytes: 0 })]
+  const state = new TransactionsState({ bytes: 0 })
+  const restored = new TransactionsState({ bytes: 0 })
   state.apply({ id: 'billing', value: TRANSACTION }, 1)
   for (const chunk of state.pack()) restored.unpack(chunk.map(pair => pair.map(bytes => new Uint8Array(bytes!))))
   t.strictSame([...restored.all], [['billing', TRANSACTION]])

@@ -29,7 +29,8 @@ test('troubles are found in partitions with and without a replica on the coordin
     await cluster.stop()
   })
   const kafka = cluster.kafka()
-  const [admin, producer] = [kafka.admin(), kafka.producer({ transactionalId: 'writer' })]
+  const admin = kafka.admin()
+  const producer = kafka.producer({ transactionalId: 'writer' })
   await Promise.all([admin.connect(), producer.connect()])
   const replicaAssignment = PARTITIONS.map(partition => ({ partition, replicas: [partition + 1] }))
   await admin.createTopics({ topics: ['orders', 'parcels'].map(topic => ({ topic, replicaAssignment })) })

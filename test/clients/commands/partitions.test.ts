@@ -124,7 +124,8 @@ test('disk move empties a directory, and Ctrl-C cancels a move', {
   skip: longOnly.skip || needsUnix('signals').skip
 }, async t => {
   const root = temporaryDirectory()
-  const [first, second] = [join(root, 'one'), join(root, 'two')]
+  const first = join(root, 'one')
+  const second = join(root, 'two')
   const { broker, remote } = await brokerWith(t, { orders: 2 }, { settings: { 'log.dirs': `${first},${second}` } })
   const moldau = (...args: string[]) => run(broker, args)
   const stored = async (): Promise<string[][]> =>

@@ -13,6 +13,7 @@ import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import type { RecordHeader } from '../../../protocol/records/records.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
 const bytes = fc.oneof(
@@ -66,7 +67,8 @@ test('consume -o json piped to produce --json copies all records; --same-partiti
   const written = await run(broker, ['produce', 'copy', '--json', '--same-partitions'], `${lines.out}\n \t\r\n`)
   shows(t, written, { code: 0, err: '3,000 records acknowledged\n' })
   const ends = [1000, 1000, 1000]
-  const [before, after] = [await readAll(remote, 'source', ends), await readAll(remote, 'copy', ends)]
+  const before = await readAll(remote, 'source', ends)
+  const after = await readAll(remote, 'copy', ends)
   t.equal(before.flat().length, 3000)
   // The texts are compared, because t.same would need minutes to compare the values.
   t.ok(JSON.stringify(before) === JSON.stringify(after), 'equal')
@@ -225,7 +227,7 @@ test('consumers of a group share the partitions, commit what they have printed, 
     const found = await group()
     return found?.groupState === 'Stable' && found.members.length === 2
   }
-  while (!(await isShared()));
+  await until(isShared)
   const isAllRead = new Promise<void>(resolve => {
     const check = () => {
       if (second.outLines.length + third.outLines.length >= 65) resolve()

@@ -17,7 +17,8 @@ test('moldau transaction lists and aborts open and hanging transactions, and mol
   }
   t.equal(await said('transaction', 'list'), '0 No transaction is open.\n')
   const place = { connect: () => connect('127.0.0.1', broker.port) }
-  const [slow, faulty] = [await producerOn(place, 'slow', 2, 600_000), await producerOn(place, 'faulty', 0)]
+  const slow = await producerOn(place, 'slow', 2, 600_000)
+  const faulty = await producerOn(place, 'faulty', 0)
   await slow.commitOffset('g', 'orders', 0)
   await slow.finish(true)
   await slow.write('orders', 'open')

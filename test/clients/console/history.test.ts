@@ -32,7 +32,8 @@ test('a broker keeps the intervals with traffic for an hour', t => {
 })
 
 test('the chart adds up brokers whose clocks differ, and has zeros where nothing was written', t => {
-  const [first, second] = [new Measures(), new Measures()]
+  const first = new Measures()
+  const second = new Measures()
   produce(first, 21_000, 100)
   produce(second, 7_021_000, 50)
   const points = summedTraffic(

@@ -85,12 +85,10 @@ test('a replay ends with the login or the rights of its user, and an administrat
     const { state, error } = await eventually(view, ({ state }) => state !== 'running')
     return `${state}: ${error}`
   }
-  const [ann, bob, cat, dan] = [
-    await replayOf('ann'),
-    await replayOf('bob'),
-    await replayOf('cat'),
-    await replayOf('dan')
-  ]
+  const ann = await replayOf('ann')
+  const bob = await replayOf('bob')
+  const cat = await replayOf('cat')
+  const dan = await replayOf('dan')
   const listed = async (user: typeof ADMIN): Promise<string[]> =>
     JSON.parse((await ask(user, 'GET /api/replays')).text).map((each: { user: string }) => each.user)
   t.strictSame(await listed(ADMIN), ['User:ann', 'User:bob', 'User:cat', 'User:dan'])

@@ -113,7 +113,8 @@ async function subjects(t: Test, { ask, addUser, addAcls }: Secured): Promise<vo
 
 async function everyRoute(t: Test, secured: Secured): Promise<void> {
   const { ask, addUser } = secured
-  const [nobody, other] = [await addUser('nobody'), await addUser('secret-user')]
+  const nobody = await addUser('nobody')
+  const other = await addUser('secret-user')
   const { id } = JSON.parse((await ask(ADMIN, 'POST /api/replays', REPLAY)).text)
   await eventually(
     () => ask(ADMIN, `GET /api/replays/${id}`),
@@ -266,7 +267,8 @@ async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<voi
   }
   const basic = await addUser('carol')
   const password = basic.auth.slice('carol:'.length)
-  const [first, second] = [await logIn(password), await logIn(password)]
+  const first = await logIn(password)
+  const second = await logIn(password)
   await ask(first, 'DELETE /api/session')
   shows(t, await ask(first, 'GET /api/topics'), { status: 401 }, 'after the logout')
   shows(t, await ask(second, 'GET /api/topics'), { status: 200 })

@@ -15,7 +15,8 @@ const partition = fc.array(fc.record({ gap: fc.nat({ max: 2 }), laterMs: fc.nat(
 
 function storedIn(parts: readonly { gap: number; laterMs: number; isMatch: boolean }[][]): Stored[][] {
   return parts.map((each, number) => {
-    let [offset, timestamp] = [0, 0]
+    let offset = 0
+    let timestamp = 0
     return each.map(({ gap, laterMs, isMatch }) => {
       offset += gap
       timestamp += laterMs

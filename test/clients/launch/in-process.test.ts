@@ -24,7 +24,8 @@ import { eventually } from '../../harness/waiting.ts'
  *  cut. */
 async function twoLives(t: Test) {
   const links = new Links()
-  const [near, far] = [new Incarnation(), new Incarnation()]
+  const near = new Incarnation()
+  const far = new Incarnation()
   const network = new IncarnationNetwork(near, 1, links, nodeNetwork)
   const received: string[] = []
   const seen: string[] = []

@@ -55,7 +55,8 @@ test('mirror delete refuses the topics of a promoted mirror without asking', asy
 test('a promotion waits for producers, survives Ctrl-C, and then loses no record and no offset', longOnly, async t => {
   const { source, target, write, create, moldau } = await twoBrokers(t)
   await moldau(create)
-  let [written, isWriting] = [3, true]
+  let written = 3
+  let isWriting = true
   const writing = (async () => {
     while (isWriting) await write(`${written++}`)
   })()
@@ -133,7 +134,8 @@ test('with the source gone and a node of the target down, only --now promotes', 
   await until(remote, has(2))
   await source.broker.stop()
   await target.kill(1)
-  const [late, forced] = [await moldau('mirror promote old --timeout 0'), await moldau('mirror promote old --now')]
+  const late = await moldau('mirror promote old --timeout 0')
+  const forced = await moldau('mirror promote old --now')
   shows(t, late, { code: 1, err: /the time is over: .*; mirror old is not promoted, and goes on\n$/ })
   shows(t, forced, { code: 0, out: /^what may be missing:\n.*\npromoted mirror old/s })
   await target.produce(

@@ -39,10 +39,8 @@ test('each cluster gets its own login, and nothing shows the password of the sou
   shows(t, await commandFor(target)('topic list --config', viewer), { code: 0 })
   await target.addAcls(allow('viewer', 'DESCRIBE', 'CLUSTER'))
   t.notMatch(target.output(), 'access-denied', 'the mark on mirrored topics causes no denial')
-  const [right, wrong] = [
-    file('right', source.bootstrap, `admin:${PASSWORD}`),
-    file('wrong', source.bootstrap, `admin:${PASSWORD}!`)
-  ]
+  const right = file('right', source.bootstrap, `admin:${PASSWORD}`)
+  const wrong = file('wrong', source.bootstrap, `admin:${PASSWORD}!`)
   const moldau = commandFor(target)
   const create = (ofSource: string, ofTarget: string) =>
     moldau('mirror create old --topics orders --config', ofSource, '--target-config', ofTarget)

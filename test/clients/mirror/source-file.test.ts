@@ -93,7 +93,8 @@ sasl.jaas.config=Module required ssl.truststore.location="root.pem";`)
 
 test('a file that cannot be used gets a message with the cause, and without a secret', async t => {
   const read = readerIn()
-  const [sasl, ssl] = ['security.protocol=SASL_SSL|sasl.mechanism=', 'security.protocol=SSL|']
+  const sasl = 'security.protocol=SASL_SSL|sasl.mechanism='
+  const ssl = 'security.protocol=SSL|'
   for (const [lines, message] of [
     [`${sasl}AWS_MSK_IAM`, /AWS IAM is not supported; use MSK's listener for SASL\/SCRAM/],
     [`${sasl}GSSAPI`, /Kerberos.* is not supported/],

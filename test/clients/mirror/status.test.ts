@@ -42,11 +42,9 @@ test('each reason of a stop has a remedy that works for it', async t => {
     const { remedy } = troublesOf(status({}, stopped(reason)))[0]!
     return [remedy?.includes("'moldau topic delete orders' on this cluster"), remedy?.includes('--accept-losses')]
   })
-  const [anew, accept, both] = [
-    [true, false],
-    [false, true],
-    [true, true]
-  ]
+  const anew = [true, false]
+  const accept = [false, true]
+  const both = [true, true]
   t.strictSame(remedies, [anew, anew, accept, both, anew])
 })
 

@@ -76,7 +76,8 @@ test('markers and compacted offsets count as gaps; the records of a damaged batc
 
 test('a lost lock does not fail the other acknowledgements in the same request', async t => {
   const held = new HeldLocks()
-  const [kept, lost] = [hold(held, 5), hold(held, 2)]
+  const kept = hold(held, 5)
+  const lost = hold(held, 2)
   for (const lock of held.all) lock.settle('accept')
   t.strictSame(dueOffsets(held, 0), [2, 5])
   held.refused([lost, kept], false, WRONG_STATE, 0)

@@ -81,7 +81,8 @@ const example = fc
   })
 
 test('a record that a filter matched in release 0.2.0 still matches, and the filter is not refused', t => {
-  let [matched, exact] = [0, 0]
+  let matched = 0
+  let exact = 0
   fc.assert(
     fc.property(example, ({ typed, record, other }) => {
       if (!matchedInRelease(typed, record)) return true

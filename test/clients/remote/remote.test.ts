@@ -103,7 +103,8 @@ test('the writer sends a record to the partition of its key, and reports a missi
   const places = [...partitions].flatMap(([partition, records]) => records.map(each => `${each.key} ${partition}`))
   t.equal(places.length, 30)
   t.equal(new Set(places).size, 5, 'one partition for each key')
-  const [key, value] = [null, null]
+  const key = null
+  const value = null
   await t.rejects(writer.write({ topic: 'order', key, value }), {
     message: "there is no topic 'order'; did you mean 'orders'?"
   })

@@ -66,7 +66,8 @@ test('check has an exit code for each outcome, and needs no broker for two files
 })
 
 test('schemas are registered, shown, compared, configured, copied and deleted', longOnly, async t => {
-  const [{ broker, client }, other] = [await startRegistry(t), await startRegistry(t)]
+  const { broker, client } = await startRegistry(t)
+  const other = await startRegistry(t)
   const file = join(temporaryDirectory({ 'a.avsc': record('A', { x: 'int' }) }), 'a.avsc')
   const schema = async (...args: string[]): Promise<string> => {
     const { code, out, err } = await run(broker, ['schema', ...args])

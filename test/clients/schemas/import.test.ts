@@ -26,7 +26,8 @@ async function importInto(
 }
 
 test('an import gives a registry all of an export, also in several runs', longOnly, async t => {
-  const [{ client: source }, { client: target }] = [await startRegistry(t), await startRegistry(t)]
+  const { client: source } = await startRegistry(t)
+  const { client: target } = await startRegistry(t)
   await source.setConfig(null, { compatibility: 'NONE' })
   for (const type of ['"int"', '"long"', '"bytes"']) await source.register('a/b', avro(type))
   await source.delete('a/b', 1)

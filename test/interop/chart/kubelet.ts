@@ -149,7 +149,9 @@ export class Kubelet {
       const sent = httpRequest({ ...target, rejectUnauthorized: false, timeout: timeoutSeconds * 1000 })
       return (await sent.catch(() => null))?.status === 200
     }
-    let [hasStarted, wasReady, nextMs] = [false, false, 0]
+    let hasStarted = false
+    let wasReady = false
+    let nextMs = 0
     for (; !running.pod.metadata.deletionTimestamp && !running.isLost; await pause(POLL_MS)) {
       if (process.exitCode !== null) throw new Error(`the node ended by itself with ${process.exitCode}`)
       if (wasReady && performance.now() < nextMs) continue

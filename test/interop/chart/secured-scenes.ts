@@ -77,7 +77,8 @@ async function checkAccess(release: Release): Promise<void> {
   await kubelet.services.openNodePorts(release.namespace)
   const patient = { retry: { retries: 5 } }
   const outside = await clientOf(release, 'shop', `${OUTSIDE_NAME}:31090`)
-  const [admin, producer] = [outside.admin(patient), outside.producer(patient)]
+  const admin = outside.admin(patient)
+  const producer = outside.producer(patient)
   await Promise.all([admin.connect(), producer.connect()])
   const { brokers } = await admin.describeCluster()
   assert.deepEqual(

@@ -112,7 +112,8 @@ async function schemas(shell: Shell, directory: string): Promise<void> {
   const file = join(directory, 'order.avsc')
   const save = (...fields: object[]): void =>
     writeFileSync(file, JSON.stringify({ type: 'record', name: 'Order', fields }))
-  const [id, order] = [{ name: 'id', type: 'long' }, '{"id":9007199254740993}']
+  const id = { name: 'id', type: 'long' }
+  const order = '{"id":9007199254740993}'
   save(id)
   await shell.output('topic create typed@')
   await shell.output('schema register typed@-value order.avsc')

@@ -7,7 +7,10 @@ import type { RequestDraft } from '../../../protocol/schema.ts'
 import { queueOn, startingAt } from './share-groups.ts'
 import type { Scenario, Stage } from './stage.ts'
 
-const [ACCEPT, RELEASE, REJECT, RENEW] = [1, 2, 3, 4]
+const ACCEPT = 1
+const RELEASE = 2
+const REJECT = 3
+const RENEW = 4
 
 type Range = readonly [firstOffset: number, lastOffset: number, ...types: number[]]
 

@@ -253,7 +253,10 @@ const stepping: Scenario = {
   async play(stage, version) {
     const resourceName = `${stage.tag}-a`
     await stage.createTopic(resourceName, 1, { 'retention.ms': '1234' })
-    const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
+    const SET = 0
+    const DELETE = 1
+    const APPEND = 2
+    const SUBTRACT = 3
     const alter = (
       what: string,
       configs: [string, number, string | null][],

@@ -228,8 +228,11 @@ async function checkReassign(target: Target, topic: string, tools: Tools, checks
   })
   await checks.check('leader-election: preferred leaders of all partitions', async () => {
     await tools.ok('kafka-leader-election', [
-      ...['--bootstrap-server', target.bootstrap],
-      ...['--election-type', 'preferred', '--all-topic-partitions']
+      '--bootstrap-server',
+      target.bootstrap,
+      '--election-type',
+      'preferred',
+      '--all-topic-partitions'
     ])
     for (const { leader, replicas } of await describeTopic(target, topic, tools)) assert.equal(leader, replicas[0])
   })

@@ -125,7 +125,12 @@ async function checkMembers(target: Target, tools: Tools, checks: Checks): Promi
     try {
       await until('the group is stable', 40_000, async () => {
         const { stdout } = await tools.call('kafka-consumer-groups', [
-          ...['--bootstrap-server', target.bootstrap, '--describe', '--state', '--group', group]
+          '--bootstrap-server',
+          target.bootstrap,
+          '--describe',
+          '--state',
+          '--group',
+          group
         ])
         return stdout.includes('Stable') ? true : undefined
       })

@@ -40,7 +40,10 @@ async function prepare(clone: string, folder: string, ports: number[]): Promise<
     .join('\n')
   const { outputFiles } = await build({
     stdin: { contents, resolveDir: join(repository, 'clients/kafkajs') },
-    ...{ bundle: true, write: false, platform: 'node', packages: 'external' },
+    bundle: true,
+    write: false,
+    platform: 'node',
+    packages: 'external',
     define: { 'import.meta.url': '__filename' },
     banner: { js: "const { performance } = require('perf_hooks')" }
   })

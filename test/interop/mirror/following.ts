@@ -74,20 +74,22 @@ export async function checkRefusal({ target, prefix, name }: Scene): Promise<voi
 /** A new topic gets records, a partition, a setting, a new start, the offset of a group and an ACL. */
 export async function checkChanges(scene: Scene): Promise<void> {
   const { source, target, load, prefix } = scene
-  const [topic, groupId] = [`${prefix}later`, `${prefix}idle`]
+  const topic = `${prefix}later`
+  const groupId = `${prefix}idle`
   await createTopics(source.bootstrap, [topic])
   await send(patientKafka(source.bootstrap), topic, numbered(50))
   await untilCopied(scene, [topic])
   const resource = { type: ConfigResourceTypes.TOPIC, name: topic }
   const retention = { name: 'retention.ms', value: '123456789' }
   const acl = {
-    ...{ resourceType: AclResourceTypes.TOPIC, resourceName: topic, resourcePatternType: ResourcePatternTypes.LITERAL },
-    ...{
-      principal: 'User:billing',
-      host: '*',
-      operation: AclOperationTypes.READ,
-      permissionType: AclPermissionTypes.ALLOW
-    }
+    resourceType: AclResourceTypes.TOPIC,
+    resourceName: topic,
+    resourcePatternType: ResourcePatternTypes.LITERAL,
+
+    principal: 'User:billing',
+    host: '*',
+    operation: AclOperationTypes.READ,
+    permissionType: AclPermissionTypes.ALLOW
   }
   await trim(source, topic, 20)
   await load.until('a commit at the source', async () => {

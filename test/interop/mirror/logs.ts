@@ -46,7 +46,8 @@ export function offsetsOf(bootstrap: string, name: string, which: 'start' | 'end
 
 /** The entries of each partition, up to its high watermark at the time of the call. */
 export async function logsOf(bootstrap: string, topic: string): Promise<Entry[][]> {
-  const [starts, ends] = [await offsetsOf(bootstrap, topic, 'start'), await offsetsOf(bootstrap, topic, 'end')]
+  const starts = await offsetsOf(bootstrap, topic, 'start')
+  const ends = await offsetsOf(bootstrap, topic, 'end')
   const logOf = async (start: number, partition: number): Promise<Entry[]> => {
     const entries: Entry[] = []
     for (let offset = start; offset < ends[partition]!; ) {

@@ -93,7 +93,8 @@ function asMirrored(entry: Entry): Entry {
 export async function compareLogs({ source, target, prefix }: Scene): Promise<void> {
   for (const topic of [...LOADED_TOPICS, 'trimmed', 'later'].map(name => prefix + name)) {
     const ends = await offsetsOf(source.bootstrap, topic, 'end')
-    const [originals, copies] = [await logsOf(source.bootstrap, topic), await logsOf(target.bootstrap, topic)]
+    const originals = await logsOf(source.bootstrap, topic)
+    const copies = await logsOf(target.bootstrap, topic)
     assert.equal(copies.length, originals.length, `the partitions of ${topic}`)
     for (const [partition, end] of ends.entries()) {
       const original = originals[partition]!.map(asMirrored)

@@ -34,10 +34,12 @@ async function countUntilLost(bootstrap: string, topic: string): Promise<number>
 export async function checkStandby(scene: Scene): Promise<void> {
   const { source, target, from } = scene
   const name = `${scene.name}.standby`
-  const [payments, ticks] = [`${name}.payments`, `${name}.ticks`]
+  const payments = `${name}.payments`
+  const ticks = `${name}.ticks`
   await createTopics(source.bootstrap, [payments, ticks])
   await mirrorCommand(scene, 'create', name, ...from, '--topics', `${payments},${ticks}`)
-  const [before, after] = [kafkajsClient(source.bootstrap), kafkajsClient(target.bootstrap)]
+  const before = kafkajsClient(source.bootstrap)
+  const after = kafkajsClient(target.bootstrap)
   await transact(before, payments, { first: 'commit', second: 'abort', third: 'commit', fourth: 'open' })
   await untilCopied(scene, [payments])
   const acknowledged = countUntilLost(source.bootstrap, ticks)

@@ -102,7 +102,8 @@ function eventually(what: string, isSo: () => boolean | Promise<boolean>): Promi
 
 async function oneBroker(programs: Programs, checks: Checks): Promise<void> {
   const directory = join(programs.folder, 'data')
-  const [bootstrap, http] = [`localhost:${await freePort()}`, `127.0.0.1:${await freePort()}`]
+  const bootstrap = `localhost:${await freePort()}`
+  const http = `127.0.0.1:${await freePort()}`
   const set = { ...QUICK_HOUSEKEEPING, listeners: `PLAINTEXT://${bootstrap}`, 'moldau.http.listener': http }
   const kafka = kafkaOf({ bootstrap })
   const moldau = (words: string, input?: string) => programs.run(`${words} -b ${bootstrap}`, input)
@@ -320,7 +321,8 @@ async function otherCommands(programs: Programs, checks: Checks): Promise<void> 
     assert.equal(err.match(/"broker-stopped"/g)?.length, 2, err)
   })
   await checks.check('a broker with two directories releases both at a clean stop', async () => {
-    const [first, second] = [join(programs.folder, 'first'), join(programs.folder, 'second')]
+    const first = join(programs.folder, 'first')
+    const second = join(programs.folder, 'second')
     const broker = programs.broker(`${first},${second}`, {})
     await broker.ready()
     assert.equal(existsSync(join(second, LOCK_DIRECTORY)), true)

@@ -125,15 +125,19 @@ export class S3Server {
       `-${part}.port.grpc=${this.#ports[2 * index + 1]}`
     ])
     const args = [
-      ...[
-        'server',
-        `-dir=${join(this.#folder, 'data')}`,
-        '-ip=127.0.0.1',
-        '-ip.bind=127.0.0.1',
-        '-master.telemetry=false'
-      ],
-      ...['-master.volumeSizeLimitMB=64', '-volume.max=100', '-volume.preStopSeconds=0', '-s3', '-s3.port.iceberg=0'],
-      ...['-filer.localSocket=filer.sock', '-s3.localSocket=s3.sock', ...ports]
+      'server',
+      `-dir=${join(this.#folder, 'data')}`,
+      '-ip=127.0.0.1',
+      '-ip.bind=127.0.0.1',
+      '-master.telemetry=false',
+      '-master.volumeSizeLimitMB=64',
+      '-volume.max=100',
+      '-volume.preStopSeconds=0',
+      '-s3',
+      '-s3.port.iceberg=0',
+      '-filer.localSocket=filer.sock',
+      '-s3.localSocket=s3.sock',
+      ...ports
     ]
     const keys = { AWS_ACCESS_KEY_ID: TEST_KEYS.accessKeyId, AWS_SECRET_ACCESS_KEY: TEST_KEYS.secretAccessKey }
     // A new server takes seconds for each volume, and would make seven at once.

@@ -12,7 +12,9 @@ import { shows } from '../../harness/shows.ts'
 /** The result of the complete parser; null if it finds an error. */
 function expectedOf(batch: Buffer): RecordsSummary | null {
   const deltas: number[] = []
-  let [isNumbered, hasNullKey, longestRecordBytes] = [true, false, 0]
+  let isNumbered = true
+  let hasNullKey = false
+  let longestRecordBytes = 0
   try {
     const cursor = new RecordCursor(batch, 0)
     for (let index = 0; cursor.next(); index++) {
@@ -25,7 +27,8 @@ function expectedOf(batch: Buffer): RecordsSummary | null {
     if (isBadBatch(error)) return null
     throw error
   }
-  const [smallestTimestampDelta, largestTimestampDelta] = [Math.min(...deltas), Math.max(...deltas)]
+  const smallestTimestampDelta = Math.min(...deltas)
+  const largestTimestampDelta = Math.max(...deltas)
   return { smallestTimestampDelta, largestTimestampDelta, isNumbered, hasNullKey, longestRecordBytes }
 }
 

@@ -56,7 +56,8 @@ for (const { name, engine } of engines) {
   })
 
   t.test(`${name}: a later frame overwrites no result that is kept`, async t => {
-    const [first, second] = [text(3000, 1), text(3000, 7)]
+    const first = text(3000, 1)
+    const second = text(3000, 7)
     const kept = decompressFrames(engine, streamed(first), MIB, false)
     const both = decompressFrames(engine, Buffer.concat([streamed(second), streamed(first)]), MIB, true)
     t.ok(both.equals(Buffer.concat([second, first])))

@@ -95,7 +95,8 @@ test('after an unclean election the leader is the only in-sync replica until it 
 
 test('a replica in a failed log directory never leads, and a replica on a new disk starts out of sync', async t => {
   const on = withTopic([1, 2], [1, 2])
-  const [good, bad] = [directoryOf(1), idOf('another of 1')]
+  const good = directoryOf(1)
+  const bad = idOf('another of 1')
   const two = {
     ...registration(1, { incarnationId: idOf('two dirs'), previousBrokerEpoch: epochOf(on, 1) }),
     logDirs: [good, bad]

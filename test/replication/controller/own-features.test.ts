@@ -11,7 +11,9 @@ import { recordAt } from '../../../replication/metadata/records.ts'
 import { storeEntry } from '../../../replication/metadata/store-state.ts'
 import { type ControllerState, KAFKA_FEATURES, restartAs, run, withTopic } from './cluster.ts'
 
-const [TOPIC, BROKER, GROUP] = [2, 4, 32]
+const TOPIC = 2
+const BROKER = 4
+const GROUP = 32
 const BACKOFF = 'moldau.share.retry.backoff.ms'
 
 function alter(on: ControllerState, resourceType: number, resourceName: string, name: string, value: string | null) {

@@ -71,23 +71,32 @@ test('a refused topic gets its own error, and does not affect other topics of th
   const on = cluster([1])
   t.strictSame(
     create(on, [
-      ...[
-        topic('ok'),
-        topic('no replicas', {}),
-        topic('few', { replicationFactor: 2 }),
-        topic('zero', { replicationFactor: 0 })
-      ],
-      ...[topic('none', { numPartitions: 0 }), topic('less', { numPartitions: -2 }), topic('twice'), topic('twice')],
-      ...[
-        topic('null', { configs: [{ name: 'a', value: null }] }),
-        topic('bad', { configs: [{ name: 'bad', value: '' }] })
-      ],
-      ...[topic('__cluster_metadata'), topic('huge', { numPartitions: 10_001 })]
+      topic('ok'),
+      topic('no replicas', {}),
+      topic('few', { replicationFactor: 2 }),
+      topic('zero', { replicationFactor: 0 }),
+      topic('none', { numPartitions: 0 }),
+      topic('less', { numPartitions: -2 }),
+      topic('twice'),
+      topic('twice'),
+
+      topic('null', { configs: [{ name: 'a', value: null }] }),
+      topic('bad', { configs: [{ name: 'bad', value: '' }] }),
+      topic('__cluster_metadata'),
+      topic('huge', { numPartitions: 10_001 })
     ]),
     [
-      ...['NONE', 'INVALID_TOPIC_EXCEPTION', 'INVALID_REPLICATION_FACTOR', 'INVALID_REPLICATION_FACTOR'],
-      ...['INVALID_PARTITIONS', 'INVALID_PARTITIONS', 'INVALID_REQUEST', 'INVALID_CONFIG', 'INVALID_CONFIG'],
-      ...['TOPIC_AUTHORIZATION_FAILED', 'POLICY_VIOLATION']
+      'NONE',
+      'INVALID_TOPIC_EXCEPTION',
+      'INVALID_REPLICATION_FACTOR',
+      'INVALID_REPLICATION_FACTOR',
+      'INVALID_PARTITIONS',
+      'INVALID_PARTITIONS',
+      'INVALID_REQUEST',
+      'INVALID_CONFIG',
+      'INVALID_CONFIG',
+      'TOPIC_AUTHORIZATION_FAILED',
+      'POLICY_VIOLATION'
     ]
   )
   t.strictSame([...on.image.topicsByName.keys()], ['ok'])
@@ -183,16 +192,13 @@ test('topics are deleted by name or by id', async t => {
   const b = id('b')
   t.strictSame(
     remove([
-      ...[
-        { name: 'a', topicId: ZERO_UUID },
-        { name: null, topicId: b },
-        { name: 'gone', topicId: ZERO_UUID }
-      ],
-      ...[
-        { name: null, topicId: 'TZbz6C0bQ0eHkItsrx7mlA' },
-        { name: 'c', topicId: id('c') },
-        { name: null, topicId: ZERO_UUID }
-      ]
+      { name: 'a', topicId: ZERO_UUID },
+      { name: null, topicId: b },
+      { name: 'gone', topicId: ZERO_UUID },
+
+      { name: null, topicId: 'TZbz6C0bQ0eHkItsrx7mlA' },
+      { name: 'c', topicId: id('c') },
+      { name: null, topicId: ZERO_UUID }
     ]),
     ['NONE', 'NONE', 'UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID', 'INVALID_REQUEST', 'INVALID_REQUEST']
   )

@@ -23,7 +23,10 @@ export function simulateChanges(seed: number): number {
   // In some runs one voter starts late, so that the upgrade gives it a placeholder.
   const late = voters > 2 && seed % 8 < 4 ? world.nodes[0] : undefined
   for (const node of world.nodes) if (node !== late) node.start()
-  if (late) world.after(1000 + world.chance() * 1500, null, () => void (late.isUp || late.start()))
+  if (late)
+    world.after(1000 + world.chance() * 1500, null, () => {
+      if (!late.isUp) late.start()
+    })
   world.runUntil(1000)
   world.isCalm = false
   world.fetchRecords = [2, 20][world.below(2)]!

@@ -12,7 +12,8 @@ import { plant, search, verdictOf } from './plants.ts'
 const PLANNED = { seed: 1, ms: 6000, brokers: 3, kinds: [], clients: ['kafkajs'] } as const
 
 test('kafkajs loses and skips nothing through planned changes, and a seed determines its run', async t => {
-  const [one, other] = [await simulate(PLANNED), await simulate(PLANNED)]
+  const one = await simulate(PLANNED)
+  const other = await simulate(PLANNED)
   t.equal(one.violation?.message, undefined)
   t.equal(one.traceHash, other.traceHash)
   t.ok(one.statistics.kafkajsSends > 0 && one.statistics.plannedChanges > 0)

@@ -45,7 +45,8 @@ test(
 
 test('a run with a mirror is determined by its seed', async t => {
   const options = { seed: 1, ms: 4000, brokers: 1, hasMirror: true, kinds: [] }
-  const [one, other] = [await simulate(options), await simulate(options)]
+  const one = await simulate(options)
+  const other = await simulate(options)
   t.strictSame([one.violation, one.traceHash, one.statistics.mirroredRecords > 0], [null, other.traceHash, true])
 })
 

@@ -17,6 +17,8 @@ export interface Plant {
   readonly kinds?: readonly FaultKind[]
   /** By default only the basic clients run, so that a seed takes less time. */
   readonly clients?: readonly ClientKind[]
+  /** The test file that finds a bug which the simulator needs too many seeds for. It is planted only by its name. */
+  readonly foundBy?: string
   readonly layout?: Partial<LayoutOptions>
 }
 
@@ -191,6 +193,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'keep a group offset that was reverted',
+    foundBy: 'test/broker/groups/state.test.ts',
     expected: ['group-offsets'],
     changes: one('broker/groups/state/state.js', 'rollback(upto) {', 'rollback(upto) {\n        return;'),
     kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']

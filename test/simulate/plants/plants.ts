@@ -174,6 +174,10 @@ async function main(): Promise<void> {
   }
   const taken: [Plant, number | null][] = []
   for (const each of chosen) {
+    if (each.foundBy !== undefined && positionals.length === 0) {
+      process.stdout.write(`skip    ${each.name}: ${each.foundBy} finds it\n`)
+      continue
+    }
     const tree = path.join(BUILD, '../.work/plants', each.name.replaceAll(' ', '-'))
     plant(each, tree)
     const caught = inProcess(each, tree, seeds)

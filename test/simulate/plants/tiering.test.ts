@@ -28,7 +28,8 @@ test(
 
 test('a run with an object store is determined by its seed', async t => {
   const options = { seed: 1, ms: 4000, brokers: 1, features: ['tiering'] as const, kinds: [], clients: [] }
-  const [one, other] = [await simulate(options), await simulate(options)]
+  const one = await simulate(options)
+  const other = await simulate(options)
   t.strictSame([one.violation, one.traceHash, one.statistics.remoteSegments > 0], [null, other.traceHash, true])
 })
 

@@ -167,7 +167,8 @@ export function deadLetterWithoutWorkers(brokers: number): Promise<number | unde
   const settings = { 'default.replication.factor': brokers, 'share.coordinator.state.topic.num.partitions': 1 }
   return play({ brokers, settings }, async (world, courier) => {
     const { clock } = courier.room
-    const [first, last] = [world.node(1), world.node(brokers)]
+    const first = world.node(1)
+    const last = world.node(brokers)
     await create(courier, 'jobs', [...courier.room.bootstrap.keys()])
     await write(courier, 'jobs')
     const configs = [{ name: 'errors.deadletterqueue.topic.name', configOperation: 0, value: 'dlq.jobs' }]

@@ -304,7 +304,8 @@ test('compaction does not damage the log if retention runs, the log is closed, o
 })
 
 test('a truncation that begins at any point during a compaction does not damage the log', async t => {
-  for (let at = 1; await cutAt(t, at); at++);
+  let at = 1
+  while (await cutAt(t, at)) at++
 })
 
 /** Truncates the log during a compaction, at disk operation number `at`. Returns false if the compaction has fewer

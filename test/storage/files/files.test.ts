@@ -70,7 +70,8 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
 
   await t.test('an open file stays readable when it is renamed or deleted, and can be replaced', async t => {
     const other = path.join(root, 'other')
-    const [fd, buffer] = [files.open(file, 'read'), Buffer.alloc(5)]
+    const fd = files.open(file, 'read')
+    const buffer = Buffer.alloc(5)
     files.rename(file, other)
     t.equal(buffer.toString('latin1', 0, files.readSync(fd, buffer, 0)), 'hello')
     await files.unlink(other)

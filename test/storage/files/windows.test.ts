@@ -74,7 +74,8 @@ test('a rename during a sync shows at once, and is durable after the sync of the
 test('a file that another program holds for a moment is replaced and deleted afterwards', async t => {
   const { disk, files, step, done } = await slowWindows()
   for (const work of [() => files.writeFileAtomically('/d/a/f', Buffer.from('new')), () => files.unlink('/d/a/f')]) {
-    const [release, before] = [disk.hold('/d/a/f'), disk.readFileSync('/d/a/f')]
+    const release = disk.hold('/d/a/f')
+    const before = disk.readFileSync('/d/a/f')
     const working = work()
     for (let steps = 0; steps < 20; steps++) await step()
     t.strictSame(disk.readFileSync('/d/a/f'), before)

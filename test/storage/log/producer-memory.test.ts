@@ -39,7 +39,8 @@ function setUp() {
 
 test('packed producers keep their sequence numbers, in every log and through a snapshot', async t => {
   const { limits, newLog } = setUp()
-  const [one, other] = [newLog(), newLog()]
+  const one = newLog()
+  const other = newLog()
   const scattered = ids(60).map(index => (index * 37) % 61)
   for (const id of scattered) for (const log of [one, other]) log.write(id)
   t.ok(limits.heap.usedBytes <= limits.heap.maxBytes)

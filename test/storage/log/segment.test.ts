@@ -229,7 +229,10 @@ test('the least recently used segment files are closed first, but never while th
   const open = new OpenFiles(files, 2)
   const idle: string[] = []
   const file = (path: string): OpenFile => ({ path, fd: -1, pins: 0, onIdle: () => idle.push(path) })
-  const [a, b, c, d] = [file('/a'), file('/b'), file('/c'), file('/d')]
+  const a = file('/a')
+  const b = file('/b')
+  const c = file('/c')
+  const d = file('/d')
   t.throws(() => open.use(a), { code: 'ERR_STORAGE' }, 'creating it by mistake would produce an empty segment')
   open.create(a)
   open.create(b)

@@ -44,7 +44,9 @@ test('a remote log has the segments of its model, also after its garbage is dele
     const random = seededRandom(seed)
     const store = new MemoryStore({ clock, random })
     const limits = { inlineMax: 1 + random.below(3), listSegments: 2 + random.below(5), listsMax: 2 + random.below(3) }
-    let [log, model, mostLists] = [NO_REMOTE_LOG, [] as RemoteSegment[], 0]
+    let log = NO_REMOTE_LOG
+    let model = [] as RemoteSegment[]
+    let mostLists = 0
     for (let step = 0; step < 60; step++) {
       if (random.below(5) > 0) {
         const added = segmentsAfter(log, random.below(8) === 0 ? 20 : 1, random)
@@ -80,7 +82,8 @@ test('the entry for 100,000 segments has less than 8 KiB', async t => {
 test('garbage is what was written for this sequence or an earlier one, and is not named', async t => {
   const random = seededRandom()
   const store = new MemoryStore({ clock, random })
-  const [[lost], [named]] = [segmentsAfter(NO_REMOTE_LOG, 1, random), segmentsAfter(NO_REMOTE_LOG, 1, random)]
+  const [lost] = segmentsAfter(NO_REMOTE_LOG, 1, random)
+  const [named] = segmentsAfter(NO_REMOTE_LOG, 1, random)
   const log = await withSegments({ store, folder, random }, NO_REMOTE_LOG, [named!], NEWEST)
   const keysOf = (segment: RemoteSegment): string[] => [dataKey(folder, segment, 0), indexKey(folder, segment)]
   for (const key of [...keysOf(lost!), ...keysOf(named!), `${folder}notes.txt`]) await store.put(key, [])

@@ -5,8 +5,11 @@ import { nextUploadEnd, type RetentionView, retainedStart, type UploadView } fro
 
 const NEVER = Number.POSITIVE_INFINITY
 const range = (endOffset: number, maxTimestamp: number, isActive = false) => ({
-  ...{ endOffset, maxTimestamp, isActive },
-  ...{ sizeInBytes: 100, isAgeDoubtful: false }
+  endOffset,
+  maxTimestamp,
+  isActive,
+  sizeInBytes: 100,
+  isAgeDoubtful: false
 })
 const ranges = [range(10, 1000), range(20, 3000), range(25, 2000, true)]
 

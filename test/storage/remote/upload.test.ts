@@ -25,7 +25,8 @@ const random = seededRandom()
 async function fixture() {
   const config = sampleConfig({ segmentBytes: 1 << 20 })
   const log: Log = await openLog(new MemoryFiles(), new RealTurnsClock(START), { config })
-  const [batches, snapshots] = [[] as Buffer[], [] as Buffer[]]
+  const batches = [] as Buffer[]
+  const snapshots = [] as Buffer[]
   for (let offset = 0; offset < 30; offset++) {
     const producer = { producerId: offset === 10 || offset === 25 ? 5 : offset % 3, producerEpoch: 0 }
     const records = [{ timestamp: START + (offset === 7 ? 99 : offset), key: null, value: Buffer.alloc(50, offset) }]

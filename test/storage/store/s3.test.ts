@@ -112,7 +112,8 @@ test('a silent attempt is repeated, and the time limit covers a body that never 
   const clock = new RealTurnsClock()
   const store = await opened(t, s3.settings(), { clock })
   const arrival = () => new Promise<ServerResponse>(resolve => next(s3, resolve))
-  const [first, call] = [arrival(), store.get('a').catch(error => error.message)]
+  const first = arrival()
+  const call = store.get('a').catch(error => error.message)
   await first
   const second = arrival()
   clock.advance(20_000)
@@ -249,7 +250,8 @@ test('temporary credentials come from web identity, the container and the instan
 
 test('credentials are renewed five minutes before their end, and used as long as the renewal fails', async t => {
   const clock = new RealTurnsClock(0)
-  let [asked, isDown] = [0, false]
+  let asked = 0
+  let isDown = false
   const credentials = new RenewedCredentials(clock, async () => {
     asked++
     if (isDown) throw new Error('down')

@@ -255,7 +255,8 @@ test(
   async t => {
     const cluster = await startCluster({ brokers: 3 })
     const kafka = cluster.kafka({ retry: { retries: 10 } })
-    const [admin, producer] = [kafka.admin(), kafka.producer()]
+    const admin = kafka.admin()
+    const producer = kafka.producer()
     t.teardown(() => cluster.stop())
     await Promise.all([admin.connect(), producer.connect()])
     const configEntries = Object.entries(PAYLOADS).map(([name, value]) => ({ name, value }))

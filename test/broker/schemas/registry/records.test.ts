@@ -107,7 +107,8 @@ const requests = fc.oneof(
 
 test('compaction and restarts change no answer, and no id is given to a second schema', async t => {
   const property = fc.property(fc.array(requests, { maxLength: 60, size: 'max' }), list => {
-    const [plain, compacted] = [new MemoryRegistry(), new MemoryRegistry()]
+    const plain = new MemoryRegistry()
+    const compacted = new MemoryRegistry()
     const given = new Map<string, string>()
     for (const [line, body] of [...list, ['compact'], ['GET /schemas?deleted=true']] as typeof list) {
       if (line === 'compact') {

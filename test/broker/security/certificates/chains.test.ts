@@ -34,7 +34,9 @@ const shopOf = (issuer: Made, more: Wanted = {}): Made => makeCertificate('shop'
 const serverOf = (issuer: Made, ...more: Buffer[]): Made =>
   makeCertificate('broker', { issuer, extensions: [LOOPBACK, ...more] })
 
-const [first, second, stranger] = [authorityOf('ca'), authorityOf('ca'), authorityOf('ca')]
+const first = authorityOf('ca')
+const second = authorityOf('ca')
+const stranger = authorityOf('ca')
 const ofVersion1 = makeCertificate('ca')
 const expired = authorityOf('ca', { days: -1 })
 const ofLeaves = authorityOf('ca', { extensions: [AUTHORITY_OF_LEAVES] })
@@ -145,7 +147,8 @@ test('the HTTP server accepts the clients of all authorities of one name', async
 })
 
 test('a cross-signed chain serves the clients of the old root and of the new root, in any stored order', async t => {
-  const [oldRoot, newRoot] = [authorityOf('old root'), authorityOf('new root', { days: 5000 })]
+  const oldRoot = authorityOf('old root')
+  const newRoot = authorityOf('new root', { days: 5000 })
   const cross = authorityOf('new root', { key: newRoot.key, issuer: oldRoot })
   const own = serverOf(newRoot)
   const world = await secureWorld(t, 'SSL', keyStoreOf(withChain(own, newRoot, cross)))

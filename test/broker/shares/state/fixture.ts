@@ -11,7 +11,8 @@ import { MemoryLog, MemorySnapshots } from '../../groups/world.ts'
 
 export const KEY: SharePartitionKey = { groupId: 'g', topicId: 'AQIDBAUGBwgREhMUFRYXGA', partition: 0 }
 export const PRUNE_MS = 60_000
-export const [AVAILABLE, ACKNOWLEDGED] = [0, 2]
+export const AVAILABLE = 0
+export const ACKNOWLEDGED = 2
 
 export function batch(
   firstOffset: number,

@@ -57,8 +57,11 @@ test('a broker tells what is local and what is remote, and during an outage how 
     /^the store has been unusable for 0s on broker 1, and at the present rate the disk of broker 1 is full in \d.*is down$/
   shows(t, await findings(), [{ level: 'problem', text }])
   const [up, lag, seconds = 0, free = 0, reserve = 0] = await metrics(
-    ...['moldau_store_up', 'moldau_upload_lag_bytes{topic="cold"}', 'moldau_store_disk_full_seconds'],
-    ...['moldau_disk_free_bytes', 'moldau_disk_reserve_bytes']
+    'moldau_store_up',
+    'moldau_upload_lag_bytes{topic="cold"}',
+    'moldau_store_disk_full_seconds',
+    'moldau_disk_free_bytes',
+    'moldau_disk_reserve_bytes'
   )
   t.strictSame([up, lag], [0, localBytes])
   // The clock stands still, so the record counts as the traffic of one second.
@@ -80,9 +83,21 @@ test('logs stop filling the disk when their retention sets in', async t => {
 
 test('each trouble with the store is one finding', async t => {
   const fine: Status['store'][number] = {
-    ...{ place: 'file:///a', failure: null, failedMs: 0, tieredReplicas: 0, pendingBytes: 2048, pendingMs: 60_000 },
-    ...{ failingPartitions: 0, uploadFailure: null, roomBytes: 1024, fullInMs: -1, isBeingChecked: false },
-    ...{ backupAgeMs: 600_000, isBackupLate: false, backupFailure: null, isRestoring: false }
+    place: 'file:///a',
+    failure: null,
+    failedMs: 0,
+    tieredReplicas: 0,
+    pendingBytes: 2048,
+    pendingMs: 60_000,
+    failingPartitions: 0,
+    uploadFailure: null,
+    roomBytes: 1024,
+    fullInMs: -1,
+    isBeingChecked: false,
+    backupAgeMs: 600_000,
+    isBackupLate: false,
+    backupFailure: null,
+    isRestoring: false
   }
   const said = (...stores: (Partial<typeof fine> | null)[]) =>
     storeFindings(stores.map((each, nodeId) => ({ nodeId, store: each ? [{ ...fine, ...each }] : [] })))

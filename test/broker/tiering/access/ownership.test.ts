@@ -21,7 +21,8 @@ const configOf = (place: string) => loadConfig({ set: [`moldau.remote.store=file
 const CONFIGS = { a: configOf('a'), b: configOf('b') }
 
 function worldOf(seed = 1) {
-  const [clock, random] = [new SimulatedClock(), seededRandom(seed)]
+  const clock = new SimulatedClock()
+  const random = seededRandom(seed)
   const lines: string[] = []
   const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line).msg) } })
   function cluster() {
@@ -95,9 +96,11 @@ test('of two clusters that claim at once, never both win, and one does when the 
 test('a prefix of another cluster is not written to, until a restore takes it over from all brokers of that cluster', async t => {
   const world = worldOf()
   const store = world.store()
-  const [old, restored] = [world.cluster().broker(store), world.cluster()]
+  const old = world.cluster().broker(store)
+  const restored = world.cluster()
   await old.openForWriting()
-  const [first, second] = [restored.broker(store), restored.broker(store)]
+  const first = restored.broker(store)
+  const second = restored.broker(store)
   second.start()
   await t.rejects(first.openForWriting(), /belongs to another cluster; .* moldau restore/)
   t.match(await second.tieringRefusal(), /belongs to another cluster/)
@@ -124,7 +127,8 @@ test('a confirmation never relies on a listing that began before it', async t =>
 
 test('a broker that reaches another store under the same name is noticed, and finds no object missing', async t => {
   const world = worldOf()
-  const [cluster, other] = [world.cluster(), world.store()]
+  const cluster = world.cluster()
+  const other = world.store()
   await cluster.broker(world.store()).openForWriting()
   const stray = cluster.broker(other)
   await t.rejects(stray.openForWriting(), /lacks this cluster's claim .* the brokers reach different stores/)
@@ -134,7 +138,9 @@ test('a broker that reaches another store under the same name is noticed, and fi
 
 test('without tiered topics the cluster moves to a new store, and a broker that names the old one says so', async t => {
   const world = worldOf()
-  const [cluster, a, b] = [world.cluster(), world.store(), world.store()]
+  const cluster = world.cluster()
+  const a = world.store()
+  const b = world.store()
   const left = cluster.broker(a)
   left.start()
   await world.clock.settle()
@@ -147,8 +153,11 @@ test('without tiered topics the cluster moves to a new store, and a broker that 
 
 test('with tiered topics the cluster moves only to a complete copy', async t => {
   const world = worldOf()
-  const [cluster, a, b] = [world.cluster(), world.store(), world.store()]
-  const [left, moved] = [cluster.broker(a), cluster.broker(b, 'b')]
+  const cluster = world.cluster()
+  const a = world.store()
+  const b = world.store()
+  const left = cluster.broker(a)
+  const moved = cluster.broker(b, 'b')
   await left.openForWriting()
   const [data] = cluster.tier(a)
   await t.rejects(moved.openForWriting(), /is not this cluster's store, which is file:\/\/\/a/)

@@ -84,7 +84,8 @@ for (const cacheBytes of [0, 200_000]) {
     const many: TieredPartition[] = []
     for (let index = 0; index < 30; index++) many.push(await partitionOf(evenSegments(1, 2, large)))
     const one = await partitionOf(evenSegments(1, 4, large))
-    let [mostBytes, passes] = [0, 0]
+    let mostBytes = 0
+    let passes = 0
     const onPass = (): void => {
       mostBytes = Math.max(mostBytes, reads.cacheBytes)
       passes++
@@ -191,7 +192,8 @@ test('a damaged chunk is never returned, and the chunks around it and other part
 test('a list that is replaced during a read is no failure', async t => {
   const { reads, store, partitionOf, timed } = readerOf()
   const partition = await partitionOf(evenSegments(5, 1))
-  const [folder, list] = ['topics/id/0/', partition.remote.lists[0]!]
+  const folder = 'topics/id/0/'
+  const list = partition.remote.lists[0]!
   const segments = (await timed(readList(store, folder, list))).result
   const successor = (await timed(writeList(store, folder, { sequence: 2, id: 'f'.repeat(16) }, segments))).result
   const reading = reads.readEitherTier(partition, 1, ALL)

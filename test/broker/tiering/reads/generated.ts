@@ -115,14 +115,23 @@ function write(store: MemoryStore, folder: string, base: Offset, draft: SegmentD
     const batches = [...batchesOf(bytes)]
     position += bytes.length
     return {
-      ...{ object: 0, position: position - bytes.length, length: bytes.length, crc32c: crc32c(bytes) },
+      object: 0,
+      position: position - bytes.length,
+      length: bytes.length,
+      crc32c: crc32c(bytes),
       endOffset: lastOffset(bytes, batches.at(-1)!) + 1,
       maxTimestamp: Math.max(...batches.map(at => maxTimestamp(bytes, at)))
     }
   })
   const segment: RemoteSegment = {
-    ...{ baseOffset: base, endOffset: draft.endOffset, sequence: 1, id: newObjectId(systemRandom), uploaderEpoch: 0 },
-    ...{ objects: 1, sizeInBytes: position, maxTimestamp: Math.max(0, ...chunks.map(each => each.maxTimestamp)) }
+    baseOffset: base,
+    endOffset: draft.endOffset,
+    sequence: 1,
+    id: newObjectId(systemRandom),
+    uploaderEpoch: 0,
+    objects: 1,
+    sizeInBytes: position,
+    maxTimestamp: Math.max(0, ...chunks.map(each => each.maxTimestamp))
   }
   store.objects.set(dataKey(folder, segment, 0), Buffer.concat(draft.chunks))
   store.objects.set(indexKey(folder, segment), Buffer.concat(encodeDocument(INDEX, { segment, chunks, aborted: [] })))

@@ -8,7 +8,9 @@ import type { TestBroker } from '../../broker-fixture.ts'
 import { TIERED, tieredOf } from './fixture.ts'
 import { batchAt, evenSegments, readerOf } from './generated.ts'
 
-const [EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING_UPLOAD] = [-4, -5, -6]
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
+const EARLIEST_PENDING_UPLOAD = -6
 
 async function ask(world: TestBroker, name: string, timestamp: number, timeoutMs = 0): Promise<string> {
   const topics = [{ name, partitions: [{ partitionIndex: 0, timestamp }] }]

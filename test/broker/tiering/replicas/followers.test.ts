@@ -67,10 +67,8 @@ test('while the store is down, such a replica waits, and its other partitions do
   const gets = store.requests.get
   let slowestMs = 0
   for (const untilMs = world.nowMs + 5000; world.nowMs < untilMs; await world.run(15)) {
-    const [fromMs, end] = [
-      world.nowMs,
-      other.append(buildBatch({ records: [{ timestamp: 1, key: null, value: null }] }))
-    ]
+    const fromMs = world.nowMs
+    const end = other.append(buildBatch({ records: [{ timestamp: 1, key: null, value: null }] }))
     await cluster.until('the commit', () => other.highWatermark === end)
     slowestMs = Math.max(slowestMs, world.nowMs - fromMs)
     if (end === 1) slowestMs = 0

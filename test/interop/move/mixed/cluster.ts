@@ -223,7 +223,8 @@ export class MixedCluster {
   #nodeSettings(): Record<string, string> {
     const { spares = [], isSecured, settings } = this.#setup
     const count = this.nodes.withRole('broker').length - spares.length
-    const [replicas, inSync] = [String(count), String(count - 1)]
+    const replicas = String(count)
+    const inSync = String(count - 1)
     return {
       ...move.settings,
       'default.replication.factor': replicas,

@@ -208,9 +208,11 @@ test('values have the same bytes and the same JSON as with avsc', async t => {
       children: fc.oneof({ maxDepth: 2 }, fc.constant([]), fc.array(tie('tree'), { maxLength: 2 }))
     })
   }))
-  const [ours, theirs] = [parsed(schema).codec(), avsc.Type.forSchema(schema as avsc.Schema)]
+  const ours = parsed(schema).codec()
+  const theirs = avsc.Type.forSchema(schema as avsc.Schema)
   const property = fc.property(tree, value => {
-    const [json, bytes] = [JSON.stringify(value), theirs.toBuffer(value)]
+    const json = JSON.stringify(value)
+    const bytes = theirs.toBuffer(value)
     return (
       ours.decode(bytes) === json &&
       ours.encode(json).equals(bytes) &&

@@ -178,7 +178,8 @@ test('printing and normalising a printed schema changes nothing', async t => {
       if (refusalOf(() => parse(newer)) !== null) return true
       valid++
       const schema = parse(newer)
-      const [again, normalized] = [parse(schema.text), parse(schema.normalized())]
+      const again = parse(schema.text)
+      const normalized = parse(schema.normalized())
       return (
         again.text === schema.text &&
         [again.normalized(), normalized.text, normalized.normalized()].every(each => each === schema.normalized()) &&

@@ -68,10 +68,8 @@ test('a change in an imported file is found, also at the end of a long chain of 
 })
 
 test('the change goes from the old schema to the new one, whichever of them reads', async t => {
-  const [before, after] = [
-    message('float a = 1; oneof o { bool b = 2; }'),
-    message('string c = 1; oneof o { bool b = 2; bool d = 3; }')
-  ]
+  const before = message('float a = 1; oneof o { bool b = 2; }')
+  const after = message('string c = 1; oneof o { bool b = 2; bool d = 3; }')
   const type = {
     kind: 'FIELD_SCALAR_KIND_CHANGED',
     path: 'M.c',

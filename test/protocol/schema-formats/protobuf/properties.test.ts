@@ -64,7 +64,8 @@ test('the messages of @bufbuild/protobuf have the same bytes and the same JSON',
 const { below } = seededRandom(Number(process.env.TEST_SEED ?? 1))
 
 function damaged(bytes: Buffer): Buffer {
-  const [at, from] = [below(bytes.length), below(bytes.length)]
+  const at = below(bytes.length)
+  const from = below(bytes.length)
   const inserted = below(2) === 0 ? Buffer.of(below(below(2) === 0 ? 32 : 256)) : bytes.subarray(from, from + below(12))
   return Buffer.concat([
     bytes.subarray(0, at),

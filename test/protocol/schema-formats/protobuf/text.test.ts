@@ -19,12 +19,38 @@ test('the stored text has the layout of Confluent', async t => {
   t.equal(
     parse(text).text,
     lines(
-      ...['syntax = "proto3";', 'package p;', '', 'import "google/protobuf/empty.proto";', ''],
-      ...['option go_package = "x";', '', 'message M {', '  reserved 7, 9 to max;', ''],
-      ...['  map<string, N> m = 3 [', '    deprecated = true,', '    json_name = "n"', '  ];'],
-      ...['  repeated int32 r = 1 [packed = false];', '', '  message N {', '    int32 a = 1;', '  '],
-      ...['    oneof o {', '      bool b = 2;', '    }', '  }', '}', 'message O {}', 'enum E {', '  A = 0;', '}', ''],
-      ...['service S {', '  rpc C (M) returns (stream O);', '}']
+      'syntax = "proto3";',
+      'package p;',
+      '',
+      'import "google/protobuf/empty.proto";',
+      '',
+      'option go_package = "x";',
+      '',
+      'message M {',
+      '  reserved 7, 9 to max;',
+      '',
+      '  map<string, N> m = 3 [',
+      '    deprecated = true,',
+      '    json_name = "n"',
+      '  ];',
+      '  repeated int32 r = 1 [packed = false];',
+      '',
+      '  message N {',
+      '    int32 a = 1;',
+      '  ',
+      '    oneof o {',
+      '      bool b = 2;',
+      '    }',
+      '  }',
+      '}',
+      'message O {}',
+      'enum E {',
+      '  A = 0;',
+      '}',
+      '',
+      'service S {',
+      '  rpc C (M) returns (stream O);',
+      '}'
     )
   )
   t.strictSame(parse(text).recordNames, ['p.M', 'p.O', 'p.M.N'])
@@ -51,11 +77,38 @@ test('the normal form sorts all but messages, and has full names', async t => {
   t.equal(
     parse(text, IMPORTS).normalized(),
     lines(
-      ...['package p;', '', 'import "confluent/meta.proto";', 'import "shop/rules.proto";', '', 'message Z {'],
-      ...['  reserved 11 to 12;', '  reserved 20;', '  reserved "q";', '', '  map<int32, .p.A> u = 1;'],
-      ...['  optional int32 v = 2 [', '    default = 16,', '    (rules.rule) = {', '      min: 1,', '      ratio: 0.5'],
-      ...['    }', '  ];', '', '  oneof a {', '    int32 w = 4;', '    .p.E x = 8;', '  }', '  oneof b {'],
-      ...['    int32 y = 9;', '  }', '}', 'message A {}', 'enum E {', '  ONE = 1;', '  TWO = 2;', '}']
+      'package p;',
+      '',
+      'import "confluent/meta.proto";',
+      'import "shop/rules.proto";',
+      '',
+      'message Z {',
+      '  reserved 11 to 12;',
+      '  reserved 20;',
+      '  reserved "q";',
+      '',
+      '  map<int32, .p.A> u = 1;',
+      '  optional int32 v = 2 [',
+      '    default = 16,',
+      '    (rules.rule) = {',
+      '      min: 1,',
+      '      ratio: 0.5',
+      '    }',
+      '  ];',
+      '',
+      '  oneof a {',
+      '    int32 w = 4;',
+      '    .p.E x = 8;',
+      '  }',
+      '  oneof b {',
+      '    int32 y = 9;',
+      '  }',
+      '}',
+      'message A {}',
+      'enum E {',
+      '  ONE = 1;',
+      '  TWO = 2;',
+      '}'
     )
   )
 })
@@ -67,22 +120,21 @@ test('a descriptor is stored as text in which each message keeps its index', asy
   t.equal(
     text,
     lines(
-      ...[
-        'syntax = "proto3";',
-        '',
-        'message M {',
-        '  repeated .M.ByNameEntry by_name = 1;',
-        '  optional .M.N n = 2;',
-        ''
-      ],
-      ...[
-        '  message ByNameEntry {',
-        '    option map_entry = true;',
-        '  ',
-        '    string key = 1;',
-        '    .M.N value = 2;'
-      ],
-      ...['  }', '  message N {}', '}']
+      'syntax = "proto3";',
+      '',
+      'message M {',
+      '  repeated .M.ByNameEntry by_name = 1;',
+      '  optional .M.N n = 2;',
+      '',
+
+      '  message ByNameEntry {',
+      '    option map_entry = true;',
+      '  ',
+      '    string key = 1;',
+      '    .M.N value = 2;',
+      '  }',
+      '  message N {}',
+      '}'
     )
   )
   t.strictSame(

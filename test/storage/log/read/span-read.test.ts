@@ -33,7 +33,8 @@ test('a read that returns a file range has the same bytes and end offset as an o
   const { log, holds, spanAt } = await filled()
   log.state.tail.clear()
   let spans = 0
-  const [offsets, sizes] = [fc.nat(899), fc.integer({ min: MIB / 2, max: 4 * MIB })]
+  const offsets = fc.nat(899)
+  const sizes = fc.integer({ min: MIB / 2, max: 4 * MIB })
   const property = fc.asyncProperty(offsets, offsets, sizes, async (from, count, maxBytes) => {
     holds.letGo()
     const upto = Math.min(900, from + count + 1)
@@ -82,7 +83,8 @@ test('unsent spans use at most a quarter of the open-file limit, and releasing a
 test('a file range from a read stays readable after its segment file was closed and deleted', async t => {
   const { log, files, openFiles, holds, spanAt } = await filled()
   const found = spanAt(0)
-  const [before, count] = [found?.span.read(0, 1000), openFiles.count]
+  const before = found?.span.read(0, 1000)
+  const count = openFiles.count
   const { file } = log.state.segments.first
   openFiles.close(file)
   await files.unlink(file.path)
@@ -106,11 +108,13 @@ test('a read that continues in the page cache is synchronous, and returns the st
   const { log, holds } = await filled()
   log.state.tail.clear()
   const o = { maxBytes: 200_000, upto: log.logEndOffset, minOneMessage: true }
-  let [from, syncReads] = [0, 0]
+  let from = 0
+  let syncReads = 0
   while (from < log.logEndOffset) {
     const reading = log.read(from, { ...o, holds, mayReadSync: true })
     if (!(reading instanceof Promise)) syncReads++
-    const [actual, expected] = [await reading, await log.read(from, o)]
+    const actual = await reading
+    const expected = await log.read(from, o)
     t.ok(Buffer.concat(actual.records).equals(Buffer.concat(expected.records)), `bytes from offset ${from}`)
     from = actual.endOffset
     holds.letGo()

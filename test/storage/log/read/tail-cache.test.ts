@@ -44,7 +44,8 @@ test('the tail cache releases the memory of evicted batches', async t => {
 
 test('the tail cache releases truncated batches and batches of removed logs', async t => {
   const cache = new TailCache(1000 * 64 * KIB)
-  const [gone, cut] = [new LogTail(cache), new LogTail(cache)]
+  const gone = new LogTail(cache)
+  const cut = new LogTail(cache)
   const references = [...fill(gone, 0, 50), ...fill(cut, 0, 50)]
   gone.clear()
   cut.truncateTo(10)
@@ -66,7 +67,8 @@ test('a small batch in the tail cache does not keep its large request buffer in 
 test('an append evicts the blocks that have received no batch for some seconds', async t => {
   let nowMs = 0
   const cache = new TailCache(1000 * 64 * KIB, { monotonicMs: () => nowMs })
-  const [tail, quiet] = [new LogTail(cache), new LogTail(cache)]
+  const tail = new LogTail(cache)
+  const quiet = new LogTail(cache)
   const all = { maxBytes: 1e9, upto: 100, minOneMessage: true }
   fill(quiet, 0, 1)
   for (let offset = 0; offset < 20; offset++) {
