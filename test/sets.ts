@@ -40,6 +40,7 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'broker/config/effects-compaction',
     'broker/config/effects-connections',
     'broker/config/effects-topics',
+    'broker/controller/controller',
     'broker/controller/forwarding',
     'broker/directories/failed-start',
     'broker/directories/moves',
@@ -51,10 +52,13 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'broker/net/memory/slow-clients',
     'broker/net/requests',
     'broker/net/tls',
+    'broker/partitions/throttles',
     'broker/quorum/changing-voters',
     'broker/quorum/quorum.',
+    'broker/rights/every-api',
     'broker/rights/nodes',
     'broker/schemas/checks/checks',
+    'broker/schemas/registry/broker',
     'broker/security/certificates/chains',
     'broker/security/replacement',
     'broker/startup/secured-directory',
@@ -88,7 +92,9 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'runner/runner',
     'scripts/',
     'simulate/',
-    'storage/catalog/damage'
+    'storage/catalog/damage',
+    'storage/cleaner/clean-log',
+    'storage/journal/replay'
   ],
   full: [
     'clients/console/cluster',

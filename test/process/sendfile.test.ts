@@ -13,7 +13,7 @@ import { buildBatch } from '../../protocol/records/builder.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
-import { until } from '../harness/waiting.ts'
+import { eventually, until } from '../harness/waiting.ts'
 import { needsLinux } from '../systems.ts'
 import { createTopic, send, untilAnswered } from './load.ts'
 
@@ -67,8 +67,16 @@ async function stalledFetch({ port }: BrokerProcess): Promise<Socket> {
 
 async function deleteTopic(connection: Connection, directory: string): Promise<void> {
   await connection.send(deleteTopics, 5, { topicNames: ['t'], timeoutMs: 10_000 })
-  await until(() => !existsSync(`${directory}/t-1`) || undefined, 'the topic is deleted')
+  await until(() => !existsSync(`${directory}/t-1`), 'the topic is deleted')
 }
+
+/** Later, the broker would close the file anyway, because it is unused. */
+const untilClosed = (broker: BrokerProcess) =>
+  eventually(
+    () => descriptors(broker),
+    count => count === 0,
+    { what: 'the file is closed', limitMs: 30_000 }
+  )
 
 test('a paused consumer gets the stored bytes, even if the topic is deleted during the pause', { skip }, async t => {
   const { broker, connection, stored, directory } = await filled(t, true)
@@ -80,7 +88,7 @@ test('a paused consumer gets the stored bytes, even if the topic is deleted duri
     body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index]!)),
     [true, true]
   )
-  await until(() => descriptors(broker) === 0 || undefined, 'the file is closed')
+  await untilClosed(broker)
 })
 
 test('consumers that disconnect during a response leak no file descriptor, and affect no other consumer', {
@@ -93,7 +101,7 @@ test('consumers that disconnect during a response leak no file descriptor, and a
     t.ok(responses[0]?.partitions.every((each, index) => each.records?.equals(stored[index]!)))
   }
   await deleteTopic(connection, directory)
-  await until(() => descriptors(broker) === 0 || undefined, 'the file is closed')
+  await untilClosed(broker)
 })
 
 test('twenty paused consumers with 14 MB each do not make the response of another one smaller', { skip }, async t => {
@@ -112,7 +120,7 @@ test('with moldau.sendfile=false, a response keeps no file open', { skip }, asyn
   const { broker, connection, directory } = await filled(t, false)
   const socket = await stalledFetch(broker)
   await deleteTopic(connection, directory)
-  await t.resolves(until(() => descriptors(broker) === 0 || undefined, 'the file is closed'))
+  await t.resolves(untilClosed(broker))
   socket.destroy()
 })
 

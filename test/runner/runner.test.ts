@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { directoryInProject, temporaryDirectory } from '../harness/directories.ts'
+import { needsLinux } from '../systems.ts'
 import { outcomeOf } from './outcome.ts'
 
 const RUNNER = join(import.meta.dirname, 'main.js')
@@ -119,4 +120,25 @@ test('the programs that a file leaves behind have ended before the next file beg
     test('starts', async () => { globalThis.left = new TestProgram([process.execPath, '-e', 'process.stdin.resume()']) })`
   const b = "test('looks', async t => t.equal(globalThis.left.isRunning, false))"
   t.equal(run({ a, b }).lastLine, '2 passed, 0 failed')
+})
+
+test('a timer that is left behind fails its own file, and does not hold up a file that has failed', async t => {
+  const leaks = "test('leaks', async () => void setInterval(() => {}, 1000))\n"
+  const { stdout, failedFiles } = run({ a: `${leaks}test('fails', async t => t.fail('planted'))`, b: PASSES })
+  t.strictSame(failedFiles, ['a'])
+  t.notMatch(stdout, /timeout|has not ended/)
+  t.strictSame(run({ a: leaks, b: PASSES }, '--timeout', '10').failedFiles, ['a'])
+})
+
+test('a process that has left its group is ended before its directory is removed', needsLinux('/proc'), async t => {
+  const file = `import { spawn } from 'node:child_process'
+    import { temporaryDirectory } from '${HARNESS}directories.js'
+    test('fails', async t => {
+      const words = ['-e', 'setTimeout(() => {}, 60_000)', temporaryDirectory()]
+      const child = spawn(process.execPath, words, { detached: true, stdio: 'ignore' })
+      t.fail(\`left behind: \${child.pid}\`)
+    })`
+  const pid = /left behind: (\d+)/.exec(run({ file }).stdout)![1]
+  const path = `/proc/${pid}/cmdline`
+  t.equal(existsSync(path) ? readFileSync(path, 'utf8') : '', '')
 })

@@ -20,9 +20,9 @@ test('each entry of the table names test files or a suite', async t => {
 })
 
 test('the hosted workflow runs each part of the full set', async t => {
-  const [, listed = ''] = /^ +parts: \[(.*)\]$/m.exec(readFileSync('.github/workflows/test.yml', 'utf8')) ?? []
+  const [, listed = ''] = /^ +parts:\s+\[([^\]]*)\]/m.exec(readFileSync('.github/workflows/test.yml', 'utf8')) ?? []
   const full = PARTS.filter(({ sets }) => sets.includes('full')).map(({ name }) => name)
-  t.strictSame(listed.split(/,? /).sort(), full.sort())
+  t.strictSame(listed.match(/[\w-]+/g)?.sort(), full.sort())
 })
 
 test('a part fails by its counts or its status, or if it has run nothing', async t => {

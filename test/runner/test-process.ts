@@ -1,7 +1,7 @@
 // Runs test files in one process (host.ts). Then it ends the processes that they have left behind, and last of all
 // removes their directories.
 import { spawn, spawnSync } from 'node:child_process'
-import { chmodSync, closeSync, fstatSync, mkdirSync, mkdtempSync, openSync, readSync, rmSync } from 'node:fs'
+import { chmodSync, closeSync, fstatSync, mkdirSync, mkdtempSync, openSync, readSync } from 'node:fs'
 import { devNull, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -11,6 +11,7 @@ import { PROJECT } from '../harness/directories.ts'
 import { isWindows } from '../systems.ts'
 import { usesFastCheck } from './files.ts'
 import type { FileEnd } from './host.ts'
+import { removeWithUsers } from './leftovers.ts'
 import type { Ended } from './outcome.ts'
 
 export interface FileOptions {
@@ -113,7 +114,7 @@ class TestProcess {
     this.#kill()
     closeSync(this.#output)
     closeSync(this.#log)
-    for (const each of [this.#directory, this.#inProject]) rmSync(each, { recursive: true, force: true, maxRetries: 5 })
+    for (const each of [this.#directory, this.#inProject]) removeWithUsers(each)
   }
 
   #environment({ isLong, seed, timeoutSeconds }: FileOptions): NodeJS.ProcessEnv {

@@ -18,6 +18,8 @@ import { deleteFromStore } from '../deletion.ts'
 import type { UploadParts } from './parts.ts'
 
 const TOPIC_ID = /^[\w-]{22}$/
+/** Each deletion asks the controller and the store, so small partitions share one. */
+const KEYS_AT_ONCE = 1000
 
 export class DeletedTopics {
   readonly #o: UploadParts
@@ -68,7 +70,7 @@ export class DeletedTopics {
     const noted = [...partitionsAmong(metadata.image.configResources())].filter(each => isDeleted(each.topicId))
     const store = await access.openForWriting()
     const unknown = (await namesIn(store, TOPICS_FOLDER)).folders.filter(name => TOPIC_ID.test(name) && isDeleted(name))
-    for (const topicId of unknown) await this.#empty(store, topicId, `${TOPICS_FOLDER}${topicId}/`)
+    for (const topicId of unknown) await this.#empty(store, topicId)
     if (isRestoring(metadata.image)) return
     const removals = noted
       .filter(each => isDeleted(each.topicId))
@@ -81,10 +83,19 @@ export class DeletedTopics {
     if ((await Promise.all(removals)).includes(false)) this.#due = Math.max(1, this.#due)
   }
 
-  async #empty(store: ObjectStore, topicId: Uuid, folder: string): Promise<void> {
-    const { folders, objects } = await namesIn(store, folder)
-    for (const name of folders) await this.#empty(store, topicId, `${folder}${name}/`)
-    const keys = objects.map(name => folder + name)
-    await deleteFromStore(store, keys, { kind: 'unknown-topic', topicId, guards: this.#o })
+  async #empty(store: ObjectStore, topicId: Uuid): Promise<void> {
+    const reason = { kind: 'unknown-topic', topicId, guards: this.#o } as const
+    let keys: string[] = []
+    for await (const inFolder of keysBelow(store, `${TOPICS_FOLDER}${topicId}/`)) {
+      keys = keys.concat(inFolder)
+      if (keys.length >= KEYS_AT_ONCE) await deleteFromStore(store, keys.splice(0), reason)
+    }
+    await deleteFromStore(store, keys, reason)
   }
+}
+
+async function* keysBelow(store: ObjectStore, folder: string): AsyncGenerator<string[]> {
+  const { folders, objects } = await namesIn(store, folder)
+  for (const name of folders) yield* keysBelow(store, `${folder}${name}/`)
+  yield objects.map(name => folder + name)
 }
