@@ -10,14 +10,13 @@ export type SetName = (typeof SET_NAMES)[number]
 export const isSetName = (name: string): name is SetName => SET_NAMES.includes(name as SetName)
 
 /** The first set in which a test file runs. An entry is the beginning of a path in test/, and the longest one that
- *  matches decides. A file without an entry is in the short set. */
-export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[]>> = {
+ *  matches decides. A file without an entry is in the short set. The later sets run its long form. */
+export const FILES: Readonly<Record<SetName, readonly string[]>> = {
   short: [
     'clients/commands/apply',
     'clients/commands/arguments',
     'clients/commands/deletion',
     'clients/commands/doctor',
-    'clients/commands/transaction',
     'clients/launch/free-ports',
     'clients/launch/in-process',
     'clients/launch/process-control',
@@ -26,7 +25,6 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'cluster/link-proxy',
     'cluster/soak-check',
     'process/kill',
-    'process/secrets',
     'scripts/bench',
     'simulate/checkers/',
     'simulate/injector',
@@ -44,17 +42,21 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'broker/controller/forwarding',
     'broker/directories/failed-start',
     'broker/directories/moves',
+    'broker/handlers/fetch-min-bytes',
     'broker/http/https',
     'broker/kafkajs/groups',
     'broker/kafkajs/stale-producers',
     'broker/kafkajs/stop',
     'broker/mirror/following',
+    'broker/net/connection.',
     'broker/net/memory/slow-clients',
     'broker/net/requests',
     'broker/net/tls',
     'broker/partitions/throttles',
     'broker/quorum/changing-voters',
+    'broker/quorum/cluster-ids',
     'broker/quorum/quorum.',
+    'broker/rights/acl-requests',
     'broker/rights/every-api',
     'broker/rights/nodes',
     'broker/schemas/checks/checks',
@@ -73,8 +75,10 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'clients/console/rights',
     'clients/console/sizes',
     'clients/console/subjects',
+    'clients/kafka-scripts',
     'clients/kafkajs/failover',
     'clients/launch/',
+    'clients/mirror/commands',
     'clients/mirror/console',
     'clients/outages/',
     'clients/queue/redrive',
@@ -87,11 +91,13 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'lint/',
     'process/',
     'protocol/codec',
+    'protocol/schema-formats/json/compare',
     'protocol/schema-formats/protobuf/properties',
     'replication/controller/partitions',
     'runner/runner',
     'scripts/',
     'simulate/',
+    'storage/catalog/crash',
     'storage/catalog/damage',
     'storage/cleaner/clean-log',
     'storage/journal/replay'
@@ -112,9 +118,7 @@ export const FILES: Readonly<Record<SetName | 'longFormInFull', readonly string[
     'simulate/plants/kafkajs',
     'simulate/slow-clients',
     'storage/on-windows'
-  ],
-  /** CI runs only the short form of these. */
-  longFormInFull: ['cluster/cluster']
+  ]
 }
 
 /** The suites with real clients (interop/) that CI runs, with `--fast`. */
@@ -267,12 +271,8 @@ export const PARTS: readonly Part[] = [
 ]
 
 /** `name` is the path of a test file from the root of the project. */
-export function setsOf(name: string): { shortForm: boolean; longForm: 'ci' | 'full' } {
+export function firstSetOf(name: string): SetName {
   const matches = (path: string): boolean => name.startsWith(`test/${path}`)
   const entries = SET_NAMES.flatMap(set => FILES[set].filter(matches).map(path => ({ set, path })))
-  const first = entries.sort((a, b) => b.path.length - a.path.length)[0]?.set ?? 'short'
-  return {
-    shortForm: first === 'short',
-    longForm: first === 'full' || FILES.longFormInFull.some(matches) ? 'full' : 'ci'
-  }
+  return entries.sort((a, b) => b.path.length - a.path.length)[0]?.set ?? 'short'
 }

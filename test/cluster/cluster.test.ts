@@ -232,7 +232,7 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
   await cluster.kill()
 })
 
-test('a stopped cluster starts again with the same records', LONG, async t => {
+test('a stopped cluster starts again with the same records', { ...LONG, ...longOnly }, async t => {
   const directory = temporaryDirectory()
   const first = await local(t, { directory })
   await first.cluster.start()
@@ -290,7 +290,10 @@ group.initial.rebalance.delay.ms=0
   return over(t, nodes)
 }
 
-test("three nodes with Kafka's settings files form a cluster, and refuse another node's directory", LONG, async t => {
+test("three nodes with Kafka's settings files form a cluster, and refuse another node's directory", {
+  ...LONG,
+  ...longOnly
+}, async t => {
   const directory = temporaryDirectory()
   const port = await reserveRange(3)
   const first = asKafkaWrites(t, directory, port)
@@ -323,7 +326,10 @@ test("three nodes with Kafka's settings files form a cluster, and refuse another
   await t.resolves(Promise.all(two), 'the other two nodes start without it')
 })
 
-test('nodes whose directories were formatted with the same cluster id form that cluster at once', LONG, async t => {
+test('nodes whose directories were formatted with the same cluster id form that cluster at once', {
+  ...LONG,
+  ...longOnly
+}, async t => {
   const directory = temporaryDirectory()
   const port = await reserveRange(3)
   const { cluster } = asKafkaWrites(t, directory, port)

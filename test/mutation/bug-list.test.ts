@@ -1,7 +1,7 @@
 // A change of the code must not leave a known bug without its place or its tests.
 import { existsSync } from 'node:fs'
 import { test } from 'tap'
-import { setsOf } from '../sets.ts'
+import { firstSetOf } from '../sets.ts'
 import { builtTest, KNOWN_BUGS, withBug } from './bug-list.ts'
 import { BUILD } from './build-copy.ts'
 
@@ -16,7 +16,7 @@ test('every known bug can be planted, and names test files that exist', async t 
 test('.ci/run runs the long form of each file that catches a known bug', async t => {
   const files = KNOWN_BUGS.flatMap(each => each.tests)
   t.strictSame(
-    files.filter(file => setsOf(file).longForm !== 'ci'),
+    files.filter(file => firstSetOf(file) === 'full'),
     []
   )
 })

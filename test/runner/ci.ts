@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { PROJECT, temporaryDirectory } from '../harness/directories.ts'
 import { SUITES } from '../interop/suites.ts'
-import { CI_SUITES, PARTS, type Part, setsOf } from '../sets.ts'
+import { CI_SUITES, firstSetOf, PARTS, type Part } from '../sets.ts'
 import { cpuSeconds, followDaemons } from './cpu.ts'
 import { filesOf, nameOf } from './files.ts'
 import { COUNTS, type PartOutcome, partOutcomeOf } from './part-outcome.ts'
@@ -99,8 +99,7 @@ function printLeftOut(): void {
   const lists = {
     parts: PARTS.filter(({ sets }) => !sets.includes('ci')).map(({ name }) => name),
     suites: SUITES.map(({ name }) => name).filter(name => !CI_SUITES.includes(name)),
-    files: files.filter(name => setsOf(name).longForm === 'full' && !setsOf(name).shortForm),
-    'the long form of': files.filter(name => setsOf(name).longForm === 'full' && setsOf(name).shortForm)
+    files: files.filter(name => firstSetOf(name) === 'full')
   }
   for (const [what, names] of Object.entries(lists)) console.log(`left to --full: ${what} ${names.join(', ')}`)
 }

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { PROJECT } from '../harness/directories.ts'
-import { isSetName, type SetName, setsOf } from '../sets.ts'
+import { firstSetOf, isSetName, type SetName } from '../sets.ts'
 import { cpuSeconds } from './cpu.ts'
 import { filesOf, groupsOf, hasLongForm, nameOf, usesSeed } from './files.ts'
 import { outcomeOf } from './outcome.ts'
@@ -80,10 +80,10 @@ function parseOptions(): Options {
 }
 
 function isIn(set: SetName, file: string): boolean {
-  const { shortForm, longForm } = setsOf(nameOf(file))
-  if (set === 'short') return shortForm
+  const first = firstSetOf(nameOf(file))
   // CI has run the short set already.
-  return set === 'full' || (longForm === 'ci' && (!shortForm || hasLongForm(file)))
+  if (set === 'ci' && first === 'short') return hasLongForm(file)
+  return set === 'full' || set === first
 }
 
 async function runGroup(group: readonly string[], options: Options): Promise<Result[]> {
