@@ -1,5 +1,5 @@
 // The three stores keep the same contract. Also the faults of the store in memory, and the bad days of a directory.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
@@ -88,7 +88,9 @@ test('a key cannot leave the directory, and no temporary file stays', async t =>
 })
 
 test('calls on a hanging mount end in time and leave threads for others', {
-  skip: process.platform === 'win32' && 'needs a named pipe in a directory'
+  skip:
+    (process.platform === 'win32' && 'needs a named pipe in a directory') ||
+    (spawnSync('mkfifo').error !== undefined && 'mkfifo is not installed')
 }, async t => {
   const home = temporaryDirectory({ hangs: {}, works: {} })
   const pipe = join(home, 'hangs', 'pipe')
