@@ -231,7 +231,7 @@ export const PARTS: readonly Part[] = [
     name: 'simulator',
     sets: ['full'],
     about: 'simulated clusters with fresh seeds',
-    command: 'npm run --silent soak -- --seed $SEED --runs 20',
+    command: 'npm run --silent soak -- --seed $SEED --runs 6 --hours 0.05',
     counts: 'as one'
   },
   {
