@@ -8,6 +8,7 @@ const BUILD = join(PROJECT, 'build')
 /** Loading tap and the broker takes 1.5 s of processor time, and the code runs slowly at first. More files in one
  *  process would leave cores unused at the end of a run. */
 const FILES_IN_ONE_PROCESS = 32
+const IMPORT = /(?:^(?:import|export) [^'"\n]*|\bimport\()['"](\.[^'"\n]+\.js)['"]/gm
 const RUNS_ALONE = /^\/\/ Runs alone: /m
 
 /** Returns the built test files for a path of the sources or of the build. */
@@ -60,7 +61,7 @@ function mentions(file: string, pattern: RegExp): boolean {
     const text = texts.get(module) ?? readFileSync(module, 'utf8')
     texts.set(module, text)
     if (pattern.test(text)) return true
-    for (const [, specifier] of text.matchAll(/^(?:import|export) [^'"\n]*['"](\.[^'"\n]+\.js)['"]/gm)) {
+    for (const [, specifier] of text.matchAll(IMPORT)) {
       const imported = resolve(dirname(module), specifier!)
       if (imported.startsWith(join(BUILD, 'test', sep)) && existsSync(imported)) modules.add(imported)
     }
