@@ -147,7 +147,7 @@ export interface Part {
   readonly name: string
   readonly sets: readonly ('ci' | 'full')[]
   readonly about: string
-  /** For bash. $SEED is new in each run, and $TOOLS is the folder of the tools. */
+  /** For bash. $FRESH_SEED is new in each run, and $TOOLS is the folder of the tools. */
   readonly command: string
   /** The groups of tools that .ci/install must provide. */
   readonly tools?: readonly string[]
@@ -224,35 +224,35 @@ export const PARTS: readonly Part[] = [
     name: 'properties',
     sets: ['full'],
     about: 'the files with property tests, with a fresh seed, not counted twice',
-    command: 'npm test -- --long --seeded --seed $SEED',
+    command: 'npm test -- --long --seeded --seed $FRESH_SEED',
     counts: 'failures only'
   },
   {
     name: 'simulator',
     sets: ['full'],
     about: 'simulated clusters with fresh seeds',
-    command: 'npm run --silent soak -- --seed $SEED --runs 6 --hours 0.05',
+    command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 6 --hours 0.05',
     counts: 'as one'
   },
   {
     name: 'crashes',
     sets: ['full'],
     about: 'logs on a disk that crashes, with fresh seeds',
-    command: 'npm run --silent crash -- --from $SEED --seeds 2000',
+    command: 'npm run --silent crash -- --from $FRESH_SEED --seeds 2000',
     counts: 'as one'
   },
   {
     name: 'kills',
     sets: ['full'],
     about: 'a broker is killed during writes, with a fresh seed',
-    command: 'npm run --silent kill -- --seed $SEED --rounds 30',
+    command: 'npm run --silent kill -- --seed $FRESH_SEED --rounds 30',
     counts: 'as one'
   },
   {
     name: 'fuzz',
     sets: ['full'],
     about: 'mutated bytes for every decoder, with fresh seeds',
-    command: 'npm run --silent fuzz -- --seed $SEED',
+    command: 'npm run --silent fuzz -- --seed $FRESH_SEED',
     counts: 'as one'
   },
   {

@@ -73,7 +73,7 @@ async function runParts(parts: readonly Part[], seed: string): Promise<PartResul
   const tools = temporaryDirectory()
   const env = {
     ...process.env,
-    SEED: seed,
+    FRESH_SEED: seed,
     TOOLS: tools,
     PATH: [process.env.PATH, ...['cluster/bin', 's3/bin', 'prometheus/usr/bin'].map(each => join(tools, each))].join(
       delimiter
