@@ -20,7 +20,7 @@ import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Api } from '../../../protocol/schema.ts'
-import { until } from '../../harness/waiting.ts'
+import { eventually, until } from '../../harness/waiting.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const APIS = new Map<string, Api>(
@@ -114,6 +114,11 @@ class Conversation {
     }
     const client = await this.#world.client()
     await this.#world.passing(client.send(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] }))
+    // That response waits only for the partition of its group. These names fall on all three partitions.
+    await eventually(
+      () => this.#world.passing(client.send(describeGroups, 0, { groups: ['a', 'b', 'c'] })),
+      ({ groups }) => groups.every(each => each.errorCode === ErrorCode.NONE)
+    )
   }
 
   /** Sends a request and returns the response. If Kafka did not respond to this request at once, returns undefined, and
