@@ -3,13 +3,15 @@
 // with the same seeds and options, and no checker may report anything. `node build/test/simulate/plants/plants.js [--seeds K]
 // [--hours H] [--control SEEDS] [NAME...]` prints the number of seeds and the violated invariant for each bug.
 // `--control 0` leaves out the control. The product itself contains no code for this.
-import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import type { Invariant } from '../../../clients/simulate/world/violation.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
+import { outputOf } from '../../harness/processes.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
@@ -158,14 +160,15 @@ async function main(): Promise<void> {
   )
   if (chosen.length === 0) throw new Error(`no plant has ${positionals.join(' or ')} in its name`)
   if (values.tree !== undefined) {
-    const caught = await search(chosen[0]!, values.tree, { firstSeed, seeds, ms: hours * 3_600_000 })
+    const named = chosen.find(({ name }) => name === positionals[0])!
+    const caught = await search(named, values.tree, { firstSeed, seeds, ms: hours * 3_600_000 })
     process.stdout.write(`${JSON.stringify(caught)}\n`)
     return
   }
-  const inProcess = (each: Plant, tree: string, count: number): Caught => {
+  const inProcess = async (each: Plant, tree: string, count: number): Promise<Caught> => {
     const numbers = [`--seed=${firstSeed}`, `--seeds=${count}`, `--hours=${hours}`]
     const args = [fileURLToPath(import.meta.url), each.name, `--tree=${tree}`, ...numbers]
-    const said = execFileSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 2 ** 26 })
+    const said = await outputOf([process.execPath, ...args])
     return JSON.parse(said.trim().split('\n').at(-1)!)
   }
   const say = ({ holds, line }: { holds: boolean; line: string }): void => {
@@ -173,21 +176,21 @@ async function main(): Promise<void> {
     if (!holds) process.exitCode = 1
   }
   const taken: [Plant, number | null][] = []
-  for (const each of chosen) {
+  await severalAtOnce(availableParallelism(), chosen, async each => {
     if (each.foundBy !== undefined && positionals.length === 0) {
       process.stdout.write(`skip    ${each.name}: ${each.foundBy} finds it\n`)
-      continue
+      return
     }
     const tree = path.join(BUILD, '../.work/plants', each.name.replaceAll(' ', '-'))
     plant(each, tree)
-    const caught = inProcess(each, tree, seeds)
+    const caught = await inProcess(each, tree, seeds)
     taken.push([each, caught.seeds])
     say(verdictOf(each, caught))
     rmSync(tree, { recursive: true, force: true })
-  }
+  })
   if (least === 0) return
   for (const [each, count] of controlsOf(taken, least)) {
-    const { seeds: broken, message } = inProcess(each, BUILD, count)
+    const { seeds: broken, message } = await inProcess(each, BUILD, count)
     const clients = each.clients === undefined ? '' : `, clients: ${each.clients.join(', ')}`
     const name = `control, nothing planted, ${(each.kinds?.join(', ') ?? 'all faults') || 'no faults'}${clients}`
     const end = broken === null ? `nothing seen in ${count} seeds` : `BROKEN after ${broken} seeds, ${message}`
