@@ -207,16 +207,9 @@ export const PARTS: readonly Part[] = [
     counts: 'failures only'
   },
   {
-    name: 'fast-suites',
-    sets: ['full'],
-    about: 'all suites with real clients, beside each other and with fewer variants',
-    command: 'npm run --silent interop -- --fast --build',
-    tools: ALL_TOOLS
-  },
-  {
     name: 'suites',
     sets: ['full'],
-    about: 'all suites with real clients, one at a time and whole',
+    about: 'all suites with real clients, with all their variants',
     command: 'npm run --silent interop -- --build',
     tools: ALL_TOOLS
   },

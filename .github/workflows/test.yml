@@ -46,7 +46,6 @@ jobs:
         parts:
           [
             short lint types files node-24,
-            fast-suites,
             suites,
             properties simulator crashes kills fuzz,
             known-bugs plants,

@@ -117,14 +117,15 @@ export interface Queue {
   suites: Suite[]
 }
 
-/** The stages of the fast run, each with the queues that run beside each other. All other suites run alone, because they
- *  keep two cores busy or compare what happens within a time. */
-export const OVERLAPPING: readonly (readonly Queue[])[] = [
+/** The stages of a run, each with the queues that run beside each other. All other suites run alone, because they keep
+ *  two cores busy or compare what happens within a time. */
+const OVERLAPPING: readonly (readonly Queue[])[] = [
   [
-    // These leave one of two cores unused for much of their time, and the fast run asserts none of their times.
+    // These leave one of two cores unused for much of their time.
     {
       atOnce: 2,
       suites: [
+        runningGroups,
         manual,
         chart,
         wine,
@@ -144,7 +145,6 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         transactions,
         javaTools,
         security,
-        runningGroups,
         groupProtocols,
         mirrorMaker,
         javaCluster,
@@ -190,6 +190,14 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
     }
   ]
 ]
+
+/** Without `--fast`, these tell a hand-over from an expired session by the time without writes. */
+const ALONE_WHEN_WHOLE: readonly Suite[] = [upgrade, upgradeFromFirst]
+
+export function stagesOf(isFast: boolean): readonly (readonly Queue[])[] {
+  const overlaps = (suite: Suite): boolean => isFast || !ALONE_WHEN_WHOLE.includes(suite)
+  return OVERLAPPING.map(stage => stage.map(({ atOnce, suites }) => ({ atOnce, suites: suites.filter(overlaps) })))
+}
 
 /** What `--build` makes for a suite. */
 export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {

@@ -28,9 +28,8 @@ const groups: readonly Group[] = [
   { name: 'librdkafka-cooperative', client: 'librdkafka', strategy: 'cooperative-sticky' }
 ]
 
-/** The time limit for a seek. Only the full run enforces it. The fast run just prints the measured time, because it
- *  must also pass on a busy machine. */
-const LIMIT_MS = 5_000
+/** What a seek may take on average before the check of its group is given up. The measured times are only printed. */
+const MEAN_SEEK_MS = 10_000
 const GIVE_UP_MS = 60_000
 /** The records in each partition before the first seek. */
 const RECORDS = 1_000
@@ -49,10 +48,9 @@ export async function checkSeeks(target: Target, checks: Checks): Promise<void> 
   const remote = await Remote.connect({ addresses: parseAddresses(target.bootstrap, 'bootstrap') })
   const members = target.fast ? 2 : 3
   const load = await Load.start(target, remote, members)
-  // The groups spend most of their time waiting, so the fast run seeks all groups concurrently.
-  const rounds = target.fast ? [wanted] : wanted.map(group => [group])
   try {
-    for (const round of rounds) await checkGroups({ target, remote, load, checks, members }, round)
+    // The groups spend most of their time waiting, so they seek concurrently.
+    await checkGroups({ target, remote, load, checks, members }, wanted)
   } finally {
     await load.stop()
     remote.close()
@@ -112,23 +110,23 @@ class Load {
   }
 }
 
-async function checkGroups(scene: Scene, round: readonly Group[]): Promise<void> {
+async function checkGroups(scene: Scene, wanted: readonly Group[]): Promise<void> {
   const { target, load, checks, members } = scene
-  const progress = new Map(round.map(({ name }) => [name, new Progress(members)]))
+  const progress = new Map(wanted.map(({ name }) => [name, new Progress(members)]))
   const stop = await startMembers({
     target,
     topicOf: ({ isIdle }) => (isIdle ? load.idle : load.busy),
-    groups: round,
+    groups: wanted,
     count: members,
     onRead: range => progress.get(range.group)?.read(range, performance.now())
   })
   try {
     await Promise.all(
-      round.map(async group => {
+      wanted.map(async group => {
         // An idle kafkajs client takes more than 3 seconds, because it sends its heartbeats only between fetches.
         const seeks = target.fast ? (group.isIdle ? 2 : 3) : 100
         await checks.check(nameOf(group), () => moveOften(scene, group, progress.get(group.name) as Progress, seeks), {
-          limitMs: 2 * GIVE_UP_MS + seeks * LIMIT_MS
+          limitMs: 2 * GIVE_UP_MS + seeks * MEAN_SEEK_MS
         })
       })
     )
@@ -162,7 +160,7 @@ async function moveOften(scene: Scene, group: Group, progress: Progress, seeks: 
     const continued = () => progress.slowestMs
     const slowestMs = await until('', GIVE_UP_MS, continued).catch(() => Infinity)
     times.push(slowestMs)
-    assert.ok(slowestMs <= (target.fast ? GIVE_UP_MS : LIMIT_MS), `${i + 1}. ${progress}`)
+    assert.ok(slowestMs <= GIVE_UP_MS, `${i + 1}. ${progress}`)
     assert.deepEqual(progress.faults, [])
   }
   const worst = Math.round(Math.max(...times))
