@@ -66,6 +66,7 @@ export class Piece {
     for (const [index, each] of (schema.condition ?? []).entries()) made[['if', 'then', 'else'][index]!] = part(each)
     // ajv forgets what `if` has evaluated when `then` is absent.
     if (isWatched && schema.condition) made.allOf = [...(made.allOf ?? []), { anyOf: [made.if, true] }]
+    if (made.prefixItems && schema.contains) made.allOf = [...(made.allOf ?? []), takeContains(made)]
     if (schema.dependentSchemas) made.dependentSchemas = mapped(schema.dependentSchemas, part)
     for (const names of schema.dependentRequired?.values() ?? []) this.size += 1 + names.size
     this.#checkSize(depth)
@@ -90,6 +91,17 @@ export class Piece {
       if (schema[keyword]) made[keyword] = (keyword.endsWith('Properties') ? underAnyName : member)(schema[keyword])
     return made
   }
+}
+
+/** Removes `contains` and its counts, and returns them as a subschema. Beside `prefixItems`, ajv skips them for an array
+ *  that ends before the first item with a constraint. */
+function takeContains(made: SchemaObject): SchemaObject {
+  const taken: SchemaObject = {}
+  for (const keyword of ['contains', ...CONTAINS_COUNTS]) {
+    if (keyword in made) taken[keyword] = made[keyword]
+    delete made[keyword]
+  }
+  return taken
 }
 
 /** ajv nests its code one level deeper for each property, and skips one that is named __proto__. */

@@ -51,7 +51,9 @@ export class Run {
     if (typeof data === 'number') return this.#numberProblem(schema, data)
     if (typeof data === 'string' && schema.pattern !== undefined && !this.matches(schema.pattern, data))
       return `must match the pattern ${quoted(schema.pattern)}`
-    return schema.uniqueItems && Array.isArray(data) ? this.#repetition(data) : null
+    if (!Array.isArray(data)) return null
+    if (data.length === 0) return emptyArrayProblem(schema)
+    return schema.uniqueItems ? this.#repetition(data) : null
   }
 
   matches(pattern: string, text: string): boolean {
@@ -124,4 +126,11 @@ export class Run {
     }
     return null
   }
+}
+
+/** For `contains`, ajv gives an empty array the verdict of the array that it has checked before. */
+function emptyArrayProblem({ contains, bounds }: Subschema): string | null {
+  if (contains === undefined) return null
+  const least = bounds?.get('minContains')?.text ?? '1'
+  return Number(least) > 0 ? `must contain at least ${shortened(least)} valid item(s)` : null
 }

@@ -77,6 +77,23 @@ test('each draft has its own meaning', async t => {
   t.strictSame([checked(extended, { a: 1 }), checked(extended, { b: 1 })], [null, 'b: is not a property of the schema'])
 })
 
+test('contains applies to an array that is shorter than prefixItems', async t => {
+  const schema = { $schema: DRAFT_2020, prefixItems: [true, { type: 'string' }], contains: { type: 'integer' } }
+  const lacksItem = 'the value: must contain at least 1 valid item(s)'
+  t.equal(checked(schema, []), lacksItem)
+  t.equal(checked(schema, [null]), lacksItem)
+  t.match(checked({ ...schema, minContains: 2 }, [1]), /must contain at least 2 /)
+  t.match(checked({ ...schema, minContains: 0, maxContains: 0 }, [1]), /no more than 0 /)
+  t.equal(checked(schema, [1, 2]), '[1]: must be string')
+  t.equal(checked(schema, [1]), null)
+  t.equal(checked({ ...schema, minContains: 0 }, []), null)
+})
+
+test('an empty array fails contains after an array that has passed it', async t => {
+  const schema = { items: { contains: { type: 'integer' } } }
+  t.equal(checked(schema, [[1], []]), '[1]: must contain at least 1 valid item(s)')
+})
+
 test('names that JavaScript objects have are ordinary properties', async t => {
   t.equal(checked({ required: ['toString'] }, {}), 'toString: is required, but missing')
   t.equal(checked('{"properties":{"__proto__":{"type":"null"}}}', '{"__proto__":1}'), '__proto__: must be null')

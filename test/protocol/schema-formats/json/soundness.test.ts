@@ -1,6 +1,6 @@
 // Whenever a pair of JSON Schemas is called compatible, the values that the writer's schema accepts pass the reader's.
-// Plain ajv judges the values, and our codec must agree with it. The generated schemas leave out the exceptions, where
-// the verdict is Confluent's or an approximation:
+// Plain ajv judges the values (see `withoutAjvBugs`), and our codec must agree with it. The generated schemas leave out
+// the exceptions, where the verdict is Confluent's or an approximation:
 // - a required property with a `default`, which a reader is expected to fill in;
 // - a required name that neither side declares, beside `properties` that declare others;
 // - `unevaluatedProperties` and `unevaluatedItems` beside branches that a value may or may not take;
@@ -15,7 +15,7 @@ import { DRAFT_2020, parsed, refusal } from './fixture.ts'
 
 type Keywords = Record<string, unknown>
 
-const SEED = Number(process.env.SEED ?? 32)
+const SEED = Number(process.env.TEST_SEED ?? 1)
 const SCHEMAS = Number(process.env.SCHEMAS ?? byForm({ short: 15, long: 100 }))
 const VARIANTS = 6
 const NAMES = ['a', 'b', 'ab']
@@ -91,6 +91,24 @@ function withRequiredDeclared(schema: Keywords): Keywords {
   return schema
 }
 
+/** A copy with the same meaning that avoids two bugs of ajv. It skips `contains` and `uniqueItems` beside `prefixItems`
+ *  for a short array. And for `contains`, it gives an empty array the verdict of the array that it has checked before. */
+function withoutAjvBugs(schema: Keywords): Keywords {
+  const copy = JSON.parse(JSON.stringify(schema))
+  for (const each of subschemas(copy)) {
+    const { prefixItems, items = true, contains, minContains, allOf = [] } = each
+    const added: Keywords[] = []
+    if (contains !== undefined && minContains !== 0) added.push({ minItems: 1 })
+    if (prefixItems !== undefined) {
+      added.push({ prefixItems, items })
+      delete each.prefixItems
+      delete each.items
+    }
+    if (added.length > 0) each.allOf = [...(allOf as unknown[]), ...added]
+  }
+  return copy
+}
+
 const { value } = fc.letrec(tie => ({
   value: fc.oneof(
     { maxDepth: 2 },
@@ -114,7 +132,7 @@ test('values of the writer pass a reader that is called compatible', async t => 
   for (const [parts, changes] of fc.sample(family, { seed: SEED, numRuns: SCHEMAS })) {
     const first: Keywords = Object.assign({}, ...parts)
     const members = [JSON.parse(JSON.stringify(first)), ...changes.map(each => changed(first, each))].map(each => {
-      const validate = ajv.compile({ ...withRequiredDeclared(each), $id: 'https://example.com/root' })
+      const validate = ajv.compile({ ...withoutAjvBugs(withRequiredDeclared(each)), $id: 'https://example.com/root' })
       return { schema: parsed({ $schema: DRAFT_2020, ...each }), passes: values.map(one => validate(one)) }
     })
     const { schema, passes } = members[0]!
