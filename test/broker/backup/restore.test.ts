@@ -12,6 +12,7 @@ import { ALL_BROKERS, ofGroup, ofTopic } from '../../../clients/remote/configs.t
 import { alterQuota, listQuotas } from '../../../clients/remote/quotas.ts'
 import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { setPassword } from '../../../clients/remote/users.ts'
+import { clusterIdOf } from '../../../replication/controller/activation.ts'
 import { longOnly } from '../../form.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, coverageOf, optionsOf, Site, TIERED } from './fixture.ts'
@@ -175,7 +176,8 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
     () => bucket.keys('backup/alive').some(key => key.endsWith(SLOW_SIGN)),
     'a sign of life with this interval'
   )
-  const site = await Site.start(t, bucket)
+  // A new cluster may be given the id of the old one, and still does not take the back-up for its own.
+  const site = await Site.start(t, bucket, { 'moldau.cluster.id': clusterIdOf(old.services.metadata.image)! })
   await t.rejects(
     site.restore(bucket, { takesOver: false }),
     /may still be running; if it is gone for good, wait \d+ s or add --take-over/
@@ -241,6 +243,23 @@ test('lost and damaged objects stop a restore until their loss is accepted', asy
   t.equal(bucket.keys('topics/').length, 5, 'nothing is swept')
   await site.restore(bucket, { acceptsLosses: true })
   t.strictSame([await site.read('orders'), await site.read('table')], [['2 c=3'], ['0 a=1', '2 c=3']])
+})
+
+test('a compacted partition is filled no faster than its disk syncs', async t => {
+  const bucket = await copyOfLost(t)
+  const site = await Site.start(t, bucket)
+  const { tiering, partitions } = site.services
+  const store = await tiering.access.open()
+  const get = store.get.bind(store)
+  const unsyncedCounts = new Set<number>()
+  store.get = (key, ...rest) => {
+    const log = [...partitions.all()].find(each => each.topicPartition.topic === 'table')?.log
+    if (log && key.startsWith('compacted/')) unsyncedCounts.add(log.logEndOffset - log.syncedEndOffset)
+    return get(key, ...rest)
+  }
+  await site.restore(bucket)
+  t.strictSame(await site.read('table'), ABC)
+  t.strictSame([...unsyncedCounts], [0])
 })
 
 test('a damaged copy is named, and the restore goes on when the object is put back', longOnly, async t => {

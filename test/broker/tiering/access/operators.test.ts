@@ -74,6 +74,17 @@ test('a broker tells what is local and what is remote, and during an outage how 
   )
 })
 
+test('the growth of a log is measured without being asked for', async t => {
+  const { world, tiering, add, partitionOf } = await tieredOf(t, 'remote.log.manager.task.interval.ms=1000')
+  await world.create('cold', TIERED)
+  await world.broker.services.partitions.settled()
+  const partition = partitionOf('cold')
+  world.clock.advance(1000)
+  await add('cold', world.clock.nowMs())
+  // The clock stands still, so the record counts as the traffic of one second.
+  t.equal(tiering.figures.of(partition)?.bytesPerDay, partition.log.sizeInBytes * 86_400)
+})
+
 test('logs stop filling the disk when their retention sets in', async t => {
   const log = (bytesPerMs: number, bytesMax = Infinity) => ({ bytesPerMs, bytesMax })
   t.equal(msUntilFull(100, [log(1), log(3), log(0)]), 25)

@@ -101,6 +101,14 @@ test('a lookup by time reads one list, one index and one chunk', async t => {
   t.equal((await timed(maxTimestampOffset({ ...lookup, upto: 150 }))).result, null)
 })
 
+test('a lookup by time does not read the segment that ends at the log start', async t => {
+  const { reads, store, partitionOf, timed } = readerOf()
+  const partition = await partitionOf(evenSegments(2, 3, offset => batchAt(offset, { timestamp: 10 * offset })))
+  Object.assign(partition.log, { logStartOffset: 3 })
+  t.equal((await timed(offsetForTimestamp({ reads, partition, upto: 6, deadlineMs: 10_000 }, 0))).result?.offset, 3)
+  t.equal(store.requests.get, 2, 'one index and one chunk')
+})
+
 test('records that leave the disk during a lookup are found in the store', async t => {
   const { reads, partitionOf, timed } = readerOf()
   const partition = await partitionOf(evenSegments(2, 1, offset => batchAt(offset, { timestamp: 10 * offset })))
