@@ -28,10 +28,7 @@ export class KafkajsGroups {
 
   /** A member that a Fetch has told of added partitions joins with nothing changed, which by itself starts no rebalance. */
   beforeJoin(groupId: string): void {
-    const { live, topics, now } = this.#owner
-    const group = live().get(groupId)
-    const reason = group && this.#addedOf(group).atJoin(group, topics, now().monotonicMs)
-    if (reason) live().run(group, { kind: 'partitions-added', reason })
+    this.#rebalanceIfAdded(groupId, 'atJoin')
   }
 
   /** kafkajs also joins again to change its coordinator, and after an error of a fetch. */
@@ -42,10 +39,7 @@ export class KafkajsGroups {
   }
 
   beforeHeartbeat(groupId: string): void {
-    const { live, topics, now } = this.#owner
-    const group = live().get(groupId)
-    const reason = group && this.#addedOf(group).atHeartbeat(group, topics, now().monotonicMs)
-    if (reason) live().run(group, { kind: 'partitions-added', reason })
+    this.#rebalanceIfAdded(groupId, 'atHeartbeat')
   }
 
   memberDisconnected(groupId: string, memberId: string): void {
@@ -92,6 +86,13 @@ export class KafkajsGroups {
 
   storeStartOffsets(groupId: string, starts: readonly StartOffset[]): void {
     if (this.#owner.live().get(groupId)?.members.size) this.#store(groupId, starts)
+  }
+
+  #rebalanceIfAdded(groupId: string, occasion: 'atJoin' | 'atHeartbeat'): void {
+    const { live, topics, now } = this.#owner
+    const group = live().get(groupId)
+    const reason = group && this.#addedOf(group)[occasion](group, topics, now().monotonicMs)
+    if (reason) live().run(group, { kind: 'partitions-added', reason })
   }
 
   #store(groupId: string, starts: readonly StartOffset[]): void {

@@ -63,9 +63,7 @@ export class AddedPartitions {
   atHeartbeat(group: ClassicGroup, topics: KnownTopics, nowMs: number): string | null {
     const pauseMs = nowMs - this.#heartbeatMs
     this.#heartbeatMs = nowMs
-    if (group.state !== 'Stable' || group.protocolType !== 'consumer') return null
-    this.#check(group, topics, nowMs)
-    if (this.#reason === '' || this.#reason === this.#usedReason) return null
+    if (!this.#hasUnusedReason(group, topics, nowMs)) return null
     // The first member that hears of a rebalance waits for the heartbeat of the last. That wait is shortest if the
     // rebalance begins after a long pause between heartbeats.
     const { size } = group.members
@@ -76,11 +74,16 @@ export class AddedPartitions {
 
   /** Returns the reason for a rebalance, or null. */
   atJoin(group: ClassicGroup, topics: KnownTopics, nowMs: number): string | null {
-    if (group.state !== 'Stable' || group.protocolType !== 'consumer') return null
-    this.#check(group, topics, nowMs)
-    if (['', this.#usedAtJoin, this.#usedReason].includes(this.#reason)) return null
+    if (!this.#hasUnusedReason(group, topics, nowMs) || this.#reason === this.#usedAtJoin) return null
     this.#usedAtJoin = this.#reason
     return this.#reason
+  }
+
+  /** Whether partitions were added for which no heartbeat has started a rebalance. */
+  #hasUnusedReason(group: ClassicGroup, topics: KnownTopics, nowMs: number): boolean {
+    if (group.state !== 'Stable' || group.protocolType !== 'consumer') return false
+    this.#check(group, topics, nowMs)
+    return this.#reason !== '' && this.#reason !== this.#usedReason
   }
 
   #check(group: ClassicGroup, topics: KnownTopics, nowMs: number): void {
