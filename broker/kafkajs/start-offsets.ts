@@ -109,8 +109,10 @@ export class StartOffsets {
     this.#unknown.set(client, unknown)
   }
 
-  /** Called at a member's heartbeat, commit or leave, and at the join for added partitions. kafkajs sends these only after it has asked for all its
-   *  offsets. Any sooner, the end that another consumer was told could be taken for this member's start. */
+  /** Called at a member's heartbeat, commit or leave, and at every join of kafkajs for 6 s after any topic has grown
+   *  (grown-topics.ts). kafkajs sends a heartbeat, commit or leave, and joins for added partitions, only after it has
+   *  asked for all its offsets. Any sooner, the end that another consumer was told could be taken for this member's
+   *  start. */
   store(client: Client): Promise<void> | null {
     const unknown = this.#unknown.get(client)
     if (unknown === undefined) return null
