@@ -24,6 +24,7 @@ import {
   type Sources,
   underlyingKey,
   unknownReason,
+  withOrigin,
   withoutSingleNodeDefaults
 } from './sources/sources.ts'
 import { refuseUnhonoured } from './unhonoured.ts'
@@ -314,7 +315,7 @@ export class BrokerConfig {
     } catch (error) {
       const origin = this.#given.get(key)?.origin
       if (!(error instanceof MoldauError) || origin === undefined || origin === '--set') throw error
-      throw new MoldauError('ERR_CONFIG', `${origin}: ${error.message}`)
+      throw new MoldauError('ERR_CONFIG', withOrigin(origin, error.message))
     }
   }
 

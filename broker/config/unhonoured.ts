@@ -7,7 +7,7 @@ import { failSetting } from './security-properties.ts'
 import { editDistance } from './settings/edit-distance.ts'
 import { differsByListener, namesFor } from './settings/of-listener.ts'
 import type { BrokerKey, ValueOf } from './settings/table.ts'
-import { BUILT_IN, type Given, keyOfListener, shownKey, type Unused } from './sources/sources.ts'
+import { BUILT_IN, type Given, keyOfListener, shownKey, type Unused, withOrigin } from './sources/sources.ts'
 
 interface Config extends Settings {
   readonly listeners: readonly Listener[]
@@ -117,7 +117,7 @@ export function refuseUnhonoured(config: Config, given: ReadonlyMap<string, Give
   const accepted = [...given].map(([key, value]) => ({ ...value, key }))
   const refusals = [...unused, ...accepted.filter(each => isWithoutEffect(each, config))].flatMap(each => {
     const refusal = each.origin === BUILT_IN ? null : refusalOf(each, config)
-    return refusal === null ? [] : [`${each.origin}: ${shownKey(each.key)} has no effect (${refusal})`]
+    return refusal === null ? [] : [withOrigin(each.origin, `${shownKey(each.key)} has no effect (${refusal})`)]
   })
   if (refusals.length === 0) return
   failSetting(`${refusals.join('; ')}; the broker would be more open than asked for, so correct or remove this`)

@@ -10,7 +10,7 @@ import { printLine } from '../commands/base/print.ts'
 import { addressText } from '../remote/addresses.ts'
 import { describeQuorum, type QuorumDescription, type QuorumMember } from '../remote/quorum.ts'
 import { Remote, ResponseError } from '../remote/remote.ts'
-import { CONNECTION_FLAGS, withCluster } from './cluster-access.ts'
+import { CONNECTION_FLAGS, SECURITY_ORIGIN, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'
 
 type Cluster = ResponseOf<typeof describeCluster>
@@ -89,7 +89,7 @@ async function fromLeader(remote: Remote, { brokers, controllerId }: Cluster): P
   } catch (error) {
     const addresses = brokers.filter(each => each.brokerId === controllerId)
     if (addresses.length === 0) throw error
-    const leader = await Remote.connect({ addresses, network: remote.network })
+    const leader = await Remote.connect({ addresses, network: remote.network, securityOrigin: SECURITY_ORIGIN })
     return await describeQuorum(leader).finally(() => leader.close())
   }
 }

@@ -55,7 +55,9 @@ export async function runScript([typed = '', ...args]: readonly string[]): Promi
     await (await script.load()).run(args)
   } catch (error) {
     if (!isFailure(error)) throw error
-    const why = error.message.replace('--config FILE', '--command-config FILE')
+    // Imported only here, so that scripts which need no Kafka client start without loading it.
+    const { messageOf } = await import('./cluster-access.ts')
+    const why = messageOf(error)
     note(`${name}: ${why}${error.code === 'ERR_USAGE' ? `; ${script?.load ? 'or ' : ''}${advice}` : ''}`)
     process.exitCode = 1
   }

@@ -47,7 +47,8 @@ export async function run(args: readonly string[]): Promise<void> {
   } catch (error) {
     // Kafka prints this line on standard output, where scripts look for it.
     if (isFailure(error) && error.code !== 'ERR_USAGE') {
-      printLine(`Error while executing topic command : ${error.message.replace(/^topic \S+: | \([A-Z_]+\)$/g, '')}`)
+      const reason = error instanceof ResponseError ? error.reason : error.message
+      printLine(`Error while executing topic command : ${reason}`)
     }
     throw error
   }

@@ -6,7 +6,13 @@ import { checkBuiltIn } from '../../broker/config/security-properties.ts'
 import { selectsReplicas } from '../../broker/config/settings/replication.ts'
 import { STANDARD_AUTHORIZER } from '../../broker/config/settings/security.ts'
 import { type BrokerKey, settingOf } from '../../broker/config/settings/table.ts'
-import { dynamicRefusal, keyOfListener, shownKey, underlyingKey } from '../../broker/config/sources/sources.ts'
+import {
+  dynamicRefusal,
+  keyOfListener,
+  REPORTED,
+  shownKey,
+  underlyingKey
+} from '../../broker/config/sources/sources.ts'
 import { STORE_TYPES } from '../../broker/security/certificates/stores.ts'
 import { MECHANISMS } from '../../broker/security/sasl/mechanism.ts'
 import { isFailure } from '../../protocol/failure.ts'
@@ -53,10 +59,10 @@ function remarksOn(settings: Node['settings']): Remark[] {
   // The providers have done their work in Kafka, and their files are not here.
   const overrides = accepted.filter(each => !each.startsWith('config.providers'))
   try {
-    return [...found, ...mechanismRemarks(loadConfig({ overrides }).config)]
+    return [...found, ...mechanismRemarks(loadConfig({ overrides, overridesOrigin: REPORTED }).config)]
   } catch (error) {
     if (!isFailure(error, 'ERR_CONFIG')) throw error
-    return [...found, { text: error.message.replaceAll('--override: ', ''), advice: 'change the setting first' }]
+    return [...found, { text: error.message, advice: 'change the setting first' }]
   }
 }
 

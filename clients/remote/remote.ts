@@ -360,8 +360,7 @@ export class NoBrokerError extends MoldauError {
   readonly #advice: readonly string[]
 
   constructor(found: readonly Miss[], advice: readonly string[] = []) {
-    const problems = found.map(({ address, listener }) => `${addressText(address)}: ${listenerProblem(listener)}`)
-    super('ERR_DISCONNECTED', `no broker responds at ${[...problems, ...advice].join('; ')}`)
+    super('ERR_DISCONNECTED', noBrokerMessage(found, advice))
     this.listeners = found.map(each => each.listener)
     this.#found = found
     this.#advice = advice
@@ -371,6 +370,16 @@ export class NoBrokerError extends MoldauError {
   withAdvice(advice: string): NoBrokerError {
     return new NoBrokerError(this.#found, [...this.#advice, advice])
   }
+
+  /** The message for a program that takes security settings with another flag than `--config`. */
+  messageFor(securityOrigin: string): string {
+    return noBrokerMessage(this.#found, this.#advice, securityOrigin)
+  }
+}
+
+function noBrokerMessage(found: readonly Miss[], advice: readonly string[], securityOrigin?: string): string {
+  const problems = found.map(each => `${addressText(each.address)}: ${listenerProblem(each.listener, securityOrigin)}`)
+  return `no broker responds at ${[...problems, ...advice].join('; ')}`
 }
 
 /** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
@@ -387,6 +396,8 @@ export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
 /** An error code in a response. */
 export class ResponseError extends MoldauError {
   readonly errorCode: number
+  /** The message without `what` and without the name of the error code. */
+  readonly reason: string
 
   /** `what` names the topic, group or partition. `message` is the broker's own message. It is used if present, because
    *  it is more precise. `needed` is the operation to name if the error is an authorization error. */
@@ -396,8 +407,10 @@ export class ResponseError extends MoldauError {
     const right = needed === undefined ? 'a right' : `the right ${needed}`
     const resource = DENIED_RESOURCES[errorCode]
     const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`
-    super('ERR_REQUEST_FAILED', `${what}: ${denial || message || errorMessage(errorCode)} (${errorName(errorCode)})`)
+    const reason = denial || message || errorMessage(errorCode)
+    super('ERR_REQUEST_FAILED', `${what}: ${reason} (${errorName(errorCode)})`)
     this.errorCode = errorCode
+    this.reason = reason
   }
 }
 

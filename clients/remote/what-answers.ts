@@ -114,8 +114,9 @@ function acceptsTls({ host, port }: Address, limitMs: number): Promise<boolean> 
   })
 }
 
-/** Returns the part of an error message that says why a client cannot use the address. */
-export function listenerProblem(listener: Listener): string {
+/** Returns the part of an error message that says why a client cannot use the address. `securityOrigin` is the flag
+ *  that takes security settings. */
+export function listenerProblem(listener: Listener, securityOrigin = '--config FILE'): string {
   switch (listener) {
     case 'refused':
       return 'no process listens there'
@@ -126,7 +127,7 @@ export function listenerProblem(listener: Listener): string {
     case 'silent':
       return 'it accepts connections but does not respond; the process may be paused or overloaded'
     case 'tls':
-      return 'the port speaks TLS; give --config FILE with security.protocol=SSL or SASL_SSL, and a key if the listener requires one'
+      return `the port speaks TLS; give ${securityOrigin} with security.protocol=SSL or SASL_SSL, and a key if the listener requires one`
     case 'http':
       return 'the port speaks HTTP; use the port of the Kafka listener'
     case 'unknown':

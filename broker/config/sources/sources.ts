@@ -27,6 +27,8 @@ export interface Sources {
   readonly setOrigin?: string | undefined
   /** Like `set`, from Kafka's flag `--override`, which accepts unknown keys. */
   readonly overrides?: readonly string[] | undefined
+  /** The source of `overrides`, if it is not the flag `--override`. */
+  readonly overridesOrigin?: string | undefined
   /** True if the file takes precedence over the environment, as in kafka-server-start and in Bitnami's image. */
   readonly isFileFirst?: boolean | undefined
   /** True if the file was found and not named, so that the defaults of a start without a file apply too. */
@@ -47,6 +49,13 @@ export interface Unused extends Given {
 
 /** How messages name the source of built-in values. */
 export const BUILT_IN = 'the defaults'
+/** The source of values that a running broker has reported. The caller names that broker, so no message begins with it. */
+export const REPORTED = 'as reported'
+
+/** Begins a message about a value with the place where the value was given. */
+export function withOrigin(origin: string, message: string): string {
+  return origin === REPORTED ? message : `${origin}: ${message}`
+}
 
 /**
  * The settings in WITHOUT_FILE that suit only a single-node cluster. A larger cluster uses Kafka's defaults for these
@@ -88,12 +97,20 @@ interface Gathering {
 }
 
 export function gather(sources: Sources): Gathered {
-  const { file, env = {}, set = [], setOrigin = '--set', overrides = [], derived = [] } = sources
+  const {
+    file,
+    env = {},
+    set = [],
+    setOrigin = '--set',
+    overrides = [],
+    overridesOrigin = '--override',
+    derived = []
+  } = sources
   const found: Gathering = { values: new Map(), warnings: [], unused: [] }
   const { values, warnings } = found
   if (file !== undefined) fromFile(file, sources.isFileFound === true, found)
   fromEnvironment(env, new Set(sources.isFileFirst ? values.keys() : []), found)
-  for (const assignment of overrides) take(...assigned(assignment, '--override'), found)
+  for (const assignment of overrides) take(...assigned(assignment, overridesOrigin), found)
   for (const assignment of set) fromFlag(assignment, setOrigin, values)
   if (file !== undefined && !sources.isFileFound && values.size === 0) {
     const why = 'it has no settings (to start with defaults on localhost, omit the file)'
