@@ -165,14 +165,15 @@ export async function performCut(log: LogState, cut: Cut): Promise<void> {
   active.isAgeDoubtful = true
   if (cut.newest.timestamp >= 0) active.noteTimestamp(cut.newest.last, cut.newest.timestamp)
   // The indexes must be durable, because the recovery point may equal the new end of the log, and recovery checks
-  // nothing below the recovery point.
+  // nothing below the recovery point. They are synced before the file is cut: a process that starts in between would
+  // take the log for complete, and a later power loss would bring back the entries of the removed batches.
   active.seal()
   active.writeIndexes()
+  await active.syncIndexes(isUrgent ?? false)
   const fd = openFiles.pin(active.file)
   try {
     files.ftruncate(fd, cut.position)
     await files.fdatasync(fd, isUrgent)
-    await active.syncIndexes(isUrgent ?? false)
   } finally {
     openFiles.unpin(active.file)
   }

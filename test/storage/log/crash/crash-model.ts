@@ -32,6 +32,8 @@ export class Model {
   batches: ModelBatch[] = []
   /** The largest log start offset so far, over all restarts. */
   highestStart = 0
+  /** The batches before a truncation that has failed. A power loss can undo it until the directory is synced. */
+  #untruncated: ModelBatch[] | null = null
 
   get endOffset(): Offset {
     return (this.batches.at(-1)?.last ?? -1) + 1
@@ -43,6 +45,21 @@ export class Model {
 
   cutTo(end: Offset): void {
     this.batches = this.batches.filter(batch => batch.last < end)
+  }
+
+  truncationFailed(): void {
+    this.#untruncated = [...this.batches]
+  }
+
+  directorySynced(): void {
+    this.#untruncated = null
+  }
+
+  /** Goes back to the batches before the failed truncation, if `bytes`, the log from `start` on, has only those. */
+  noteReturned(bytes: Buffer, start: Offset): void {
+    if (this.#untruncated === null) return
+    const old = Buffer.concat(this.#untruncated.filter(batch => batch.last >= start).map(batch => batch.bytes))
+    if (old.subarray(0, bytes.length).equals(bytes)) this.batches = [...this.#untruncated]
   }
 
   /** Checks that `bytes` contain the model's batches from the batch with offset `from` up to `end`. */

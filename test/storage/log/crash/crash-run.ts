@@ -113,6 +113,7 @@ class Life {
     this.#recorded.isSuspect = false
     this.#recorded.isClean = false
     log.onSynced(end => {
+      if (!log.state.writer.isRecoveredUnsynced) this.#model.directorySynced()
       this.#acked = Math.max(this.#acked, end)
       this.#durable = Math.max(this.#durable, log.state.durableEndOffset)
     })
@@ -286,7 +287,7 @@ class Life {
       throw new Crash()
     }
     const end = await cutting
-    if (end < 0) return
+    if (end < 0) return this.#model.truncationFailed()
     const kept = this.#model.batches.findLast(batch => batch.last < to)
     const expected = to >= before ? before : Math.max(kept ? kept.last + 1 : 0, log.logStartOffset)
     assert.equal(end, expected, 'truncated after the last batch that ends before the offset')
@@ -338,8 +339,10 @@ class Life {
 
   /** Shuts down cleanly. Returns false if an injected fault has prevented this, or if a crash follows. */
   async #close(log: Log): Promise<boolean> {
+    const { failures } = this.story
     const end = await this.#agenda.settled(log.close().catch(error => (isFailure(error) ? -1 : Promise.reject(error))))
-    if (end < 0) return false
+    // A checkpoint that began earlier may fail while the log closes.
+    if (end < 0 || this.story.failures > failures) return false
     assert.equal(end, Math.max(this.#model.endOffset, log.logStartOffset))
     this.#recorded = { ...this.#recorded, recoveryPoint: end, syncedEnd: end, isClean: true }
     this.#recorded.logStartOffset = log.logStartOffset
@@ -377,6 +380,8 @@ class Life {
       all.push(...result.records)
       from = result.endOffset
     }
+    this.#model.noteReturned(Buffer.concat(all), log.logStartOffset)
+    if (isSynced) this.#model.directorySynced()
     this.#model.compare(Buffer.concat(all), log.logStartOffset, log.logEndOffset)
     // The next crash may remove all records that are not synced.
     this.#acked = Math.max(this.#acked, log.syncedEndOffset)

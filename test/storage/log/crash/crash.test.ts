@@ -21,3 +21,11 @@ test(`a log loses no synced record in crashes with ${SEEDS} seeds`, async t => {
   t.comment(JSON.stringify(sum))
   for (const key of Object.keys(sum) as (keyof Story)[]) t.ok(sum[key] > SEEDS / 20, `enough ${key}`)
 })
+
+const RARE_RUNS = {
+  'a checkpoint fails while the log closes': 798524174,
+  'a power loss undoes a truncation that has failed': 798525150,
+  'a process ends during a truncation, and a power loss follows the next checkpoint': 798526610
+}
+
+for (const [name, seed] of Object.entries(RARE_RUNS)) test(name, t => t.resolves(crashRun(seed)))
