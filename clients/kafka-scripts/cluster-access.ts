@@ -2,13 +2,13 @@
 import { jaasFileVariable } from '../../broker/config/sources/environment.ts'
 import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { jaasText, type LoginModule, parseJaasFile } from '../../broker/security/sasl/jaas.ts'
-import { isFailure, type MoldauError } from '../../protocol/failure.ts'
+import { isFailure } from '../../protocol/failure.ts'
 import { networkOf, readClientProperties } from '../commands/base/connection-flags.ts'
 import { note } from '../commands/base/print.ts'
 import { readInputFile } from '../input-file.ts'
 import { pause } from '../pause.ts'
 import { parseAddresses } from '../remote/addresses.ts'
-import { NoBrokerError, Remote } from '../remote/remote.ts'
+import { Remote } from '../remote/remote.ts'
 import { timeLimits } from '../remote/time-limits.ts'
 import { type Flags, refuse } from './flags.ts'
 
@@ -62,11 +62,6 @@ export async function withCluster<T>(
   } finally {
     remote.close()
   }
-}
-
-/** The message of a failure, with the flag by which the scripts take security settings. */
-export function messageOf(error: MoldauError): string {
-  return error instanceof NoBrokerError ? error.messageFor(SECURITY_ORIGIN) : error.message
 }
 
 async function whenReachable(connect: () => Promise<Remote>, waitMs: number): Promise<Remote> {

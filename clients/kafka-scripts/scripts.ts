@@ -55,10 +55,7 @@ export async function runScript([typed = '', ...args]: readonly string[]): Promi
     await (await script.load()).run(args)
   } catch (error) {
     if (!isFailure(error)) throw error
-    // Imported only here, so that scripts which need no Kafka client start without loading it.
-    const { messageOf } = await import('./cluster-access.ts')
-    const why = messageOf(error)
-    note(`${name}: ${why}${error.code === 'ERR_USAGE' ? `; ${script?.load ? 'or ' : ''}${advice}` : ''}`)
+    note(`${name}: ${error.message}${error.code === 'ERR_USAGE' ? `; ${script?.load ? 'or ' : ''}${advice}` : ''}`)
     process.exitCode = 1
   }
 }

@@ -288,7 +288,8 @@ export class Remote {
       throw (
         other ??
         new NoBrokerError(
-          [...addresses.values()].map((address, at) => ({ address, listener: listeners[at] as Listener }))
+          [...addresses.values()].map((address, at) => ({ address, listener: listeners[at] as Listener })),
+          this.#o.securityOrigin
         )
       )
     } finally {
@@ -327,7 +328,8 @@ export class Remote {
       const silence = watch.silence(isFailure(error, 'ERR_TIMEOUT'))
       const isFinal = !isFailure(error) || error.code === 'ERR_CLOSED' || error.code === 'ERR_AUTHENTICATION'
       if (silence === null && isFinal) throw error
-      throw new NoBrokerError([{ address, listener: silence ?? (await whatAnswers(address, this.#o.silenceMs)) }])
+      const listener = silence ?? (await whatAnswers(address, this.#o.silenceMs))
+      throw new NoBrokerError([{ address, listener }], this.#o.securityOrigin)
     } finally {
       stop()
     }
@@ -357,10 +359,12 @@ export class NoBrokerError extends MoldauError {
   /** What was found at each address. */
   readonly listeners: readonly Listener[]
   readonly #found: readonly Miss[]
+  readonly #securityOrigin: string | undefined
   readonly #advice: readonly string[]
 
-  constructor(found: readonly Miss[], advice: readonly string[] = []) {
-    super('ERR_DISCONNECTED', noBrokerMessage(found, advice))
+  constructor(found: readonly Miss[], securityOrigin: string | undefined, advice: readonly string[] = []) {
+    super('ERR_DISCONNECTED', noBrokerMessage(found, advice, securityOrigin))
+    this.#securityOrigin = securityOrigin
     this.listeners = found.map(each => each.listener)
     this.#found = found
     this.#advice = advice
@@ -368,12 +372,7 @@ export class NoBrokerError extends MoldauError {
 
   /** The result is of this class too, so that the next caller can still see what was found. */
   withAdvice(advice: string): NoBrokerError {
-    return new NoBrokerError(this.#found, [...this.#advice, advice])
-  }
-
-  /** The message for a program that takes security settings with another flag than `--config`. */
-  messageFor(securityOrigin: string): string {
-    return noBrokerMessage(this.#found, this.#advice, securityOrigin)
+    return new NoBrokerError(this.#found, this.#securityOrigin, [...this.#advice, advice])
   }
 }
 

@@ -81,6 +81,8 @@ test('commands work against a broker that was set up by moldau secure', async t 
 
   await t.test('a command that uses the wrong security protocol prints a one-line error that says so', async t => {
     t.match((await run({ bootstrap: `localhost:${port}` }, ['cluster'])).err, /^.*speaks TLS; give --config.*\n$/)
+    const ofTarget = await run({ bootstrap: `localhost:${port}` }, ['mirror', 'status'])
+    t.match(ofTarget.err, /speaks TLS; give --target-config FILE/)
     writeFileSync(alice, readFileSync(admin, 'utf8').replace('SASL_SSL', 'SSL'))
     t.match((await withLogin(alice, 'cluster')).err, /^.*requires a login with SCRAM-SHA-512.*\n$/)
     const open = await brokerWith(t, {})
