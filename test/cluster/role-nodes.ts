@@ -8,7 +8,7 @@ import { end, launch, run } from '../../scripts/kafka/process.ts'
 import { keepLog } from '../harness/logs.ts'
 import { freePorts } from '../harness/ports.ts'
 import { CLI } from '../harness/processes.ts'
-import { until } from '../harness/waiting.ts'
+import { eventually } from '../harness/waiting.ts'
 import { withSlashes } from '../systems.ts'
 
 const LISTENERS = ['broker', 'controller', 'http', 'spare'] as const
@@ -77,11 +77,12 @@ export class RoleNodes {
       : launch(process.execPath, [CLI, 'start', file], { env, output })
     child.once('exit', () => keepLog(`node ${nodeId}`, readFileSync(output, 'utf8')))
     this.#running.set(nodeId, { child, ended: once(child, 'exit') })
-    return await until(() => {
+    const read = (): string => {
       const text = readFileSync(output, 'utf8')
       if (child.exitCode !== null) throw new Error(text.slice(-3000))
-      return ready.test(text) ? text : undefined
-    }, `node ${nodeId} is ready`)
+      return text
+    }
+    return await eventually(read, text => ready.test(text), { what: `node ${nodeId} is ready` })
   }
 
   /** Resolves with the exit code. */

@@ -13,11 +13,11 @@ import { createTopic, kafkaOf } from '../frame/kafkajs-client.ts'
 import { type Checks, type Target, until } from '../frame/suite.ts'
 import { type Group, groupIdOf, missing, type Stop, startMembers } from './group-members.ts'
 
-/** Each client with its default strategies. */
+/** Each client with its default strategies. The names differ from those in group-seek.ts, whose groups have offsets. */
 const groups: readonly Group[] = [
-  { name: 'kafkajs', client: 'kafkajs' },
-  { name: 'java', client: 'java', strategy: 'RangeAssignor,CooperativeStickyAssignor' },
-  { name: 'librdkafka', client: 'librdkafka', strategy: 'range,roundrobin' }
+  { name: 'shared-kafkajs', client: 'kafkajs' },
+  { name: 'shared-java', client: 'java', strategy: 'RangeAssignor,CooperativeStickyAssignor' },
+  { name: 'shared-librdkafka', client: 'librdkafka', strategy: 'range,roundrobin' }
 ]
 
 const PARTITIONS = 4
@@ -25,7 +25,7 @@ const PAUSE_MS = 10
 
 export async function checkSharedGroups(target: Target, checks: Checks): Promise<void> {
   for (const group of groups) {
-    const name = `a group with moldau consume (${group.name})`
+    const name = `a group with moldau consume (${group.client})`
     const why = checks.wants(name) ? await missing(group, target) : null
     if (why !== null) checks.skip(name, why)
     else await checks.check(name, () => share(target, group), { limitMs: 120_000 })
@@ -124,7 +124,7 @@ class Scene {
     await this.stopWriting()
     await until('all offsets are committed', 20_000, async () => {
       const committed = await committedOffsets(this.#remote, this.#groupId)
-      return committed.every(({ offset }) => offset === this.#written) || undefined
+      return committed.filter(({ offset }) => offset === this.#written).length === PARTITIONS || undefined
     })
     const offsets = Array.from({ length: this.#written }, (_, offset) => offset)
     const lost = this.#read.flatMap((read, partition) =>

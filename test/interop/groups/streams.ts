@@ -1,5 +1,5 @@
 // Kafka Streams counts words with exactly_once_v2 (WordCount.java), on this broker and on Apache Kafka. Meanwhile, the
-// application is restarted and killed, and the brokers are killed. For each word, the output must be 1, 2, 3, ... up to
+// application is restarted and killed, and moldau's brokers are killed. For each word, the output must be 1, 2, 3, ... up to
 // its count. With group.protocol=streams (KIP-1071), a second process runs all the time, and each process has standby
 // tasks.
 import assert from 'node:assert/strict'
@@ -77,7 +77,7 @@ export const streams: Suite = {
     if (target.fast || !PROTOCOLS.some(protocol => checks.wants(titleOf('Apache Kafka', protocol)))) return
     const scratch = join(target.scratch, 'kafka')
     const kafka = await startBroker({ kind: 'kafka', program: tools.program }, scratch, settings)
-    await checkBoth('Apache Kafka', { ...target, ...kafka, scratch })
+    await checkBoth('Apache Kafka', { ...target, ...kafka, scratch, kind: 'kafka' })
     await kafka.stop()
   }
 }
@@ -123,8 +123,10 @@ async function countWords(
       await until('new output', LIMIT_MS, async () => (await endOf(bootstrap, topic)) > before + 100 || undefined)
       const fault = FAULTS[i]
       if (fault === 'kill all brokers') {
-        await Promise.all(nodes.map(node => node.kill()))
-        await Promise.all(nodes.map(node => node.start()))
+        // Kafka's start can outlast the 10 s of a transaction, and it then ends the application with INVALID_TXN_STATE.
+        const killed = target.kind === 'kafka' ? [] : nodes
+        await Promise.all(killed.map(node => node.kill()))
+        await Promise.all(killed.map(node => node.start()))
       } else if (fault !== undefined) {
         await stop(application, fault === 'restart' ? 'SIGTERM' : 'SIGKILL')
         if (fault === 'kill and delete the store') rmSync(store, { recursive: true })

@@ -151,7 +151,9 @@ export class MixedCluster {
     const topics = (await this.#with(to, 'admin', topicsOf)).map(({ name, partitions }) => ({
       name: name ?? '',
       partitions: partitions.map(({ partitionIndex, replicaNodes }) => {
-        return { partitionIndex, replicas: replicaNodes.map(id => (id === from ? to : id)) }
+        // A topic that was created after `to` has joined may have a replica there already.
+        const successor = [to, ...this.brokers].find(id => !replicaNodes.includes(id)) as number
+        return { partitionIndex, replicas: replicaNodes.map(id => (id === from ? successor : id)) }
       })
     }))
     await this.#send(to, alterPartitionReassignments, { topics })
