@@ -132,6 +132,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'return truncated batches from memory',
+    foundBy: 'test/storage/log/log.test.ts',
     expected: ['reads-committed'],
     changes: one('storage/log/truncation.js', 'log.tail.truncateTo(end);\n', '')
   },

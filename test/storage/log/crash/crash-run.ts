@@ -24,6 +24,8 @@ import { Model } from './crash-model.ts'
 
 const DIRECTORY = '/data/t-0'
 const PRODUCERS = 3
+/** The cache counts whole blocks, so only the last size keeps a batch. */
+const CACHE_BYTES = [0, 2000, 4 * 1024 * 1024]
 
 /** What the checkpoint files would contain. */
 interface Recorded {
@@ -125,7 +127,7 @@ class Life {
     return {
       files: this.#files,
       openFiles: new OpenFiles(this.#files, 1 + this.#dice.below(4)),
-      tailCache: new TailCache(this.#dice.below(3) * 2000),
+      tailCache: new TailCache(CACHE_BYTES[this.#dice.below(CACHE_BYTES.length)]!),
       clock: this.#clock,
       random: this.#dice,
       policy: this.#policy,
