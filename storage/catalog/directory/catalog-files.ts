@@ -210,11 +210,15 @@ export class CatalogFiles {
   }
 
   async writeHighWatermarks(logs: Logs): Promise<void> {
+    let written: [string, Offset][] = []
     await this.#highWatermarks.update(() => {
-      const entries = this.#collect(this.#highWatermarks, logs, (_log, name) => this.highWatermarkOf(name))
-      this.#newHighWatermarks.clear()
-      return entries
+      written = [...this.#newHighWatermarks]
+      return this.#collect(this.#highWatermarks, logs, (_log, name) => this.highWatermarkOf(name))
     })
+    // Until the write has ended, `#highWatermarks` has the offsets of the write before it.
+    for (const [name, offset] of written) {
+      if (this.#newHighWatermarks.get(name) === offset) this.#newHighWatermarks.delete(name)
+    }
   }
 
   async writeSyncedEnds(logs: Logs): Promise<void> {

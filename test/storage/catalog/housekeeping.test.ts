@@ -192,3 +192,16 @@ test('heavy writes between two free-space checks are refused before they use up 
   await log.flush()
   await catalog.close({ brokerEpoch: 1 })
 })
+
+test('the high watermark does not go back while its checkpoint file is written', async t => {
+  const [machine, log] = await Machine.withLogs(1)
+  const { agenda, catalog } = machine
+  const { name, topicPartition, logEndOffset } = log!
+  catalog.recordHighWatermark(name, logEndOffset)
+  const writing = catalog.parts.checkpoints.writeHighWatermarks(catalog.parts.logs)
+  const seen = new Set<number>()
+  while (!(await agenda.happens(writing, 1))) seen.add(catalog.highWatermarkOf(topicPartition))
+  t.strictSame([...seen], [logEndOffset])
+  t.equal(catalog.highWatermarkOf(topicPartition), logEndOffset)
+  t.notOk(catalog.parts.checkpoints.hasNewHighWatermarks)
+})
