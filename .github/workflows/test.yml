@@ -43,13 +43,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts:
-          [
-            short lint types files node-24,
-            suites,
-            properties simulator crashes kills fuzz,
-            known-bugs plants,
-          ]
+        parts: [short lint types files node-24, suites, properties simulator crashes kills fuzz, known-bugs plants]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:
