@@ -363,7 +363,10 @@ export class NoBrokerError extends MoldauError {
   readonly #advice: readonly string[]
 
   constructor(found: readonly Miss[], securityOrigin: string | undefined, advice: readonly string[] = []) {
-    super('ERR_DISCONNECTED', noBrokerMessage(found, advice, securityOrigin))
+    const problems = found.map(
+      each => `${addressText(each.address)}: ${listenerProblem(each.listener, securityOrigin)}`
+    )
+    super('ERR_DISCONNECTED', `no broker responds at ${[...problems, ...advice].join('; ')}`)
     this.#securityOrigin = securityOrigin
     this.listeners = found.map(each => each.listener)
     this.#found = found
@@ -374,11 +377,6 @@ export class NoBrokerError extends MoldauError {
   withAdvice(advice: string): NoBrokerError {
     return new NoBrokerError(this.#found, this.#securityOrigin, [...this.#advice, advice])
   }
-}
-
-function noBrokerMessage(found: readonly Miss[], advice: readonly string[], securityOrigin?: string): string {
-  const problems = found.map(each => `${addressText(each.address)}: ${listenerProblem(each.listener, securityOrigin)}`)
-  return `no broker responds at ${[...problems, ...advice].join('; ')}`
 }
 
 /** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
