@@ -16,7 +16,13 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { pause } from '../pause.ts'
 import { addressText } from './addresses.ts'
 import { missingLogin } from './listener-security.ts'
-import { type Listener, listenerProblem, watchedForSilence, whatAnswers } from './what-answers.ts'
+import {
+  DEFAULT_SECURITY_ORIGIN,
+  type Listener,
+  listenerProblem,
+  watchedForSilence,
+  whatAnswers
+} from './what-answers.ts'
 
 export interface RemoteOptions {
   readonly addresses: readonly Address[]
@@ -211,7 +217,7 @@ export class Remote {
   async #checkNoLoginIsMissing(): Promise<void> {
     const mechanisms = await missingLogin(this.network, this.address)
     if (mechanisms === null) return
-    const { securityOrigin = '--config FILE' } = this.#o
+    const { securityOrigin = DEFAULT_SECURITY_ORIGIN } = this.#o
     const advice = `give ${securityOrigin} with security.protocol=SASL_SSL or SASL_PLAINTEXT, and sasl.jaas.config`
     const message = `${addressText(this.address)} requires a login with ${mechanisms.join(' or ')}; ${advice}`
     throw new MoldauError('ERR_AUTHENTICATION', message)

@@ -114,9 +114,11 @@ function acceptsTls({ host, port }: Address, limitMs: number): Promise<boolean> 
   })
 }
 
+export const DEFAULT_SECURITY_ORIGIN = '--config FILE'
+
 /** Returns the part of an error message that says why a client cannot use the address. `securityOrigin` is the flag
  *  that takes security settings. */
-export function listenerProblem(listener: Listener, securityOrigin = '--config FILE'): string {
+export function listenerProblem(listener: Listener, securityOrigin = DEFAULT_SECURITY_ORIGIN): string {
   switch (listener) {
     case 'refused':
       return 'no process listens there'
