@@ -1,7 +1,9 @@
 // Bugs that would lose data or open a door, each with the test file that must notice it. known-bugs.ts plants them in the
 // compiled program. The test files are cheap, and run the broker in their own process: the bundle in bin/ has no bug.
+import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
+import { PLANTS, type Plant } from '../simulate/plants/planted.ts'
 
 export interface KnownBug {
   readonly name: string
@@ -152,8 +154,16 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     find: "situation.rights.require('ALTER_CONFIGS', '');",
     replace: '',
     tests: [REGISTRY_RIGHTS_TEST]
-  }
+  },
+  ...PLANTS.flatMap(asKnownBug)
 ]
+
+/** The simulator's run leaves out the plants that name a test file, so they are tried here. */
+function asKnownBug({ name, changes, foundBy }: Plant): KnownBug[] {
+  if (foundBy === undefined) return []
+  assert.equal(changes.length, 1, `${name}: a known bug is one change`)
+  return [{ name: name.replaceAll(' ', '-'), ...changes[0]!, tests: [foundBy] }]
+}
 
 /** The text of the bug's file in `build`, with the bug. Throws if the code has changed so that the bug has no place. */
 export function withBug({ name, file, find, replace }: KnownBug, build: string): string {
