@@ -11,7 +11,7 @@ import { buildMissing } from './frame/cache.ts'
 import type { Suite } from './frame/suite.ts'
 import { type Options, parseOptions, USAGE } from './options.ts'
 import type { SuiteResult } from './suite-process.ts'
-import { buildsOf, type Queue, SUITES, stagesOf } from './suites.ts'
+import { buildsOf, OVERLAPPING, type Queue, SUITES } from './suites.ts'
 
 function lineOf({ passed, failed, skipped, seconds, cpuSeconds }: SuiteResult): string {
   return `${passed} passed, ${failed} failed, ${skipped} skipped, ${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU`
@@ -65,7 +65,7 @@ async function end(child: ChildProcess): Promise<void> {
 
 async function runAll(chosen: readonly Suite[], options: Options, folder: string): Promise<SuiteResult[]> {
   const isOnMoldau = options.bootstrap === undefined && options.kafka !== true
-  const stages = isOnMoldau ? stagesOf(options.fast === true) : []
+  const stages = isOnMoldau ? OVERLAPPING : []
   const alone = chosen.filter(suite => !stages.flat().some(each => each.suites.includes(suite)))
   const results = await runInTurn(alone, folder)
   const runQueue = ({ atOnce, suites }: Queue): Promise<SuiteResult[]>[] => {

@@ -119,7 +119,7 @@ export interface Queue {
 
 /** The stages of a run, each with the queues that run beside each other. All other suites run alone, because they keep
  *  two cores busy or compare what happens within a time. */
-const OVERLAPPING: readonly (readonly Queue[])[] = [
+export const OVERLAPPING: readonly (readonly Queue[])[] = [
   [
     // These leave one of two cores unused for much of their time.
     {
@@ -138,6 +138,7 @@ const OVERLAPPING: readonly (readonly Queue[])[] = [
         securing,
         javaGroups,
         upgrade,
+        upgradeFromSecond,
         upgradeFromFirst,
         schemas,
         commands,
@@ -190,14 +191,6 @@ const OVERLAPPING: readonly (readonly Queue[])[] = [
     }
   ]
 ]
-
-/** Without `--fast`, these tell a hand-over from an expired session by the time without writes. */
-const ALONE_WHEN_WHOLE: readonly Suite[] = [upgrade, upgradeFromFirst]
-
-export function stagesOf(isFast: boolean): readonly (readonly Queue[])[] {
-  const overlaps = (suite: Suite): boolean => isFast || !ALONE_WHEN_WHOLE.includes(suite)
-  return OVERLAPPING.map(stage => stage.map(({ atOnce, suites }) => ({ atOnce, suites: suites.filter(overlaps) })))
-}
 
 /** What `--build` makes for a suite. */
 export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {

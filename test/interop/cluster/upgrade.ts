@@ -1,6 +1,6 @@
 // Upgrades a cluster from a release to this one, node by node, while clients produce and consume. For a
-// while, both versions run together. No acknowledged record is lost or stored twice, and no partition is without a
-// leader for long. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then the
+// while, both versions run together. No acknowledged record is lost or stored twice, and a node that stops has handed
+// over its partitions. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then the
 // transaction.version. Release 0.1.0 has no transactions; with later ones they work while the versions are mixed.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -22,10 +22,6 @@ import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions
 
 const PARTITIONS = 6
 const NODE_IDS = [1, 2, 3]
-/** A leader that stops cleanly moves its leaderships first. Otherwise its partitions would have no leader until its
- *  session of 6 seconds has ended. Only the full run enforces this limit. The fast run just prints the measured time,
- *  because it must also pass on a busy machine. */
-const LONGEST_SILENCE_MS = 1000
 const HEAL_LIMIT_MS = 60_000
 /** After each upgraded node, both versions run together for this time. */
 const TOGETHER_MS = 2000
@@ -104,16 +100,13 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
       async () => {
         silences.begin()
         await released.process(nodeId).stop()
+        await expectHandedOver(nodeId, [released, current])
         await current.process(nodeId).start()
         await inSync(current)
         await pause(TOGETHER_MS)
         await everyPartitionWorks(silences)
-        const longestMs = silences.longestMs
-        console.log(`        longest time without an acknowledgement in any partition: ${Math.round(longestMs)} ms`)
-        assert.ok(
-          fast || longestMs < LONGEST_SILENCE_MS,
-          `longest time without an acknowledged record: ${Math.round(longestMs)} ms`
-        )
+        const longestMs = Math.round(silences.longestMs)
+        console.log(`        longest time without an acknowledgement in any partition: ${longestMs} ms`)
         const { finalized } = await levelsOf(layout[nodeId - 1]!)
         assert.deepEqual(finalized, before, 'the new program does not raise feature levels')
         if (hasTransactions) await expectTransactions(addressesOf(layout), `mixed-${nodeId}`)
@@ -159,6 +152,19 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
     assert.ok(notes.ackedRecords > 0)
     assert.deepEqual(wrong.slice(0, 20), [])
   })
+}
+
+/** The controller lets a broker exit only when all others know its successors (decideHeartbeat). So there is nothing
+ *  to wait for: a partition that is left behind would have no leader until the broker's session has ended. */
+async function expectHandedOver(nodeId: number, clusters: readonly LocalCluster[]): Promise<void> {
+  for (const cluster of clusters) {
+    for (const place of cluster.places()) {
+      const view = await cluster.watch.view(place, HEAL_LIMIT_MS)
+      assert.ok(view !== null && view.partitions.length >= PARTITIONS, `node ${place.nodeId} lists the partitions`)
+      const leftBehind = view.partitions.filter(({ leaderId }) => leaderId === nodeId || leaderId < 0)
+      assert.deepEqual(leftBehind, [], `node ${place.nodeId} knows a running leader of each partition`)
+    }
+  }
 }
 
 async function everyPartitionWorks(silences: Silences): Promise<void> {

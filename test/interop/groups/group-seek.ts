@@ -1,6 +1,6 @@
-// `moldau group seek` on running groups: after each of many seeks, every member continues from the new offset within 5
-// seconds, and no commit of a member undoes the seek. The members read and commit all the time, because records are
-// produced all the time. Only the members of the idle group have read everything when the next seek comes.
+// `moldau group seek` on running groups: after each of many seeks, every member continues from the new offset, and no
+// commit of a member undoes the seek. The members read and commit all the time, because records are produced all the
+// time. Only the members of the idle group have read everything when the next seek comes.
 import assert from 'node:assert/strict'
 import { partitionFor } from '../../../broker/coordination/placement.ts'
 import { decodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
