@@ -43,7 +43,8 @@ export class Piece {
     this.size++
     this.#checkSize(depth)
     if (schema === ANYTHING || schema === NOTHING) return schema === ANYTHING
-    const isInline = isWatched || (!isApart && this.size < PIECE_SIZE)
+    // In a loop over members, ajv would count what it has evaluated in one member for the next too.
+    const isInline = isWatched || (!isApart && !watches(schema) && this.size < PIECE_SIZE)
     return isInline ? this.#inline(schema, isWatched, depth + 1) : { [PIECE_KEYWORD]: () => schema }
   }
 
@@ -54,7 +55,7 @@ export class Piece {
 
   #inline(schema: Subschema, isWatchedOutside: boolean, depth: number): AnySchema {
     if (schema === ANYTHING || schema === NOTHING) return schema === ANYTHING
-    const isWatched = isWatchedOutside || Boolean(schema.unevaluatedProperties ?? schema.unevaluatedItems)
+    const isWatched = isWatchedOutside || watches(schema)
     this.hasUnevaluated ||= isWatched
     const made = { ...assertionsOf(schema), ...this.#members(schema, isWatched, depth) }
     const part = (each: Subschema): AnySchema => this.#part(each, isWatched, depth)
@@ -108,6 +109,8 @@ function takeContains(made: SchemaObject): SchemaObject {
 function checksProperties({ properties }: Subschema): boolean {
   return properties !== undefined && (properties.size > PIECE_SIZE || properties.has('__proto__'))
 }
+
+const watches = (schema: Subschema): boolean => Boolean(schema.unevaluatedProperties ?? schema.unevaluatedItems)
 
 const isOnlyType = (schema: Subschema): boolean =>
   Object.keys(schema).every(keyword => keyword === 'types' || keyword === 'hasDefault')

@@ -1,8 +1,8 @@
 // Checks values against a schema with ajv, within limits. The verdict of each piece (pieces.ts) on a part of the value
 // is remembered, so that `$ref`s which branch and meet again do not take exponential time.
 import { createContext, Script } from 'node:vm'
-import type { ErrorObject, FuncKeywordDefinition, ValidateFunction } from 'ajv'
-import { Ajv2020 } from 'ajv/dist/2020.js'
+import type { CodeKeywordDefinition, ErrorObject, FuncKeywordDefinition, ValidateFunction } from 'ajv'
+import { _, Ajv2020, Name } from 'ajv/dist/2020.js'
 import { SchemaError } from '../../base/format.ts'
 import type { Subschema } from '../model.ts'
 import { keysOf, propertyStep } from '../paths.ts'
@@ -160,7 +160,20 @@ export class Validator {
     })
     ajv.addKeyword(keyword(OWN_KEYWORD, (own: Own, data) => this.#checkOwn(own, data)))
     ajv.addKeyword(keyword(PIECE_KEYWORD, (piece: () => Subschema, data) => this.#check(piece(), data)))
+    countEvaluatedItems(ajv)
     return ajv
+  }
+}
+
+/** After branches, ajv holds the evaluated items in a variable: a count, `true` for all, or undefined for none. Its
+ *  `unevaluatedItems` takes all three for a count, so it gets one. The definition belongs to this instance alone. */
+function countEvaluatedItems(ajv: Ajv2020): void {
+  const definition = ajv.getKeyword('unevaluatedItems') as CodeKeywordDefinition
+  const { code } = definition
+  definition.code = context => {
+    const { it, gen } = context
+    if (it.items instanceof Name) it.items = gen.const('count', _`${it.items} === true ? Infinity : ${it.items} || 0`)
+    code(context)
   }
 }
 

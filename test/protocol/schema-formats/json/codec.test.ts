@@ -89,6 +89,30 @@ test('contains applies to an array that is shorter than prefixItems', async t =>
   t.equal(checked({ ...schema, minContains: 0 }, []), null)
 })
 
+test('unevaluatedItems counts what the branches that a value takes have evaluated', async t => {
+  const closed = { $schema: DRAFT_2020, unevaluatedItems: false }
+  const anyOf = [{ prefixItems: [{ const: 'a' }] }, { prefixItems: [{ const: 'b' }] }]
+  const withContains = { ...closed, anyOf, prefixItems: [{ type: 'string' }], contains: { type: 'integer' } }
+  t.equal(checked(withContains, ['a', 1]), null)
+  t.equal(checked({ ...withContains, unevaluatedItems: { type: 'boolean' } }, ['a', 1]), null)
+  t.equal(checked({ ...closed, anyOf: [{ items: true }, { maxItems: 0 }] }, ['a', 1]), null)
+
+  const mayEvaluateOne = { ...closed, anyOf: [anyOf[0], { minItems: 1 }] }
+  t.equal(checked(mayEvaluateOne, ['a']), null)
+  t.equal(checked(mayEvaluateOne, ['a', 1]), 'the value: must not have more than 1 items')
+  t.equal(checked(mayEvaluateOne, ['c']), 'the value: must not have more than 0 items')
+})
+
+test('what was evaluated in one member does not count for the next', async t => {
+  const array = { anyOf: [{ prefixItems: [{ const: 'a' }] }, { minItems: 1 }], unevaluatedItems: false }
+  t.equal(checked({ $schema: DRAFT_2020, items: array }, [['a'], ['c']]), '[1]: must not have more than 0 items')
+  const object = { anyOf: [{ properties: { a: { const: 1 } } }, { minProperties: 1 }], unevaluatedProperties: false }
+  t.equal(
+    checked({ $schema: DRAFT_2020, items: object }, [{ a: 1 }, { a: 2 }]),
+    '[1].a: is not a property of the schema'
+  )
+})
+
 test('an empty array fails contains after an array that has passed it', async t => {
   const schema = { items: { contains: { type: 'integer' } } }
   t.equal(checked(schema, [[1], []]), '[1]: must contain at least 1 valid item(s)')
