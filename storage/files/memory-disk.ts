@@ -17,6 +17,8 @@ export type CrashKind = 'keep' | 'drop' | 'mixed'
 
 /** What one fdatasync covers: the pages as they were when fdatasync was called. */
 export interface PendingSync {
+  /** Counts the syncs of a file in the order in which they began. */
+  readonly number: number
   readonly sectors: { readonly index: number; readonly version: number; readonly bytes: Buffer }[]
   readonly sizeInBytes: number
   readonly sizeVersion: number
@@ -33,6 +35,8 @@ export class MemoryFile {
   #version = 0
   #sizeVersion = 0
   #isSizeDirty = false
+  #begunSyncs = 0
+  #newestEndedSync = 0
 
   read(buffer: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.sizeInBytes - position))
@@ -81,10 +85,13 @@ export class MemoryFile {
       const bytes = Buffer.from(this.#pages.subarray(index * SECTOR_BYTES, (index + 1) * SECTOR_BYTES))
       return { index, version, bytes }
     })
-    return { sectors, sizeInBytes: this.sizeInBytes, sizeVersion: this.#sizeVersion }
+    return { number: ++this.#begunSyncs, sectors, sizeInBytes: this.sizeInBytes, sizeVersion: this.#sizeVersion }
   }
 
   endSync(sync: PendingSync): void {
+    // A disk never goes back to older pages because their sync ends late.
+    if (sync.number < this.#newestEndedSync) return
+    this.#newestEndedSync = sync.number
     for (const { index, version, bytes } of sync.sectors) {
       this.#putDurable(index, bytes)
       if (this.#dirty.get(index) === version) this.#dirty.delete(index)
@@ -157,6 +164,7 @@ export class MemoryDirectory {
   readonly entries = new Map<string, Node>()
   #durable = new Map<string, Node>()
   #changes: Change[] = []
+  #durableChanges = 0
 
   apply(change: Change): void {
     applyTo(this.entries, change)
@@ -167,13 +175,15 @@ export class MemoryDirectory {
     return this.#durable
   }
 
-  /** Returns the number of changes that a sync covers if it begins now. */
+  /** Returns the number of changes that a sync covers if it begins now, the durable ones included: syncs may overlap. */
   beginSync(): number {
-    return this.#changes.length
+    return this.#durableChanges + this.#changes.length
   }
 
   endSync(count: number): void {
-    for (const change of this.#changes.splice(0, count)) applyTo(this.#durable, change)
+    if (count <= this.#durableChanges) return
+    for (const change of this.#changes.splice(0, count - this.#durableChanges)) applyTo(this.#durable, change)
+    this.#durableChanges = count
   }
 
   afterCrash(dice: Dice, kind: CrashKind): MemoryDirectory {

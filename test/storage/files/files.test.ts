@@ -191,6 +191,24 @@ test('on the in-memory disk, a crash during a sync may lose the data that is bei
   t.equal(returned, false)
 })
 
+test('on the in-memory disk, syncs that overlap cover what preceded the later one, and nothing more', async t => {
+  for (const order of ['in order', 'reversed']) {
+    const ends: (() => void)[] = []
+    const files = new MemoryFiles({ later: end => ends.push(end) })
+    const fd = files.open('/f', 'create')
+    const syncs = ['one', 'three'].flatMap(text => {
+      files.writev(fd, [bytes(text)], 0)
+      return [files.fdatasync(fd), files.syncDirectory('/')]
+    })
+    files.open('/later', 'create')
+    for (const end of order === 'reversed' ? ends.reverse() : ends) end()
+    await Promise.all(syncs)
+    const after = files.crash(never, 'drop')
+    t.equal(after.readFileSync('/f')?.toString('latin1'), 'three', order)
+    t.equal(after.readFileSync('/later'), null, order)
+  }
+})
+
 test('a failed sync of the in-memory disk loses data, and a later sync does not write this data', async t => {
   const files = new MemoryFiles()
   const fd = files.open('/f', 'create')
