@@ -120,3 +120,11 @@ export function storageFailure(operation: string, path: string, cause: unknown):
 export function isOutOfSpace(error: unknown): error is MoldauError & Partial<FileFailure> {
   return isFailure(error, 'ERR_NO_SPACE') && (error as Partial<FileFailure>).operation !== 'sync'
 }
+
+/** Waits for every sync, also if one cannot open its file. The caller may try again after a lack of space or of
+ *  descriptors, and would then miss the failure of a sync that was left running. So that failure goes first. */
+export async function allSynced(syncs: readonly Promise<void>[]): Promise<void> {
+  const errors = (await Promise.allSettled(syncs)).flatMap(each => (each.status === 'rejected' ? [each.reason] : []))
+  if (errors.length === 0) return
+  throw errors.find(error => !isOutOfSpace(error) && !isFailure(error, 'ERR_TOO_MANY_FILES')) ?? errors[0]
+}

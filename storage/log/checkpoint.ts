@@ -4,7 +4,7 @@
 import path from 'node:path'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { isOutOfSpace } from '../files/files.ts'
+import { allSynced, isOutOfSpace } from '../files/files.ts'
 import { encodeProducers, type ProducerFiles } from './producers/producer-snapshots.ts'
 import { EPOCHS_FILE } from './segments/file-names.ts'
 import type { Segment } from './segments/segment.ts'
@@ -113,7 +113,7 @@ async function writeDown(log: LogState): Promise<Offset> {
   log.checkpoint.atRolls = null
   await log.writer.flush()
   for (let from = 0; from < segments.length; from += SEGMENTS_AT_ONCE) {
-    await Promise.all(segments.slice(from, from + SEGMENTS_AT_ONCE).map(segment => segment.syncIndexes(isUrgent)))
+    await allSynced(segments.slice(from, from + SEGMENTS_AT_ONCE).map(segment => segment.syncIndexes(isUrgent)))
   }
   for (const [offset, atRoll] of atRolls ?? []) if (offset < end) await log.snapshots.write(offset, atRoll, isUrgent)
   if (log.config.tiering) await writeTieredProducers(log, end, producers)

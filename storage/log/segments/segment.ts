@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { BATCH_HEADER_BYTES, maxTimestamp } from '../../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import type { Files } from '../../files/files.ts'
+import { allSynced, type Files } from '../../files/files.ts'
 import { CLOSED, type OpenFile } from '../../files/open-files.ts'
 import { AbortedIndex, type AbortedTransaction } from './aborted-index.ts'
 import type { LogConfig } from './config.ts'
@@ -259,7 +259,7 @@ export class Segment {
   }
 
   async syncIndexes(urgent: boolean): Promise<void> {
-    await Promise.all([this.offsetIndex.sync(urgent), this.timeIndex.sync(urgent)])
+    await allSynced([this.offsetIndex.sync(urgent), this.timeIndex.sync(urgent)])
     if (this.abortedIndex) await this.abortedIndex.sync(urgent)
   }
 

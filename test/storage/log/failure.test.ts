@@ -100,6 +100,16 @@ test('a failed checkpoint takes the log offline', async t => {
   t.equal(log.state.recoveryPoint, 0)
 })
 
+test('a failed sync of one index takes the log offline, although there is no space to open the other', async t => {
+  const { log, files, failures } = await openLog()
+  log.state.segments.active.seal()
+  log.state.segments.active.writeIndexes()
+  files.inject({ operation: 'open', path: '.index', code: 'ENOSPC', times: 1 })
+  files.inject({ operation: 'sync', path: '.timeindex', code: 'EIO', times: 1 })
+  await t.rejects(checkpoint(log.state), { code: 'ERR_STORAGE' })
+  shows(t, failures, [{ operation: 'checkpoint' }])
+})
+
 test('a failed read leaves the log online', async t => {
   const told: Error[] = []
   const { log, files } = await openLog({ tailCache: new TailCache(0), onReadFailure: error => told.push(error) })
