@@ -154,20 +154,14 @@ async function runEntries(
   // The tests spend most of their time waiting, so several of them run at the same time. The tests that are marked
   // `alone` must run on their own.
   const together = entries.filter(entry => !entry.flags.includes('alone'))
-  const again: Entry[] = []
   const lane = async (): Promise<void> => {
     for (let entry = together.shift(); entry !== undefined; entry = together.shift()) {
-      const passed = await runOne(entry, target, environment, checks, why =>
-        console.log(`# again later: ${entry.title}: ${why.split('\n')[0]}`)
-      )
-      if (!passed) again.push(entry)
+      await runOne(entry, target, environment, checks)
     }
   }
   await Promise.all(Array.from({ length: Number(process.env.MOLDAU_INTEROP_LANES ?? 4) }, lane))
-  // Many of the tests measure times, and fail on a busy machine even with Apache Kafka. So each failed test is repeated
-  // alone, and only that result counts.
-  for (const entry of [...entries.filter(each => each.flags.includes('alone')), ...again]) {
-    await runOne(entry, target, environment, checks, why => checks.fail(entry.title, why))
+  for (const entry of entries.filter(each => each.flags.includes('alone'))) {
+    await runOne(entry, target, environment, checks)
   }
 }
 
@@ -201,12 +195,13 @@ async function runOne(
   entry: Entry,
   target: Target,
   environment: Record<string, string>,
-  checks: Checks,
-  onFailure: (why: string) => void
-): Promise<boolean> {
+  checks: Checks
+): Promise<void> {
+  if (entry.flags.includes('no-broker')) {
+    return checks.skip(entry.title, 'it times librdkafka against its own mock, and never connects to the broker')
+  }
   if (entry.flags.includes('java') && (target.tools === undefined || !hasRapidJson())) {
-    checks.skip(entry.title, "it needs Kafka's Java client, and tests that were built with RapidJSON")
-    return true
+    return checks.skip(entry.title, "it needs Kafka's Java client, and tests that were built with RapidJSON")
   }
   // The test runner cuts the path of its report after 127 characters.
   const file = join(target.scratch, `${entry.number} ${entry.subtest ?? 'all'}`.replace(/\W+/g, '-'))
@@ -222,8 +217,7 @@ async function runOne(
   writeFileSync(`${file}.out`, outcome.stdout + outcome.stderr)
   const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)
   if (why === undefined) checks.pass(entry.title, performance.now() - begin)
-  else onFailure(`${why}\n${tail(outcome)}`)
-  return why === undefined
+  else checks.fail(entry.title, `${why}\n${tail(outcome)}`)
 }
 
 function hasRapidJson(): boolean {
@@ -255,6 +249,7 @@ function judgeSubtest({ subtest }: Entry, { stdout, stderr }: Outcome): string |
 
 function tail(outcome: Outcome): string {
   const lines = `${outcome.stdout}\n${outcome.stderr}`.split('\n')
-  const failed = lines.filter(line => /TEST FAILURE|FAIL|assert|Assertion/.test(line)).slice(0, 12)
+  // librdkafka's log marks each lost connection with |FAIL|, and these lines would hide the failed assertion.
+  const failed = lines.filter(line => /TEST FAILURE|failed at|assert|Assertion/.test(line)).slice(0, 12)
   return [...failed, '...', ...lines.slice(-12)].join('\n')
 }
