@@ -10,6 +10,7 @@ import {
   librdkafkaAcls,
   librdkafkaConsumer,
   librdkafkaConsumerAcls,
+  librdkafkaDelayed,
   librdkafkaNoAutoCreate,
   librdkafkaProducerAcls,
   librdkafkaShare,
@@ -108,6 +109,7 @@ export const SUITES: readonly Suite[] = [
   librdkafkaAcls,
   librdkafkaConsumerAcls,
   librdkafkaProducerAcls,
+  librdkafkaDelayed,
   nodeRdkafka
 ]
 
@@ -170,7 +172,8 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         librdkafkaConsumerAcls,
         librdkafkaThreeNoAutoCreate,
         librdkafkaNoAutoCreate,
-        librdkafkaProducerAcls
+        librdkafkaProducerAcls,
+        librdkafkaDelayed
       ]
     }
   ],

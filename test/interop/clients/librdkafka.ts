@@ -87,6 +87,19 @@ export const librdkafkaProducerAcls: Suite = {
   run: (target, checks) => runAll(target, checks, 'producer-acls')
 }
 
+/** A sub-test of 0081 closes static members, sleeps for exactly their session timeout, and deletes their groups. The
+ *  delay of the last response gives the sessions time to end. */
+export const librdkafkaDelayed: Suite = {
+  ...librdkafka,
+  name: 'librdkafka-delayed',
+  responseDelayMs: 200,
+  run: (target, checks) => runAll(target, checks, 'delayed')
+}
+
+/** librdkafka 2.15.0 can stop a partition twice if assign() follows assign() at once, and then aborts in this function
+ *  (confluentinc/librdkafka#5573). Such a run says nothing about the broker. */
+const ABORT_IN_LIBRARY = 'rd_kafka_assignment_partition_stopped: Assertion'
+
 /** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
  *  tests that are flagged with the name of that pass. */
 const PASSES = {
@@ -96,6 +109,7 @@ const PASSES = {
   acls: {},
   'consumer-acls': { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
   'producer-acls': {},
+  delayed: {},
   share: { TEST_KAFKA_VERSION: '4.3.0' }
 }
 type Pass = keyof typeof PASSES
@@ -115,7 +129,7 @@ function entriesOf(pass: Pass, { fast, bootstrap }: Target): Entry[] {
     .map(entryOf)
     .filter(({ flags }) =>
       pass === 'classic'
-        ? !['noautocreate', 'share', 'acls', 'producer-acls'].some(flag => flags.includes(flag))
+        ? !['noautocreate', 'share', 'acls', 'producer-acls', 'delayed'].some(flag => flags.includes(flag))
         : flags.includes(pass)
     )
     .filter(({ flags }) => !fast || flags.includes(isCluster && pass === 'classic' ? 'cluster' : 'fast'))
@@ -215,6 +229,9 @@ async function runOne(
     limitMs: entry.limitMs
   })
   writeFileSync(`${file}.out`, outcome.stdout + outcome.stderr)
+  if (outcome.stderr.includes(ABORT_IN_LIBRARY)) {
+    return checks.skip(entry.title, 'librdkafka has aborted after a race between its own threads')
+  }
   const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)
   if (why === undefined) checks.pass(entry.title, performance.now() - begin)
   else checks.fail(entry.title, `${why}\n${tail(outcome)}`)
