@@ -62,8 +62,9 @@ export class Kafkajs {
 
   /** Called for each request of a connection, as long as `mayBeKafkajs` is true. Returns its client if kafkajs has sent it. */
   recognise(connection: Connection, header: RequestHeader): Client | undefined {
-    const sender = this.#isEnabled ? senderOf(header) : 'other'
-    if (sender === 'other' && connection.forwardedFor === null) connection.mayBeKafkajs = false
+    const isForwarded = connection.forwardedFor !== null
+    const sender = this.#isEnabled ? senderOf(header, isForwarded) : 'other'
+    if (sender === 'other' && !isForwarded) connection.mayBeKafkajs = false
     return sender === 'kafkajs' ? this.clientOf(connection) : undefined
   }
 

@@ -3,6 +3,10 @@
 
 import { api, array, i16, i32, i64, records, struct, text, uuid } from '../schema.ts'
 
+/** Where leaders have appended a batch that is not known to be committed. Only moldau's brokers send this, to each other,
+ *  for a batch of kafkajs (broker/kafkajs/forwarding/copies.ts). */
+const copies = array({ leaderEpoch: i32, baseOffset: i64, endOffset: i64, logAppendTimeMs: i64, logStartOffset: i64 })
+
 /** A producer appends record batches to partitions. */
 export const produce = api({
   key: 0,
@@ -19,7 +23,8 @@ export const produce = api({
       topicId: uuid.since(13),
       partitionData: array({
         index: i32,
-        records: records
+        records: records,
+        copies: copies.tag(1000, 9)
       })
     })
   },
@@ -41,7 +46,8 @@ export const produce = api({
         currentLeader: struct({
           leaderId: i32.default(-1),
           leaderEpoch: i32.default(-1)
-        }).tag(0, 10)
+        }).tag(0, 10),
+        copies: copies.tag(1000, 9)
       })
     }),
     throttleTimeMs: i32,

@@ -7,7 +7,7 @@
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { isTransactional, NO_PRODUCER_ID, producerId } from '../../../protocol/records/batch.ts'
+import { isTransactional } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
 import type { AppendResult } from '../../../storage/log/log.ts'
@@ -15,7 +15,8 @@ import { usesZstd } from '../../../storage/log/write/validate.ts'
 import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { PRODUCE_VERSION } from '../../kafkajs/clients/versions.ts'
-import type { Write, WriteResult } from '../../kafkajs/forwarding/writes.ts'
+import { appendUnlessCopied } from '../../kafkajs/forwarding/copies.ts'
+import { isPlain, type Write, type WriteResult } from '../../kafkajs/forwarding/writes.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { type AppendValid, appendFromClient, appendNow } from '../../partitions/client-appends.ts'
@@ -77,6 +78,7 @@ const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
 const ADMIN_CLIENT_ID = '__admin_client'
 
 const NO_ERRORS: PartitionResponse['recordErrors'] = []
+const NO_COPIES: PartitionResponse['copies'] = []
 const TOPIC_IDS_SINCE = 13
 const NO_LEADER: PartitionResponse['currentLeader'] = { leaderId: -1, leaderEpoch: -1 }
 const NO_ENDPOINTS: NodeEndpoint[] = []
@@ -160,11 +162,11 @@ class Pending implements Releasable {
   }
 
   /** Copies a batch of kafkajs before the log changes it. Returns true if it has to follow forwarded batches. */
-  keep(response: PartitionResponse, topic: string, records: Buffer | null): boolean {
+  keep(response: PartitionResponse, topic: string, { records, copies }: PartitionRequest): boolean {
     const client = this.context.kafkajs
     if (client === undefined || records === null || !isInCluster(client.broker)) return false
     const { request } = this
-    const write = { topic, partition: response.index, request, records: Buffer.from(records), appended: null }
+    const write = { topic, partition: response.index, request, records: Buffer.from(records), copies }
     this.#kept ??= new Map()
     this.#kept.set(response, write)
     return !client.isForwarded && this.services.kafkajs.writes.hasEarlier(client, write)
@@ -173,9 +175,9 @@ class Pending implements Releasable {
   /** Called while the response still has the offsets of the append. */
   noteAppended(response: PartitionResponse, leaderEpoch: number, endOffset: number): void {
     const write = this.#kept?.get(response)
-    if (write && producerId(write.records, 0) === NO_PRODUCER_ID) {
-      write.appended = { leaderEpoch, endOffset, result: { ...response } }
-    }
+    if (write === undefined || !isPlain(write.records)) return
+    const { baseOffset, logAppendTimeMs, logStartOffset } = response
+    write.copies = [...write.copies, { leaderEpoch, baseOffset, endOffset, logAppendTimeMs, logStartOffset }]
   }
 
   /** Called when a batch with acks=0 or 1 has succeeded. */
@@ -192,6 +194,7 @@ class Pending implements Releasable {
     const write = response.errorCode === ErrorCode.NONE ? undefined : this.#kept?.get(response)
     if (client === undefined || write === undefined) return response
     this.#kept?.delete(response)
+    if (client.isForwarded) response.copies = [...write.copies]
     const result = this.services.kafkajs.writes.retry(client, write, response.errorCode)
     const take = (written: WriteResult) => Object.assign(response, emptyResponse(response.index), written)
     return result === null ? response : this.#awaiting(response, result, take)
@@ -308,12 +311,13 @@ class Acks implements Waiter {
   }
 }
 
-function append(topic: TopicRequest, { index, records }: PartitionRequest, pending: Pending): PartitionResponse {
+function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): PartitionResponse {
+  const { index, records } = sent
   const { request, context, services } = pending
   const byId = context.apiVersion >= TOPIC_IDS_SINCE
   const located = services.partitions.locate(byId ? null : topic.name, byId ? topic.topicId : null, index)
   const response = emptyResponse(index)
-  if (pending.keep(response, located.topic, records)) return fail(response, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  if (pending.keep(response, located.topic, sent)) return fail(response, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   if (located.errorCode === ErrorCode.NONE || located.errorCode === ErrorCode.KAFKA_STORAGE_ERROR) {
     services.measures.topic(located.topic).produceRequests++
   }
@@ -322,7 +326,7 @@ function append(topic: TopicRequest, { index, records }: PartitionRequest, pendi
   const { partition } = located as { partition: Partition }
   if (request.acks === ACKS_ALL && partition.hasTooFewWritableReplicas)
     return fail(response, ErrorCode.NOT_ENOUGH_REPLICAS)
-  const appendValid = appendOf(records as Buffer, pending)
+  const appendValid = appendOf(records as Buffer, sent, pending)
   const check = partition.log.config.schemaChecks === undefined ? null : services.schemaChecks
   try {
     const result = appendFromClient(partition, records as Buffer, services.clock, appendValid, check)
@@ -335,10 +339,11 @@ function append(topic: TopicRequest, { index, records }: PartitionRequest, pendi
   }
 }
 
-function appendOf(records: Buffer, { request, context, services }: Pending): AppendValid {
+function appendOf(records: Buffer, { copies }: PartitionRequest, { request, context, services }: Pending): AppendValid {
   if (request.transactionalId !== null && isTransactional(records, 0))
     return appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
   if (context.clientId === CONDITIONAL_CLIENT_ID) return appendIfAtEnd(records)
+  if (context.kafkajs !== undefined && copies.length > 0) return appendUnlessCopied(copies)
   const mayRepeat = context.apiVersion === PRODUCE_VERSION && !services.kafkajs.repeats.isEmpty
   return mayRepeat ? services.kafkajs.repeats.append : appendNow
 }
@@ -465,7 +470,8 @@ function emptyResponse(index: number): PartitionResponse {
     logStartOffset: -1,
     recordErrors: NO_ERRORS,
     errorMessage: null,
-    currentLeader: NO_LEADER
+    currentLeader: NO_LEADER,
+    copies: NO_COPIES
   }
 }
 

@@ -186,8 +186,8 @@ export class Client {
   }
 }
 
-/** The sender of a batch that was to be forwarded, when this broker leads again. If that leadership ends too, the batch
- *  is looked for at the next leader, like any forwarded one. */
+/** The sender of a batch that was to be forwarded, when this broker leads again. If that leadership ends too, the
+ *  refusal names the copy, as for any forwarded batch. */
 class ForwardedToSelf extends Client {
   constructor(origin: Client) {
     super(origin.connection, origin.broker)

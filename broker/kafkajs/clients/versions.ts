@@ -21,6 +21,8 @@ import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts
 import type { Api } from '../../../protocol/schema.ts'
 
 export const PRODUCE_VERSION = 7
+/** The first version with tagged fields. Brokers forward batches without a producer id in it. */
+export const PRODUCE_WITH_COPIES = 9
 
 const VERSIONS: ReadonlyMap<number, number> = new Map([
   [produce.key, PRODUCE_VERSION],
@@ -47,7 +49,8 @@ export function versionOf(api: Api): number {
   return VERSIONS.get(api.key) ?? api.versions[0]
 }
 
-export function senderOf({ apiKey, apiVersion }: RequestHeader): 'kafkajs' | 'other' | 'unknown' {
+export function senderOf({ apiKey, apiVersion }: RequestHeader, isForwarded: boolean): 'kafkajs' | 'other' | 'unknown' {
+  if (isForwarded && apiKey === produce.key && apiVersion === PRODUCE_WITH_COPIES) return 'kafkajs'
   const version = VERSIONS.get(apiKey)
   if (version === undefined) return 'unknown'
   return version === apiVersion ? 'kafkajs' : 'other'

@@ -2,18 +2,17 @@
 // acknowledgement means what it always does. The batches of one connection for one partition keep their order. Their
 // requests count against the memory of the connection until they are answered.
 
-import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
-import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { BATCH_HEADER_BYTES, NO_PRODUCER_ID, producerId } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { CONSUMER } from '../../partitions/local-replica.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Client } from '../clients/client.ts'
 import { keyOf, type Leader, leaderOf, RETRY_MS } from '../clients/surroundings.ts'
+import { PRODUCE_VERSION, PRODUCE_WITH_COPIES } from '../clients/versions.ts'
+import { type Copy, findCopy } from './copies.ts'
 import { retryLimitMs } from './write-rules.ts'
 
 type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
@@ -25,8 +24,8 @@ export interface Write extends TopicPartition {
   readonly records: Buffer
   /** True if nobody waits for the result, so that the sender will not try again. */
   readonly isAnswered?: boolean
-  /** Set if this broker has appended the batch as the leader, and a second copy would not be seen as a duplicate. */
-  appended: { readonly leaderEpoch: LeaderEpoch; readonly endOffset: Offset; readonly result: WriteResult } | null
+  /** Where this and other brokers have appended the batch. Empty for a batch with a producer id. */
+  copies: readonly Copy[]
 }
 
 interface Queued {
@@ -43,8 +42,6 @@ const refusal = (errorCode: number): WriteResult => ({
   logStartOffset: -1
 })
 const NOT_LEADER = refusal(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-/** The first version of ListOffsets with the current leader epoch. */
-const LISTS_WITH_EPOCH = 4
 /** The leader has the time that the client allows, and this much more for the way. */
 const TRAVEL_MS = 2000
 
@@ -114,7 +111,7 @@ export class ForwardedWrites {
         const leader = leaderOf(broker, topic, partition)
         const all = [...queue]
         const isAccepting = leader !== undefined && leader.leaderEpoch === acceptingEpoch
-        const round = isAccepting && all.every(each => each.write.appended === null) ? all : all.slice(0, 1)
+        const round = isAccepting && all.every(each => each.write.copies.length === 0) ? all : all.slice(0, 1)
         const codes = await Promise.all(round.map(each => advance(client, each, leader, queue)))
         acceptingEpoch = codes.every(code => code === ErrorCode.NONE) ? leader?.leaderEpoch : undefined
         if (round.some(each => queue.has(each))) await pause(broker.clock, RETRY_MS)
@@ -129,12 +126,9 @@ export class ForwardedWrites {
   }
 }
 
-function limitMs(
-  client: Client,
-  { topic, partition, request, appended, isAnswered }: Write,
-  errorCode: number
-): number {
-  if (client.isForwarded && appended === null && !isAnswered) return 0
+function limitMs(client: Client, { topic, partition, request, isAnswered }: Write, errorCode: number): number {
+  // The broker that has sent the batch gets the refusal with the copies, and goes on with them.
+  if (client.isForwarded && !isAnswered) return 0
   const { broker } = client
   const { leader = broker.nodeId, isr = [] } = leaderOf(broker, topic, partition) ?? {}
   if (!client.canReach(leader)) return 0
@@ -166,37 +160,34 @@ async function advance(
 }
 
 async function attempt(client: Client, write: Write, leader: Leader): Promise<WriteResult> {
-  const { topic, partition, records, appended } = write
-  if (appended !== null) {
-    const state = await stateAt(leader, client, write, appended)
-    if (state !== 'missing') return state === 'committed' ? appended.result : NOT_LEADER
-    write.appended = null
+  const { topic, partition, records, copies } = write
+  if (copies.length > 0) {
+    const found = await findCopy(leader, client, write, copies)
+    if (found === 'unknown') return NOT_LEADER
+    if (found !== 'missing') return resultOf(ErrorCode.NONE, found)
   }
-  if (client.isForwarded && !write.isAnswered) return NOT_LEADER
   const { transactionalId, acks, timeoutMs } = write.request
-  const topicData = [{ name: topic, partitionData: [{ index: partition, records }] }]
+  const topicData = [{ name: topic, partitionData: [{ index: partition, records, copies: [...copies] }] }]
   // With acks=0 this broker would not learn of a refusal.
   const request = { transactionalId, acks: acks === 0 ? 1 : acks, timeoutMs, topicData }
-  const response = await client.ask(leader.leader, produce, request, { timeoutMs: Math.max(0, timeoutMs) + TRAVEL_MS })
-  return response?.responses[0]?.partitionResponses[0] ?? NOT_LEADER
+  const response = await client.ask(leader.leader, produce, request, {
+    version: isPlain(records) ? PRODUCE_WITH_COPIES : PRODUCE_VERSION,
+    timeoutMs: Math.max(0, timeoutMs) + TRAVEL_MS
+  })
+  const answer = response?.responses[0]?.partitionResponses[0]
+  if (answer === undefined) return NOT_LEADER
+  if (answer.copies.length > 0) write.copies = answer.copies
+  return resultOf(answer.errorCode, answer)
 }
 
-/** Whether the new leader has a batch that this broker has appended. An offset never gets other bytes in the same
- *  leader epoch, so it has the batch if that epoch reaches far enough in its log (KIP-101). */
-async function stateAt(
-  { leader, leaderEpoch: currentLeaderEpoch }: Leader,
-  client: Client,
-  { topic, partition }: TopicPartition,
-  { leaderEpoch, endOffset }: NonNullable<Write['appended']>
-): Promise<'committed' | 'missing' | 'unknown'> {
-  const epochs = await client.ask(leader, offsetForLeaderEpoch, {
-    topics: [{ topic, partitions: [{ partition, currentLeaderEpoch, leaderEpoch }] }]
-  })
-  const epoch = epochs?.topics[0]?.partitions[0]
-  if (epoch?.errorCode !== ErrorCode.NONE) return 'unknown'
-  if (epoch.leaderEpoch !== leaderEpoch || epoch.endOffset < endOffset) return 'missing'
-  const topics = [{ name: topic, partitions: [{ partitionIndex: partition, currentLeaderEpoch, timestamp: LATEST }] }]
-  const ends = await client.ask(leader, listOffsets, { replicaId: CONSUMER, topics }, { version: LISTS_WITH_EPOCH })
-  const end = ends?.topics[0]?.partitions[0]
-  return end?.errorCode === ErrorCode.NONE && end.offset >= endOffset ? 'committed' : 'unknown'
+function resultOf(
+  errorCode: number,
+  { baseOffset, logAppendTimeMs, logStartOffset }: Omit<WriteResult, 'errorCode'>
+): WriteResult {
+  return { errorCode, baseOffset, logAppendTimeMs, logStartOffset }
+}
+
+/** Whether the batch has no producer id, so that a leader would not recognise it as a duplicate. */
+export function isPlain(records: Buffer): boolean {
+  return records.length >= BATCH_HEADER_BYTES && producerId(records, 0) === NO_PRODUCER_ID
 }

@@ -103,10 +103,7 @@ export function failure(request: Request): Response {
 function copyOf(request: Request): Request {
   const topicData = request.topicData.map(topic => ({
     ...topic,
-    partitionData: topic.partitionData.map(({ index, records }) => ({
-      index,
-      records: records && Buffer.from(records)
-    }))
+    partitionData: topic.partitionData.map(each => ({ ...each, records: each.records && Buffer.from(each.records) }))
   }))
   return { ...request, topicData }
 }

@@ -13,6 +13,7 @@ import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { until } from '../../harness/waiting.ts'
 import { aclOf, oneRecordTo, SECURED, setAcls } from '../rights/users.ts'
@@ -137,6 +138,60 @@ test('writes at a former leader', async t => {
       t.strictSame(await write(await brokers.open(next), topic, 'b'), [0, 1])
     })
   }
+
+  await t.test('a forwarded batch is stored once if a leader that lacks it is followed by one that has it', async t => {
+    const [entry, first, second] = SPREAD[brokers.controller - 1] as [number, number, number]
+    await brokers.create('returned', [[first, second, entry]])
+    cluster.cut(first, second)
+    const written = write(await brokers.open(entry), 'returned', 'a')
+    await until(() => brokers.logEnd(first, 'returned') === 1, 'the first copy')
+    await brokers.move('returned', [second, first, entry])
+    await until(() => brokers.logEnd(second, 'returned') === 1, 'the second copy')
+    await brokers.move('returned', [first, second, entry])
+    cluster.heal()
+    t.strictSame(await written, [0, 0])
+    t.strictSame(await brokers.values('returned'), ['a'])
+  })
+
+  for (const acks of [-1, 1]) {
+    await t.test(`a batch with acks=${acks} is stored once if a follower brings back its first copy`, async t => {
+      const [first, second, third] = SPREAD[brokers.controller - 1] as [number, number, number]
+      const topic = `brought${acks}`
+      await brokers.create(topic, [[first, second, third]])
+      cluster.cut(first, second)
+      const written = write(await brokers.open(first), topic, 'a', { acks })
+      await until(() => brokers.logEnd(third, topic) === 1, 'the first copy')
+      cluster.cut(second, third)
+      await brokers.beginMove(topic, [second, first, third])
+      await brokers.services(first).partitions.settled()
+      cluster.heal()
+      cluster.cut(second, third)
+      await until(() => brokers.logEnd(second, topic) === 1, 'the second copy')
+      await brokers.move(topic, [third, first, second])
+      cluster.heal()
+      t.strictSame(await written, [0, 0])
+      await until(() => brokers.services(second).kafkajs.writes.clients.length === 0, 'the end of the forwarding')
+      t.strictSame(await write(await brokers.open(third), topic, 'b'), [0, 1])
+    })
+  }
+
+  await t.test('a leader refuses a forwarded batch of which it has a copy', async t => {
+    await brokers.create('fenced', [[1, 2, 3]])
+    await write(await brokers.open(1), 'fenced', 'a')
+    const sendWithCopy = async (endOffset: number, isForwarded: boolean) => {
+      const connection = await brokers.open(1)
+      if (isForwarded) await connection.send(forwardFor, 0, { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' })
+      const records = buildBatch({ records: [{ timestamp: Date.now(), key: null, value: null }] })
+      const copies = [{ leaderEpoch: 0, baseOffset: endOffset - 1, endOffset }]
+      const topicData = [{ name: 'fenced', partitionData: [{ index: 0, records, copies }] }]
+      const { responses } = await connection.send(produce, 9, { acks: -1, timeoutMs: 30_000, topicData })
+      const { errorCode, baseOffset } = responses[0]!.partitionResponses[0]!
+      return [errorCode, baseOffset]
+    }
+    t.strictSame(await sendWithCopy(1, true), NOT_LEADER)
+    t.strictSame(await sendWithCopy(2, true), [0, 1])
+    t.strictSame(await sendWithCopy(1, false), [0, 2], 'the field means nothing from a client')
+  })
 
   await t.test('a batch that waits for the followers is passed on also while memory is short', async t => {
     const [next, old] = SPREAD[brokers.controller - 1] as [number, number]
