@@ -159,19 +159,23 @@ test('writes at a former leader', async t => {
       const topic = `brought${acks}`
       await brokers.create(topic, [[first, second, third]])
       cluster.cut(first, second)
+      // The response to the waiting fetch arrives after the cut has ended. It gets this record, and not the next.
+      const earlier = write(await brokers.open(first), topic, 'earlier')
+      await until(() => brokers.logEnd(third, topic) === 1, 'the earlier record')
       const written = write(await brokers.open(first), topic, 'a', { acks })
-      await until(() => brokers.logEnd(third, topic) === 1, 'the first copy')
+      await until(() => brokers.logEnd(third, topic) === 2, 'the first copy')
       cluster.cut(second, third)
       await brokers.beginMove(topic, [second, first, third])
       await brokers.services(first).partitions.settled()
       cluster.heal()
       cluster.cut(second, third)
-      await until(() => brokers.logEnd(second, topic) === 1, 'the second copy')
+      await until(() => brokers.logEnd(second, topic) === 2, 'the second copy')
       await brokers.move(topic, [third, first, second])
       cluster.heal()
-      t.strictSame(await written, [0, 0])
+      t.strictSame(await earlier, [0, 0])
+      t.strictSame(await written, [0, 1])
       await until(() => brokers.services(second).kafkajs.writes.clients.length === 0, 'the end of the forwarding')
-      t.strictSame(await write(await brokers.open(third), topic, 'b'), [0, 1])
+      t.strictSame(await write(await brokers.open(third), topic, 'b'), [0, 2])
     })
   }
 
