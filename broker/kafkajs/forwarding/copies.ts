@@ -10,7 +10,6 @@ import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-lead
 import type { produce } from '../../../protocol/messages/produce.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
-import type { EpochEnd } from '../../../storage/log/segments/epochs.ts'
 import { type AppendValid, appendNow } from '../../partitions/client-appends.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import type { Client } from '../clients/client.ts'
@@ -23,7 +22,7 @@ const LISTS_WITH_EPOCH = 4
 
 /** An offset never gets other bytes in the same leader epoch, so a log has the copy if that epoch reaches far enough in
  *  it (KIP-101). */
-function isWithin(copy: Copy, { leaderEpoch, endOffset }: EpochEnd): boolean {
+function isWithin(copy: Copy, { leaderEpoch, endOffset }: Pick<Copy, 'leaderEpoch' | 'endOffset'>): boolean {
   return leaderEpoch === copy.leaderEpoch && endOffset >= copy.endOffset
 }
 

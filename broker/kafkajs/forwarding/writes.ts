@@ -30,7 +30,8 @@ export interface Write extends TopicPartition {
 
 interface Queued {
   readonly write: Write
-  readonly sinceMs: number
+  /** The monotonic time of the first refusal, or of the latest one by a leader that had appended the batch. */
+  sinceMs: number
   readonly resolve: (result: WriteResult) => void
   readonly reject: (error: unknown) => void
 }
@@ -150,9 +151,13 @@ async function advance(
   leader: Leader | undefined,
   queue: Set<Queued>
 ): Promise<number> {
-  const { write, sinceMs, resolve } = queued
+  const { write, resolve } = queued
+  const copyCount = write.copies.length
   const result = leader ? await attempt(client, write, leader) : refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-  if (client.broker.clock.monotonicMs() - sinceMs >= limitMs(client, write, result.errorCode)) {
+  const nowMs = client.broker.clock.monotonicMs()
+  // The leader may have waited long for its followers. That time must not be missing for the search of its copy.
+  if (write.copies.length > copyCount) queued.sinceMs = nowMs
+  if (nowMs - queued.sinceMs >= limitMs(client, write, result.errorCode)) {
     queue.delete(queued)
     resolve(result)
   }

@@ -120,7 +120,8 @@ test('Produce works at every version, with topic names up to 12 and topic ids fr
         logStartOffset: version >= 5 ? 0 : -1,
         recordErrors: [],
         errorMessage: null,
-        currentLeader: NO_LEADER
+        currentLeader: NO_LEADER,
+        copies: []
       }
     ])
     const nowhere = askFor('nowhere', [{ index: 0, records }], -1, 'zzzzzzzzzzzzzzzzzzzzzw')

@@ -17,7 +17,7 @@ export interface Plant {
   readonly kinds?: readonly FaultKind[]
   /** By default only the basic clients run, so that a seed takes less time. */
   readonly clients?: readonly ClientKind[]
-  /** The test file that finds a bug which the simulator needs too many seeds for. It is planted only by its name. */
+  /** The test file that finds a bug which the simulator needs too many seeds for. It is tried with the known bugs. */
   readonly foundBy?: string
   readonly layout?: Partial<LayoutOptions>
 }
