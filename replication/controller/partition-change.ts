@@ -70,7 +70,7 @@ function withEmptyLeader(
   return { ...desired, uncleanReplicas, directories: new Map([[lost, defaultDirectory(image, lost)]]) }
 }
 
-/** Clears the eligible leader replicas after a change of min.insync.replicas (KIP-966): those of one topic, or of all
+/** Clears the eligible leader replicas when min.insync.replicas is lowered (KIP-966): those of one topic, or of all
  *  topics if the name is empty.
  *
  *  For each partition with an empty in-sync set, a second record then restores the eligible leader replicas. These
@@ -119,7 +119,7 @@ export function effectiveMinIsr(image: MetadataImage, topic: Topic, partition: P
 /** The min.insync.replicas of a topic. The value comes from the controller's newest image, so a change applies even
  *  before it is committed. With the old value, the controller could mark replicas as eligible leaders although the
  *  leader goes on to commit records without them (KIP-966). */
-function minIsrOf(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
+export function minIsrOf(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
   const ofCluster = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
   const isOwn = configs.has(MIN_ISR) || ofCluster === undefined
   return rules.minInsyncReplicas(isOwn ? configs : new Map([[MIN_ISR, ofCluster]]))

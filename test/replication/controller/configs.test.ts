@@ -122,7 +122,7 @@ test("a broker's session ends after a time without heartbeats; pauses of the con
   t.equal(sessions.shutdownOffset(2), 77)
 })
 
-test('a change of min.insync.replicas clears the eligible leader replicas (KIP-966)', async t => {
+test('a lower min.insync.replicas clears the eligible leader replicas (KIP-966)', async t => {
   const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
   run(on, { records: decideFence(on.image, 1, on.rules), response: null })
   shows(t, partition(on), { leader: 2, isr: [2], elr: [1] })
@@ -139,6 +139,33 @@ test('a change of min.insync.replicas clears the eligible leader replicas (KIP-9
   shows(t, partition(on), { elr: [1] })
   t.equal(alter(2, 'a', '1'), 'NONE')
   shows(t, partition(on), { elr: [] }, 'broker 1 may lack records that are committed after the change')
+})
+
+test('eligible leader replicas stay unless the min.insync.replicas that applies is lowered', async t => {
+  const CLUSTER = { resourceType: 4, resourceName: '' }
+  const TOPIC = { resourceType: 2, resourceName: 'a' }
+  const cases = [
+    { name: 'the same default', own: null, resource: CLUSTER, value: '2', elr: [1] },
+    { name: 'a higher default', own: null, resource: CLUSTER, value: '3', elr: [1] },
+    { name: 'a lower default', own: null, resource: CLUSTER, value: '1', elr: [] },
+    { name: 'the default as the own value', own: null, resource: TOPIC, value: '2', elr: [1] },
+    { name: 'an own value below the default', own: null, resource: TOPIC, value: '1', elr: [] },
+    { name: 'a higher own value', own: '2', resource: TOPIC, value: '3', elr: [1] },
+    { name: 'back to an equal default', own: '2', resource: TOPIC, value: null, elr: [1] },
+    { name: 'back to a lower default', own: '3', resource: TOPIC, value: null, elr: [] }
+  ]
+  for (const { name, own, resource, value, elr } of cases) {
+    const on = withTopic([1, 2], [1, 2], own === null ? {} : { 'min.insync.replicas': own })
+    const alter = (target: typeof TOPIC, to: string | null) => {
+      const configs = [{ name: 'min.insync.replicas', configOperation: to === null ? 1 : 0, value: to }]
+      return run(on, decideIncrementalAlterConfigs(on.image, [{ ...target, configs }], false, on.rules))
+    }
+    alter(CLUSTER, '2')
+    run(on, { records: decideFence(on.image, 1, on.rules), response: null })
+    shows(t, partition(on), { elr: [1] }, `before ${name}`)
+    shows(t, alter(resource, value), [{ errorCode: 0 }], name)
+    shows(t, partition(on), { elr }, name)
+  }
 })
 
 /** Creates a partition without in-sync replicas. Either both replicas are eligible leader replicas, or both brokers
