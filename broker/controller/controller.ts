@@ -12,7 +12,6 @@ import type { controllerRegistration } from '../../protocol/messages/controller-
 import type { createPartitions } from '../../protocol/messages/create-partitions.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { deleteTopics } from '../../protocol/messages/delete-topics.ts'
-import type { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import {
@@ -42,7 +41,7 @@ import {
   type Rules
 } from '../../replication/controller/decision.ts'
 import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
-import { decideAllocateProducerIds, decideElectLeaders } from '../../replication/controller/leaders.ts'
+import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
 import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
 import { isFull } from '../../replication/controller/sick-replicas.ts'
@@ -57,16 +56,18 @@ import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { Address } from '../net/network.ts'
+import type { Address, Network } from '../net/network.ts'
 import type { MetadataLog } from '../quorum/metadata-log.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Machine, type MachineState } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
 import { BrokerSessions, type Caller, interBrokerAddress } from './broker-sessions.ts'
+import { listEnds } from './listed-ends.ts'
 import { MetadataLimit } from './metadata-limit.ts'
 import { rulesOf } from './rules.ts'
 import { TimedElections } from './timed-elections.ts'
+import { UncleanElections } from './unclean-elections.ts'
 
 export interface ControllerOptions {
   readonly metadataLog: MetadataLog
@@ -86,6 +87,8 @@ export interface ControllerOptions {
   readonly settled: () => Promise<void>
   /** Checks whether a process responds at the registered address of a broker. */
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
+  /** For connections to the inter-broker listeners. */
+  readonly toBrokers: Network
   /** Whether a controller listener at this address accepts connections. */
   readonly accepts: (address: Address) => Promise<boolean>
 }
@@ -99,6 +102,7 @@ export class Controller implements MachineState<MetadataRecord> {
   readonly #o: ControllerOptions
   readonly #sessions: BrokerSessions
   readonly #elections: TimedElections
+  readonly #unclean: UncleanElections
   readonly #limit: MetadataLimit
   readonly #onActivation = new Set<() => void>()
   /** The metadata with all appended records, even those that are not committed yet. Decisions are based on this image.
@@ -134,8 +138,27 @@ export class Controller implements MachineState<MetadataRecord> {
       clock,
       config,
       decide: decide => this.decide(decide),
+      electUnclean: () => this.#unclean.electWhereAllowed(),
       onFailure: error => this.#failed(error, 'election-failed')
     })
+    this.#unclean = new UncleanElections({
+      clock,
+      logger,
+      image: () => this.#newest,
+      rules: () => this.#rules(),
+      listEnds: (brokerId, asked) => {
+        const address = this.#addressOf(this.#newest.brokers.get(brokerId)?.endPoints ?? [])
+        return listEnds({ network: o.toBrokers, clock }, address, this.#newest, asked)
+      },
+      decide: decide => this.decide(decide),
+      onFailure: error => this.#failed(error, 'election-failed')
+    })
+    this.metadata.onChange((image, delta) => this.#unclean.changed(image, delta))
+  }
+
+  /** The unclean elections that this process has decided. */
+  get uncleanElections(): number {
+    return this.#unclean.count
   }
 
   /** -1 if the quorum has no leader. */
@@ -184,12 +207,14 @@ export class Controller implements MachineState<MetadataRecord> {
     }
     this.#submit(image => decideActivation(image, facts)).catch(error => this.#failed(error, 'activation-failed'))
     this.#elections.begin()
+    this.#unclean.begin()
     void this.#sessions.begin(this.#others()).then(() => this.#fenceEarlierIncarnation(self.nodeId))
     for (const listener of this.#onActivation) listener()
   }
 
   #deactivate(reason?: Error): void {
     this.#elections.end()
+    this.#unclean.end()
     this.#sessions.end()
     const machine = this.#machine
     this.#machine = null
@@ -240,8 +265,15 @@ export class Controller implements MachineState<MetadataRecord> {
 
   async #submit<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
     if (!this.#machine) throw notController()
+    let committed = (): void => {}
     try {
-      return await this.#machine.submit(() => decide(this.#newest, this.#rules()))
+      const response = await this.#machine.submit(() => {
+        const decision = decide(this.#newest, this.#rules())
+        committed = this.#unclean.watch(this.#newest, decision.records)
+        return decision
+      })
+      committed()
+      return response
     } catch (error) {
       throw isFailure(error, 'ERR_NOT_LEADER') ? notController(error) : error
     }
@@ -304,8 +336,9 @@ export class Controller implements MachineState<MetadataRecord> {
 
   // Leaders and producer ids.
 
-  electLeaders(request: Pick<RequestOf<typeof electLeaders>, 'electionType' | 'topicPartitions'>) {
-    return this.decideAndShow((image, rules) => decideElectLeaders(image, request, rules))
+  async electLeaders(request: ElectionRequest) {
+    if (!this.isActive) throw notController()
+    return await this.decideAndShow(await this.#unclean.decisionFor(request))
   }
 
   allocateProducerIds(brokerId: BrokerId, brokerEpoch: number) {
@@ -369,7 +402,10 @@ export class Controller implements MachineState<MetadataRecord> {
     if (response.errorCode === ErrorCode.NONE && response.isFenced !== wasFenced) {
       logger.info({ brokerId }, response.isFenced ? 'broker-fenced' : 'broker-unfenced')
     }
-    return response
+    return {
+      ...response,
+      askedLogEnds: response.errorCode === ErrorCode.NONE ? this.#unclean.questions.heard(request) : []
+    }
   }
 
   alterPartition(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {

@@ -8,7 +8,7 @@ import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
-import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import type { RequestDraft, RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replication/controller/activation.ts'
 import { CHECKS_SCHEMAS } from '../../replication/controller/schema-checks.ts'
@@ -49,6 +49,9 @@ export interface RegistrationChannel {
   unregisterOnce(): Promise<void>
 }
 
+type AskedLogEnds = ResponseOf<typeof brokerHeartbeat>['askedLogEnds']
+type LogEnds = NonNullable<RequestOf<typeof brokerHeartbeat>['logEnds']>
+
 export interface RegistrationOptions {
   readonly channel: RegistrationChannel
   readonly nodeId: BrokerId
@@ -76,6 +79,8 @@ export interface RegistrationOptions {
   /** Full disks and unreadable replicas of this broker. The controller moves the leaderships of the affected partitions
    *  to other brokers. */
   readonly sickness: () => Sickness
+  /** Where the logs end that the controller has asked about. Absent: the controller has to ask with ListOffsets. */
+  readonly logEndsOf?: (asked: AskedLogEnds) => LogEnds
   /** The offset after the last metadata record that this broker has read. */
   readonly metadataEndOffset: () => Offset
   /** The broker epoch that an earlier process stored, or -1 if synced records may be missing (KIP-966). */
@@ -106,6 +111,7 @@ export class Registration {
   #previousBrokerEpoch: Promise<number> | null = null
   #timer: Timer | null = null
   #wake: (() => void) | null = null
+  #askedLogEnds: AskedLogEnds = []
   #isNews = false
   #isLevelTooLow = false
   #hasUnregistered = false
@@ -327,6 +333,7 @@ export class Registration {
     const state = {
       load: this.#o.load(),
       metadataBytesMax: this.#o.metadataBytesMax ?? 0,
+      logEnds: this.#o.logEndsOf?.(this.#askedLogEnds) ?? null,
       wantFence: false,
       wantShutDown,
       offlineLogDirs: directories.offline,
@@ -367,6 +374,9 @@ export class Registration {
     if (response === null || this.#isStopping) return false
     if (response.errorCode === ErrorCode.NONE) {
       this.#heardMs = this.#o.clock.monotonicMs()
+      // A partition without a leader waits for the answer. A repeated question waits for the next regular heartbeat.
+      if (this.#askedLogEnds.length === 0 && response.askedLogEnds.length > 0) this.#isNews = true
+      this.#askedLogEnds = response.askedLogEnds
       return !response.isFenced
     }
     if (this.#denials.note('BrokerHeartbeat', response.errorCode)) {

@@ -1,7 +1,7 @@
 // Elections that the controller starts without a request: it moves leaderships back to preferred replicas, and runs
 // unclean elections for topics that allow them.
 import type { Decision, Rules } from '../../replication/controller/decision.ts'
-import { decideBalance, decideUncleanElections } from '../../replication/controller/leaders.ts'
+import { decideBalance } from '../../replication/controller/leaders.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
@@ -13,6 +13,8 @@ export interface TimedElectionsOptions {
   readonly clock: Clock
   readonly config: BrokerConfig
   readonly decide: <T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>) => Promise<T>
+  /** For topics that have allowed unclean elections after a partition had lost its leader. */
+  readonly electUnclean: () => void
   readonly onFailure: (error: unknown) => void
 }
 
@@ -55,7 +57,7 @@ export class TimedElections {
     }
     if (nowMs - this.#uncleanMs >= config.get('unclean.leader.election.interval.ms')) {
       this.#uncleanMs = nowMs
-      decide(decideUncleanElections).catch(onFailure)
+      this.#o.electUnclean()
     }
   }
 }

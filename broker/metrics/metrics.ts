@@ -87,7 +87,7 @@ export class Metrics {
       const found = new Replicas(replicas)
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
-      yield textOf([...quorumLines(replicas), ...limitLines(replicas)])
+      yield textOf([...quorumLines(replicas), ...electionLines(replicas), ...limitLines(replicas)])
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)
@@ -216,6 +216,16 @@ function clusterLines({ controller, metadata }: Figured, found: Replicas): strin
     ...brokers.map(({ brokerId, endPoints: [first] }) => {
       return `kafka_broker_info{id="${brokerId}",address="${first?.host}:${first?.port}"} 1`
     })
+  ]
+}
+
+/** Every node reports the count, so that it is known as 0 before the first election. Strimzi's rules for the JMX
+ *  exporter give the first name, Confluent's the second. */
+function electionLines({ controller: { uncleanElections } }: Figured): string[] {
+  const help = 'Elections of a leader that may lack acknowledged records, decided by this node.'
+  return [
+    ...counter('kafka_controller_controllerstats_uncleanleaderelections_total', help, uncleanElections),
+    ...gauge('kafka_controller_controllerstats_uncleanleaderelectionspersec', help, uncleanElections)
   ]
 }
 

@@ -7,7 +7,7 @@ import type { Partition } from '../partitions/partition/partition.ts'
 export type Figured = Pick<Services, 'nodeId' | 'metadata'> & {
   readonly partitions: Pick<Services['partitions'], 'get' | 'isOffline'>
   readonly catalog: Pick<Services['catalog'], 'offlineCount' | 'online'>
-  readonly controller: Pick<Services['controller'], 'isActive'>
+  readonly controller: Pick<Services['controller'], 'isActive' | 'uncleanElections'>
 }
 
 /** A partition with a replica on this broker. */

@@ -32,6 +32,7 @@ import { Mirrors } from '../mirror/mirrors.ts'
 import type { Network } from '../net/network.ts'
 import { countedReplication } from '../partitions/counted-replication.ts'
 import { sicknessOf } from '../partitions/damaged-logs.ts'
+import { logEndsOf } from '../partitions/log-ends.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { Quotas } from '../quotas/quotas.ts'
 import { ReplicationThrottle } from '../quotas/replication.ts'
@@ -243,6 +244,7 @@ function registrationOf(
     load: recentLoad(measures, clock),
     directories: partitions.directories,
     sickness: () => sicknessOf(catalog, metadata),
+    logEndsOf: asked => logEndsOf(partitions, metadata.image, asked),
     metadataEndOffset: () => metadata.endOffset,
     previousBrokerEpoch: () => previousBrokerEpoch(files, catalog, isSyncedBeforeAck),
     heartbeatIntervalMs: () => config.get('broker.heartbeat.interval.ms'),

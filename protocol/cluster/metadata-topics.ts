@@ -32,7 +32,9 @@ export const partitionRecord = message({
     partitionEpoch: i32.default(-1),
     directories: array(uuid).since(1),
     eligibleLeaderReplicas: array(i32).orNull().tag(1, 2).default(null),
-    lastKnownElr: array(i32).orNull().tag(2, 2).default(null)
+    lastKnownElr: array(i32).orNull().tag(2, 2).default(null),
+    /** moldau's own, only in snapshots: the leader epoch that the last unclean election began. */
+    uncleanEpoch: i32.tag(1000, 0).default(-1)
   }
 })
 

@@ -27,13 +27,20 @@ export const brokerHeartbeat = api({
     /** The broker's recent client traffic, in bytes per second (broker/runtime/load.ts). */
     load: i64.tag(1002, 0),
     /** The memory that the broker has for the metadata and its replicas (broker/limits/limits.ts). */
-    metadataBytesMax: i64.tag(1003, 0)
+    metadataBytesMax: i64.tag(1003, 0),
+    /** The answers to `askedLogEnds` of the last response. Null from a broker that does not know that field. */
+    logEnds: array({ topicId: uuid, partitionId: i32, lastEpoch: i32, endOffset: i64 })
+      .orNull()
+      .tag(1020, 0)
+      .default(null)
   },
   response: {
     throttleTimeMs: i32,
     errorCode: i16,
     isCaughtUp: bool,
     isFenced: bool.default(true),
-    shouldShutDown: bool
+    shouldShutDown: bool,
+    /** The partitions for which an unclean election compares the logs (replication/controller/best-log.ts). */
+    askedLogEnds: array({ topicId: uuid, partitionId: i32 }).tag(1020, 0)
   }
 })

@@ -9,7 +9,7 @@ import { ownSettingRefusal } from '../metadata/own-features.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { CLUSTER_ID } from './activation.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, type Rules, recordFor, refused } from './decision.ts'
-import { clearElr, minIsrOf } from './partition-change.ts'
+import { clearOutdatedElr } from './lowered-min-isr.ts'
 import { schemaChecksRefusal } from './schema-checks.ts'
 import { emptiedRemoteLogs } from './store-state.ts'
 import { isTiered, tieredBrokerRefusal, tieredTopicRefusal } from './tiering-checks.ts'
@@ -79,7 +79,7 @@ function decideEach<R extends { readonly resourceType: number; readonly resource
       : changeOne(image, resourceType, resourceName, changesOf(resource), records, rules)
     return { resourceType, resourceName, ...outcome }
   })
-  return { records: validateOnly ? [] : records, response }
+  return { records: validateOnly ? [] : records.concat(clearOutdatedElr(image, records, rules)), response }
 }
 
 function changeOne(
@@ -114,12 +114,6 @@ function changeOne(
     // arrives (KAFKA-14136). So for broker settings, the record is written even if the value is unchanged.
     if ((current.get(name) ?? null) === value && resourceType !== ResourceType.BROKER) continue
     records.push(recordFor(image)('ConfigRecord', { resourceType, resourceName, name, value }))
-    // Eligible leader replicas (KIP-966) are known to have all committed records only because nothing is committed
-    // while the in-sync set is below min.insync.replicas. With a lower value, the leader could commit new records that
-    // they lack. Kafka clears them for any value, and so may leave a partition without a replica that can lead.
-    if (name === MIN_ISR && isElrEnabled(image) && minIsrOf(image, all, rules) < minIsrOf(image, current, rules)) {
-      records.push(...clearElr(image, resourceType === ResourceType.TOPIC ? resourceName : ''))
-    }
   }
   if (resourceType === ResourceType.TOPIC && isTiered(current) && !isTiered(all)) {
     for (const record of emptiedRemoteLogs(image, resourceName)) records.push(record)

@@ -22,6 +22,9 @@ export interface DesiredChange {
    *  leader. */
   readonly emptyReplicas?: readonly BrokerId[]
   readonly election?: Election
+  /** The replicas that an unclean election may take, the best log first. Omitted: the last known leader, then all
+   *  replicas in the order of the assignment. */
+  readonly candidates?: readonly BrokerId[] | undefined
   readonly leaderRecoveryState?: number
   /** New directories of replicas. */
   readonly directories?: ReadonlyMap<BrokerId, Uuid>
@@ -75,7 +78,7 @@ export function changePartition(
   let { isr } = target
   let elr = eligible(partition, target, desired, cluster)
 
-  const elected = elect(partition, target, elr, desired.election ?? 'online', cluster)
+  const elected = elect(partition, target, elr, desired, cluster)
   if (elected.leader !== partition.leader) {
     change.leader = elected.leader
     if (elr.includes(elected.leader)) {
@@ -188,20 +191,27 @@ function elect(
   { leader, lastKnownElr }: Partition,
   { isr, replicas }: Assignment,
   elr: readonly BrokerId[],
-  election: Election,
+  { election = 'online', candidates }: DesiredChange,
   { mayLead, elrEnabled }: ClusterFacts
 ): Elected {
   const isClean = (id: BrokerId): boolean => (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)
   const order = election === 'preferred' ? [replicas[0]!, leader, ...replicas] : [leader, ...replicas]
   const clean = order.find(isClean)
   if (clean !== undefined) return { leader: clean, unclean: false }
-  // No replica is known to have all committed records. The best choice is the last known leader, if it is live again.
+  // No replica is known to have all committed records.
+  if (election === 'unclean' && candidates !== undefined) {
+    return uncleanly(candidates.find(id => replicas.includes(id) && mayLead(id)))
+  }
+  // Without a comparison of the logs, the best choice is the last known leader, if it is live again.
   const last = lastKnownElr[0]
   if (elrEnabled && isr.length === 0 && elr.length === 0 && lastKnownElr.length === 1 && last !== undefined) {
     if (replicas.includes(last) && mayLead(last)) return { leader: last, unclean: true }
   }
-  const any = election === 'unclean' ? replicas.find(mayLead) : undefined
-  return any === undefined ? { leader: NO_LEADER, unclean: false } : { leader: any, unclean: true }
+  return uncleanly(election === 'unclean' ? replicas.find(mayLead) : undefined)
+}
+
+function uncleanly(leader: BrokerId | undefined): Elected {
+  return leader === undefined ? { leader: NO_LEADER, unclean: false } : { leader, unclean: true }
 }
 
 /** Updates the last known leader. When a partition loses its leader, that leader's id is stored until a new leader is
@@ -255,7 +265,8 @@ export function newPartition(
     leaderEpoch: 0,
     partitionEpoch: 0,
     elr: [],
-    lastKnownElr: []
+    lastKnownElr: [],
+    uncleanEpoch: -1
   }
 }
 

@@ -6,9 +6,10 @@ import type { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { NO_LEADER, type Topic } from '../metadata/partition.ts'
+import { NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { brokerEpochRefusal, type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
+import type { DesiredChange } from './election.ts'
 import { partitionChange } from './partition-change.ts'
 
 /** ElectionType.java */
@@ -22,10 +23,35 @@ export interface ElectedTopic {
   readonly partitionResult: readonly (Outcome & { readonly partitionId: number })[]
 }
 
+export type ElectionRequest = Pick<RequestOf<typeof electLeaders>, 'electionType' | 'topicPartitions'>
+
+/** The replicas that an unclean election may take, the best log first. */
+export type Candidates = (topic: Topic, partitionId: number, partition: Partition) => readonly BrokerId[]
+
+/** The partitions for which a request starts an unclean election. */
+export function leaderlessIn(image: MetadataImage, request: ElectionRequest) {
+  if (request.electionType !== UNCLEAN) return []
+  return askedIn(image, request).flatMap(({ topic: name, partitions }) => {
+    const topic = image.topicsByName.get(name)
+    return [...new Set(partitions)].flatMap(partitionId => {
+      const partition = topic?.partitions[partitionId]
+      return topic && partition?.leader === NO_LEADER
+        ? [[{ topicId: topic.topicId, partitionId }, partition] as const]
+        : []
+    })
+  })
+}
+
+function askedIn(image: MetadataImage, { topicPartitions }: ElectionRequest) {
+  const all = ({ name, partitions }: Topic) => ({ topic: name, partitions: [...partitions.keys()] })
+  return topicPartitions ?? [...image.topicsByName.values()].map(all)
+}
+
 export function decideElectLeaders(
   image: MetadataImage,
-  request: Pick<RequestOf<typeof electLeaders>, 'electionType' | 'topicPartitions'>,
-  rules: Rules
+  request: ElectionRequest,
+  rules: Rules,
+  candidates?: Candidates
 ): Decision<Outcome & { readonly topics: readonly ElectedTopic[] }> {
   const { electionType, topicPartitions } = request
   if (electionType !== PREFERRED && electionType !== UNCLEAN) {
@@ -39,16 +65,11 @@ export function decideElectLeaders(
   const records: MetadataRecord[] = []
   // If the request covers all partitions, the response omits those that needed no election.
   const isAll = topicPartitions === null
-  const asked = isAll
-    ? [...image.topicsByName.values()].map(({ name, partitions }) => ({
-        topic: name,
-        partitions: [...partitions.keys()]
-      }))
-    : topicPartitions
-  const topics = asked.map(({ topic, partitions }) => ({
+  const how = { electionType, candidates }
+  const topics = askedIn(image, request).map(({ topic, partitions }) => ({
     topic,
     partitionResult: partitions
-      .map(partitionId => ({ partitionId, ...electOne(image, topic, partitionId, electionType, records, rules) }))
+      .map(partitionId => ({ partitionId, ...electOne(image, topic, partitionId, how, records, rules) }))
       .filter(({ errorCode }) => !isAll || errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
   }))
   return { records, response: { ...DONE, topics } }
@@ -58,7 +79,7 @@ function electOne(
   image: MetadataImage,
   name: string,
   partitionId: number,
-  electionType: number,
+  { electionType, candidates }: { readonly electionType: number; readonly candidates: Candidates | undefined },
   records: MetadataRecord[],
   rules: Rules
 ): Outcome {
@@ -73,7 +94,10 @@ function electOne(
   // A preferred leader with a full disk is not elected, because it would refuse every write.
   const isFull = isPreferred && !rules.hasRoom(partition.replicas[0]!, partition) && !INTERNAL_TOPICS.has(name)
   if (isFull) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
-  const record = partitionChange(image, topic, partitionId, { election: isPreferred ? 'preferred' : 'unclean' }, rules)
+  const desired: DesiredChange = isPreferred
+    ? { election: 'preferred' }
+    : { election: 'unclean', candidates: candidates?.(topic, partitionId, partition) }
+  const record = partitionChange(image, topic, partitionId, desired, rules)
   if (!record) {
     return refused(isPreferred ? ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE : ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE)
   }
@@ -89,14 +113,14 @@ export function decideBalance(image: MetadataImage, rules: Rules): Decision<bool
   return { records: records.slice(0, BALANCED_MAX), response: records.length >= BALANCED_MAX }
 }
 
-/** Elects a leader for each leaderless partition whose topic allows unclean elections. This covers the case that
- *  unclean elections are enabled after the partition has lost its leader. */
-export function decideUncleanElections(image: MetadataImage, rules: Rules): Decision<null> {
+/** Elects a leader for each leaderless partition whose topic allows unclean elections. */
+export function decideUncleanElections(image: MetadataImage, rules: Rules, candidates?: Candidates): Decision<null> {
   const records: MetadataRecord[] = []
   for (const { name, partitions } of image.topicsByName.values()) {
     if (!rules.mayElectUnclean(image.configs(ResourceType.TOPIC, name))) continue
     for (const [partitionId, { leader }] of partitions.entries()) {
-      if (leader === NO_LEADER) electOne(image, name, partitionId, UNCLEAN, records, rules)
+      if (leader === NO_LEADER)
+        electOne(image, name, partitionId, { electionType: UNCLEAN, candidates }, records, rules)
     }
   }
   return { records, response: null }

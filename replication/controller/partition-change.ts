@@ -16,7 +16,9 @@ const MIN_ISR = 'min.insync.replicas'
 export const LEVEL_WITH_DIRECTORIES = 17
 
 /** Returns the record for the desired change, or null if nothing changes. If `desired.election` is missing, the topic's
- *  settings decide whether the election may be unclean. `isLive` decides which brokers count as live. */
+ *  settings decide whether the election may be unclean. A partition with several replicas then stays without a leader
+ *  until their logs are compared (broker/controller/unclean-elections.ts). `isLive` decides which brokers count as
+ *  live. */
 export function partitionChange(
   image: MetadataImage,
   topic: Topic,
@@ -29,11 +31,14 @@ export function partitionChange(
   if (!partition) return null
   const configs = image.configs(ResourceType.TOPIC, topic.name)
   const election = desired.election ?? (rules.mayElectUnclean(configs) ? 'unclean' : 'online')
-  const whole = election === 'unclean' ? withEmptyLeader(image, partition, desired, isLive) : desired
+  const isDeferred = desired.election === undefined && partition.replicas.length > 1
+  const candidates = isDeferred ? [] : desired.candidates
+  const mayBeUnclean = election === 'unclean' && candidates?.length !== 0
+  const whole = mayBeUnclean ? withEmptyLeader(image, partition, desired, isLive) : desired
   const assigned = withDirectories(partition, whole)
   const change = changePartition(
     partition,
-    { ...whole, election },
+    { ...whole, election, candidates },
     {
       mayLead: id => isLive(id) && isOnline(image, assigned, id),
       minIsr: minIsrOf(image, configs, rules),
@@ -119,7 +124,7 @@ export function effectiveMinIsr(image: MetadataImage, topic: Topic, partition: P
 /** The min.insync.replicas of a topic. The value comes from the controller's newest image, so a change applies even
  *  before it is committed. With the old value, the controller could mark replicas as eligible leaders although the
  *  leader goes on to commit records without them (KIP-966). */
-export function minIsrOf(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
+function minIsrOf(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
   const ofCluster = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
   const isOwn = configs.has(MIN_ISR) || ofCluster === undefined
   return rules.minInsyncReplicas(isOwn ? configs : new Map([[MIN_ISR, ofCluster]]))

@@ -31,6 +31,9 @@ export interface Partition {
    *  min.insync.replicas, so they have all committed records. */
   readonly elr: readonly BrokerId[]
   readonly lastKnownElr: readonly BrokerId[]
+  /** The leader epoch that the last unclean election began, or -1. Records of earlier epochs may have been committed
+   *  although the leader lacks them. A snapshot by Apache Kafka or an older release forgets this. */
+  readonly uncleanEpoch: LeaderEpoch
 }
 
 export interface Topic {
@@ -85,7 +88,8 @@ export function partitionOf(record: RecordOfType<'PartitionRecord'>): Partition 
     leaderEpoch: record.leaderEpoch,
     partitionEpoch: record.partitionEpoch,
     elr: shared(record.eligibleLeaderReplicas),
-    lastKnownElr: shared(record.lastKnownElr)
+    lastKnownElr: shared(record.lastKnownElr),
+    uncleanEpoch: record.uncleanEpoch
   }
 }
 
@@ -108,8 +112,18 @@ export function changed(partition: Partition, record: RecordOfType<'PartitionCha
     leaderEpoch: partition.leaderEpoch + (names ? 1 : 0),
     partitionEpoch: partition.partitionEpoch + 1,
     elr: shared(record.eligibleLeaderReplicas ?? partition.elr),
-    lastKnownElr: shared(record.lastKnownElr ?? partition.lastKnownElr)
+    lastKnownElr: shared(record.lastKnownElr ?? partition.lastKnownElr),
+    uncleanEpoch: isUncleanElection(partition, record) ? partition.leaderEpoch + 1 : partition.uncleanEpoch
   }
+}
+
+/** Whether the record elects a leader that may lack committed records. */
+export function isUncleanElection(before: Partition, record: RecordOfType<'PartitionChangeRecord'>): boolean {
+  const { leader, leaderRecoveryState } = record
+  if (leader < 0) return false
+  if (leaderRecoveryState !== NO_RECOVERY_CHANGE) return leaderRecoveryState === RECOVERING
+  // The record does not repeat the state if the leader of an earlier unclean election has not recovered.
+  return before.leaderRecoveryState === RECOVERING && !before.isr.includes(leader) && !before.elr.includes(leader)
 }
 
 /** Applies a ClearElrRecord to a partition; null if there is nothing to clear (ReplicationControlManager.java). */
@@ -136,7 +150,8 @@ export function recordFieldsOf(topicId: Uuid, partitionId: number, partition: Pa
     leaderEpoch: partition.leaderEpoch,
     partitionEpoch: partition.partitionEpoch,
     eligibleLeaderReplicas: elr.length > 0 ? elr : null,
-    lastKnownElr: lastKnownElr.length > 0 ? lastKnownElr : null
+    lastKnownElr: lastKnownElr.length > 0 ? lastKnownElr : null,
+    uncleanEpoch: partition.uncleanEpoch
   }
 }
 

@@ -33,8 +33,11 @@ export const onBrokerHeartbeat = handler({
   rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: async (request, context, { controller }) => {
-    const { errorCode, isCaughtUp, isFenced, shouldShutDown } = await controller.heartbeat(request, context)
-    return { errorCode, isCaughtUp, isFenced, shouldShutDown }
+    const { errorCode, isCaughtUp, isFenced, shouldShutDown, askedLogEnds } = await controller.heartbeat(
+      request,
+      context
+    )
+    return { errorCode, isCaughtUp, isFenced, shouldShutDown, askedLogEnds }
   }
 })
 

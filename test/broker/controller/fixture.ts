@@ -16,6 +16,8 @@ import { Stalls } from '../../../broker/runtime/stalls.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { encodeResponse } from '../../../protocol/frame.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import type { brokerHeartbeat } from '../../../protocol/messages/broker-heartbeat.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { Catalog } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
@@ -214,7 +216,7 @@ export function connection(connectionId = 7): Caller & { readonly end: () => voi
 /** Sends a heartbeat for another broker. The heartbeat says that this other broker has read all metadata. */
 export function signOfLife(
   { controller }: Life,
-  wish: { brokerId: number; brokerEpoch: number; wantFence?: boolean; wantShutDown?: boolean },
+  wish: { brokerId: number; brokerEpoch: number } & Partial<RequestOf<typeof brokerHeartbeat>>,
   caller: Caller | null = null
 ) {
   const nothing = {
@@ -224,6 +226,7 @@ export function signOfLife(
     cordonedLogDirs: null,
     load: 0,
     metadataBytesMax: 0,
+    logEnds: [],
     fullLogDirs: [],
     unreadableReplicas: []
   }

@@ -5,7 +5,7 @@ import { errorName } from '../../../protocol/errors.ts'
 import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
 import { decideFence, decideHeartbeat, decideRegisterBroker } from '../../../replication/controller/brokers.ts'
 import { FEATURES } from '../../../replication/controller/features.ts'
-import { decideElectLeaders } from '../../../replication/controller/leaders.ts'
+import { decideElectLeaders, decideUncleanElections } from '../../../replication/controller/leaders.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
@@ -87,6 +87,7 @@ test('after an unclean election the leader is the only in-sync replica until it 
   const on = withTopic([1, 2], [1, 2], { 'unclean.leader.election.enable': 'true' })
   alter(on, [1])
   run(on, { records: decideFence(on.image, 1, on.rules), response: null })
+  run(on, decideUncleanElections(on.image, on.rules))
   shows(t, partition(on), { leader: 2, isr: [2], leaderRecoveryState: 1 })
   heartbeat(on, 1)
   t.equal(alter(on, [2, 1], { leaderRecoveryState: 1 }).error, 'INVALID_REQUEST')
@@ -120,6 +121,7 @@ test('a replica in a failed log directory never leads, and a replica on a new di
           cordonedLogDirs: null,
           load: 0,
           metadataBytesMax: 0,
+          logEnds: null,
           fullLogDirs: [],
           unreadableReplicas: []
         },
@@ -194,6 +196,7 @@ test("a new controller allows a broker to shut down only after determining the b
     cordonedLogDirs: null,
     load: 0,
     metadataBytesMax: 0,
+    logEnds: null,
     fullLogDirs: [],
     unreadableReplicas: []
   }

@@ -145,7 +145,9 @@ test('a replica that is out of sync leads only if the topic allows unclean elect
     response: null
   })
   run(on, { records: decideFence(on.image, 1, on.rules), response: null })
-  shows(t, partition(on), { leader: 2, isr: [2], elr: [], leaderRecoveryState: 1 })
+  shows(t, partition(on), { leader: -1, uncleanEpoch: -1 }, 'the logs are compared first')
+  run(on, decideUncleanElections(on.image, on.rules))
+  shows(t, partition(on), { leader: 2, isr: [2], elr: [], leaderRecoveryState: 1, leaderEpoch: 2, uncleanEpoch: 2 })
 })
 
 test('if an in-sync set falls below min.insync.replicas, the removed replica stays eligible as leader', async t => {

@@ -139,6 +139,7 @@ export function heartbeat(
     cordonedLogDirs: o.cordoned ?? null,
     load: 0,
     metadataBytesMax: 0,
+    logEnds: null,
     fullLogDirs: o.isFull ? [directoryOf(brokerId)] : [],
     unreadableReplicas: (o.unreadable ?? []).map(topicId => ({ topicId, partitions: [0] }))
   }

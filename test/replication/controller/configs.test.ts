@@ -152,7 +152,8 @@ test('eligible leader replicas stay unless the min.insync.replicas that applies 
     { name: 'an own value below the default', own: null, resource: TOPIC, value: '1', elr: [] },
     { name: 'a higher own value', own: '2', resource: TOPIC, value: '3', elr: [1] },
     { name: 'back to an equal default', own: '2', resource: TOPIC, value: null, elr: [1] },
-    { name: 'back to a lower default', own: '3', resource: TOPIC, value: null, elr: [] }
+    { name: 'back to a default that still means all replicas', own: '3', resource: TOPIC, value: null, elr: [1] },
+    { name: 'a lower default beside an own value', own: '2', resource: CLUSTER, value: '1', elr: [1] }
   ]
   for (const { name, own, resource, value, elr } of cases) {
     const on = withTopic([1, 2], [1, 2], own === null ? {} : { 'min.insync.replicas': own })
@@ -166,6 +167,46 @@ test('eligible leader replicas stay unless the min.insync.replicas that applies 
     shows(t, alter(resource, value), [{ errorCode: 0 }], name)
     shows(t, partition(on), { elr }, name)
   }
+})
+
+test('all changes of min.insync.replicas in one request count together', async t => {
+  const change = (resourceType: number, resourceName: string, value: string | null) => ({
+    resourceType,
+    resourceName,
+    configs: [{ name: 'min.insync.replicas', configOperation: value === null ? 1 : 0, value }]
+  })
+  const cases = [
+    { own: { 'min.insync.replicas': '2' }, value: null, elr: [] },
+    { own: {}, value: '2', elr: [1] }
+  ]
+  for (const { own, value, elr } of cases) {
+    const resources = [change(2, 'a', value), change(4, '', '1')]
+    for (const request of [resources, resources.toReversed()]) {
+      const on = withTopic([1, 2], [1, 2], own)
+      run(on, decideIncrementalAlterConfigs(on.image, [change(4, '', '2')], false, on.rules))
+      run(on, { records: decideFence(on.image, 1, on.rules), response: null })
+      run(on, decideIncrementalAlterConfigs(on.image, request, false, on.rules))
+      shows(t, partition(on), { elr }, `a lower default, and ${value} as the topic's value`)
+    }
+  }
+})
+
+test('one record clears the eligible leader replicas of very many topics', async t => {
+  const on = withTopic([1, 2], [1, 2])
+  const lower = (value: string) => {
+    const configs = [{ name: 'min.insync.replicas', configOperation: 0, value }]
+    return decideIncrementalAlterConfigs(on.image, [{ resourceType: 4, resourceName: '', configs }], false, on.rules)
+  }
+  run(on, lower('2'))
+  run(on, { records: decideFence(on.image, 1, on.rules), response: null })
+  for (let index = 0; index < 1000; index++) {
+    on.image.topicsByName.set(`t${index}`, {
+      name: `t${index}`,
+      topicId: idOf(`${index}`),
+      partitions: [partition(on)]
+    })
+  }
+  shows(t, lower('1').records, [{ type: 'ConfigRecord' }, { type: 'ClearElrRecord', record: { topicName: '' } }])
 })
 
 /** Creates a partition without in-sync replicas. Either both replicas are eligible leader replicas, or both brokers

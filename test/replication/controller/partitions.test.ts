@@ -258,6 +258,7 @@ function settle(w: RandomCluster): void {
   }
   for (const topic of w.topics) {
     for (let round = 0; round < 3; round++) {
+      decided(w, decideUncleanElections(w.on.image, w.on.rules))
       rescue(w, topic)
       recover(w)
       const { leader, replicas } = partitionOf(w, topic)
