@@ -34,6 +34,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions have no leader. Start the brokers that have their replicas."
+      - alert: MoldauUncleanElection
+        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has elected leaders that may lack acknowledged records. Its log event unclean-election names the partitions."
       - alert: MoldauWritesRefused
         expr: sum by (job, namespace) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m
