@@ -13,6 +13,7 @@ import type { BoundListener } from './config/broker-settings.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { tellMinInsyncReplicas } from './config/dynamic-config.ts'
 import { storeBrokerEpoch } from './controller/broker-epoch.ts'
+import { hostsOfNodes } from './controller/links.ts'
 import { actFor, isEnvelope } from './handlers/act-for.ts'
 import type { Handler } from './handlers/base/handler.ts'
 import type { Services } from './handlers/base/services.ts'
@@ -20,9 +21,10 @@ import { Dispatch } from './handlers/dispatch.ts'
 import { HANDLERS } from './handlers/index.ts'
 import { answerBroker } from './handlers/kafkajs/between-brokers.ts'
 import { type Limits, limitsOf } from './limits/limits.ts'
+import { brokerNetwork } from './net/broker-network.ts'
 import type { Listeners } from './net/listener.ts'
 import type { MemoryBudget } from './net/memory/budget.ts'
-import { type Network, nodeNetwork } from './net/network.ts'
+import type { Network } from './net/network.ts'
 import { type Clock, type Random, systemClock, systemRandom } from './runtime/clock.ts'
 import type { Logger } from './runtime/logger.ts'
 import { type FirstUser, parseFirstUsers } from './security/first-users.ts'
@@ -103,7 +105,8 @@ export interface Broker {
 
 export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const files = withUnixRules(new NodeFiles(), systemClock)
-  const system = { clock: systemClock, random: systemRandom, files, network: nodeNetwork }
+  const network = brokerNetwork(systemClock, options.logger)
+  const system = { clock: systemClock, random: systemRandom, files, network }
   const unobserved = { onAssembled: () => {}, onListening: () => {} }
   const dataClock = options.clock ?? system.clock
   const given = {
@@ -153,6 +156,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     return broker
   } catch (error) {
     security.close()
+    parts.network.names?.stop()
     await listeners.close()
     throw error
   }
@@ -213,6 +217,8 @@ async function startBehind(
   try {
     running = await assemble(parts, catalog, ports.bound)
     progress.assembled = running
+    const { services } = running
+    parts.network.names?.follow(() => hostsOfNodes(services))
     reportFailedDirectories(running.services, running.registration, onFatal)
     parts.onAssembled(running.services)
     const dispatch = new Dispatch(running.services, HANDLERS)
@@ -352,6 +358,7 @@ function brokerOf(
       // until the failure of the affected log is recorded on disk.
       await stopParts(running)
       parts.security.close()
+      parts.network.names?.stop()
       await catalog.close({ brokerEpoch: registration.brokerEpoch })
     }
     parts.logger.info({ nodeId: services.nodeId }, 'broker-stopped')

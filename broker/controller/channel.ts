@@ -314,7 +314,15 @@ export class Channel implements ControllerChannel {
       const address = () => controller.metadataLog.addresses.of(leaderId)
       const clientId = `broker-${nodeId}-${lane}`
       const mayBeOlder = () => mayHaveOlderNodes(controller.metadata.image)
-      link = new PeerLink({ network, clock, clientId, address, timeoutMs: requestTimeoutMs, mayBeOlder })
+      link = new PeerLink({
+        network,
+        clock,
+        clientId,
+        address,
+        timeoutMs: requestTimeoutMs,
+        mayBeOlder,
+        checksIdle: true
+      })
       this.#links.set(lane, link)
     }
     return link

@@ -7,7 +7,7 @@ import { mayHaveOlderNodes } from '../../replication/controller/features.ts'
 import { machineCount } from '../../replication/controller/placement.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { Address, Network } from '../net/network.ts'
+import type { Address, Network, NodeHost } from '../net/network.ts'
 import { PeerLink, probe } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { interBrokerAddress } from './broker-sessions.ts'
@@ -78,6 +78,19 @@ export function addressOfBroker(
   return interBrokerAddress(metadata.image.brokers.get(brokerId)?.endPoints ?? [], config.interBrokerListener)
 }
 
+/** The hosts of the other nodes to which this node may have to connect. */
+export function hostsOfNodes(o: { readonly controller: Controller; readonly config: BrokerConfig }): NodeHost[] {
+  const { config } = o
+  const { metadata, metadataLog } = o.controller
+  const brokers = [...metadata.image.brokers.keys()].flatMap(nodeId => {
+    const address = addressOfBroker(nodeId, { metadata, config })
+    return address === null ? [] : [{ nodeId, host: address.host }]
+  })
+  return [...metadataLog.addresses.ofNodes(metadataLog.voters), ...brokers].filter(
+    each => each.nodeId !== config.nodeId
+  )
+}
+
 /** Creates a link to the inter-broker listener of another broker. Each new connection uses the address that the
  *  metadata contains at that time. */
 export function linkTo(
@@ -93,7 +106,8 @@ export function linkTo(
     clientId: `broker-${config.nodeId}-${purpose}-${brokerId}`,
     address: () => addressOfBroker(brokerId, o),
     timeoutMs,
-    mayBeOlder: () => mayHaveOlderNodes(metadata.image)
+    mayBeOlder: () => mayHaveOlderNodes(metadata.image),
+    checksIdle: true
   })
 }
 

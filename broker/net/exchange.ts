@@ -46,6 +46,7 @@ export class Exchange {
   #waitingFrom = 0
   #nextCorrelationId = 0
   #failure: MoldauError | null = null
+  #receivedBytes = 0
   /** Writes that are queued until the login in progress completes. Null if no login is in progress. */
   #afterLogin: (() => void)[] | null = null
 
@@ -78,6 +79,10 @@ export class Exchange {
   /** Why the connection has ended; null while it is open. */
   get failure(): MoldauError | null {
     return this.#failure
+  }
+
+  get receivedBytes(): number {
+    return this.#receivedBytes
   }
 
   get inFlight(): number {
@@ -201,6 +206,7 @@ export class Exchange {
   }
 
   #receive(chunk: Buffer): void {
+    this.#receivedBytes += chunk.length
     try {
       this.#reader.push(chunk)
       for (let frame = this.#reader.next(); frame !== null; frame = this.#reader.next()) this.#answer(frame)

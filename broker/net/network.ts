@@ -1,8 +1,11 @@
 // The interface to the network: all TCP operations that the broker uses. nodeNetwork is the real implementation, whose
 // streams are net.Socket objects without a wrapper. The simulator has an implementation of its own.
+import type { LookupAddress } from 'node:dns'
 import net from 'node:net'
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+import { lookupOption } from '../../storage/files/name-look-ups.ts'
 import { plainSocket } from './plain-socket.ts'
 
 /** An address to connect to. */
@@ -77,7 +80,42 @@ export interface Login {
   explain(failure: MoldauError): MoldauError
 }
 
+/** Rejects with the system's error (`code`: ENOTFOUND, EAI_AGAIN, ...). */
+export type FindAddresses = (name: string) => Promise<readonly LookupAddress[]>
+
+export interface NodeHost {
+  readonly nodeId: BrokerId
+  readonly host: string
+}
+
+export interface NameTrouble {
+  readonly host: string
+  /** -1 if the name is not that of a node. */
+  readonly nodeId: BrokerId
+  /** "the look-up of kafka-2 takes 5.0 s" */
+  readonly text: string
+  /** Whether new connections have addresses to use meanwhile. */
+  readonly hasAddress: boolean
+}
+
+/** The addresses of host names (host-names.ts). */
+export interface Names {
+  /** The names of nodes, and those with connections, whose look-ups are slow or fail. */
+  readonly troubles: readonly NameTrouble[]
+  /** Keeps the addresses of these nodes ready, also of those to which there is no connection yet. */
+  follow(nodes: () => readonly NodeHost[]): void
+  stop(): void
+  /** `open` must open a connection to `host` that takes its addresses from the given function. */
+  connect(host: string, open: (find: FindAddresses) => ByteStream): ByteStream
+  /** Null unless the look-ups of the name are slow or fail. */
+  troubleOf(host: string): string | null
+  /** Looks up the names of all nodes. Resolves when `troubles` is current. */
+  check(): Promise<void>
+}
+
 export interface Network {
+  /** Present if the connections are real sockets that take their addresses from there. */
+  readonly names?: Names | undefined
   /** Whether `listen` would succeed, found out without accepting a connection. False if that is not certain. */
   isFree?(address: Address): Promise<boolean>
   /** Rejects with the system's error (`code`: EADDRINUSE, EACCES, ...). `onError` is called if one connection could not
@@ -132,12 +170,32 @@ async function isFree({ host, port }: Address): Promise<boolean> {
   }
 }
 
-export const nodeNetwork: Network = {
+/** The system probes a connection that has been idle for this long. That keeps it in the tables of firewalls, and ends
+ *  it if the peer has vanished. */
+const KEEP_ALIVE_MS = 30_000
+
+/** Prepares a socket that is still connecting. */
+export function opened<S extends net.Socket>(socket: S): S {
+  // Where the system lacks the option, as Wine does, setting it before the connection exists makes connecting fail.
+  socket.once('connect', () => socket.setKeepAlive(true, KEEP_ALIVE_MS))
+  return socket.on('error', error => {
+    // Node gives the failure of several addresses the code of the first. The process may run at one that was silent.
+    if (!(error instanceof AggregateError) || systemCode(error) !== 'ECONNREFUSED') return
+    const silent = error.errors.find(each => ['ETIMEDOUT', 'EHOSTUNREACH'].includes(each.code))
+    if (silent !== undefined) Object.assign(error, { code: silent.code, message: silent.message })
+  })
+}
+
+export function connectPlain(host: string, port: number, find?: FindAddresses): ByteStream {
+  return opened(plainSocket({ noDelay: true })).connect({ host, port, noDelay: true, lookup: lookupOption(find) })
+}
+
+export const nodeNetwork: Network & Required<Pick<Network, 'isFree'>> = {
   isFree,
   listen(options, onStream, onError) {
     // Half-open connections are allowed: a client that has ended its side still gets the responses.
     const server = net.createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, accepted =>
-      onStream(adopt(accepted))
+      onStream(adopt(accepted).setKeepAlive(true, KEEP_ALIVE_MS))
     )
     return new Promise((resolve, reject) => {
       server.once('error', reject)
@@ -148,7 +206,7 @@ export const nodeNetwork: Network = {
       })
     })
   },
-  connect: (host, port) => plainSocket({ noDelay: true }).connect({ host, port, noDelay: true })
+  connect: (host, port) => connectPlain(host, port)
 }
 
 /** The code of a system error: ECONNREFUSED, EADDRINUSE, ... */

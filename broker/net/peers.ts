@@ -9,16 +9,17 @@ import type { Holds } from '../../protocol/memory-pool.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
 import { type Deadline, Deadlines } from '../runtime/deadlines.ts'
 import { type Asker, Exchange, failureOf } from './exchange.ts'
+import { OLD_ADDRESS } from './host-names.ts'
 import { type Address, type Network, systemCode } from './network.ts'
 
 /** refused: the address has no listener. lost: reset or closed by the peer. silent: no response in time. */
 export type LinkEnd = 'refused' | 'lost' | 'silent'
 
 export interface PeerLinkOptions {
-  readonly network: Pick<Network, 'connect' | 'loginAt'>
+  readonly network: Pick<Network, 'connect' | 'loginAt' | 'names'>
   readonly clock: Clock
   readonly clientId: string
   /** Returns the peer's current address, or null if it is unknown. Called for each new connection. */
@@ -28,10 +29,18 @@ export interface PeerLinkOptions {
   readonly onDown?: (how: LinkEnd) => void
   /** Called for each new connection. With true, the connection begins with ApiVersions. */
   readonly mayBeOlder?: () => boolean
+  /** If true, a connection that has been idle must answer ApiVersions before it gets a request. If a new connection
+   *  answers sooner, it takes the place of the old one after `onDown`. */
+  readonly checksIdle?: boolean
 }
 
 /** Larger than any response that a broker asks for. */
 const MAX_RESPONSE_BYTES = 0x7fffffff
+/** For `checksIdle`. A link with a request every half second is never checked. */
+const IDLE_MS = 900
+const SPARE_AFTER_MS = 400
+/** A large response that has grown by more than this within its time limit gets that time again. */
+const PROGRESS_BYTES = 16 * 1024
 
 /** Errors of the network or of name resolution. The peer may still be alive. */
 const SILENT_CODES = new Set([
@@ -41,7 +50,8 @@ const SILENT_CODES = new Set([
   'ENETUNREACH',
   'ENETDOWN',
   'ENOTFOUND',
-  'EAI_AGAIN'
+  'EAI_AGAIN',
+  OLD_ADDRESS
 ])
 
 /** A request in flight, with its time limit. */
@@ -53,6 +63,7 @@ class Call<A extends Api> implements Asker {
   readonly #deadlines: Deadlines
   #deadline: Deadline | null = null
   #late: MoldauError | null = null
+  #hasEnded = false
   #resolve!: (response: ResponseOf<A>) => void
   #reject!: (error: unknown) => void
 
@@ -67,11 +78,19 @@ class Call<A extends Api> implements Asker {
     })
   }
 
-  limit(exchange: Exchange, timeoutMs: number): void {
-    this.#deadline = this.#deadlines.add(timeoutMs, () => {
-      this.#late = new MoldauError('ERR_TIMEOUT', `no response to ${this.#api.name} within ${timeoutMs} ms`)
-      exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a timeout', { cause: this.#late }))
-    })
+  limit(timeoutMs: number, onLate: () => void): void {
+    this.#deadline = this.#deadlines.add(timeoutMs, onLate)
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  /** Returns the failure with which the call will end. */
+  timeOut(timeoutMs: number, why: string | null): MoldauError {
+    const what = `no response to ${this.#api.name} within ${timeoutMs} ms`
+    this.#late = new MoldauError('ERR_TIMEOUT', why === null ? what : `${what}: ${why}`)
+    return this.#late
   }
 
   /** Without `offers`, the peer is expected to support the version. */
@@ -107,6 +126,7 @@ class Call<A extends Api> implements Asker {
   }
 
   #end(): void {
+    this.#hasEnded = true
     if (this.#deadline !== null) this.#deadlines.cancel(this.#deadline)
   }
 }
@@ -118,7 +138,12 @@ export class PeerLink {
   #exchange: Exchange | null = null
   #offers: Offers | null = null
   /** The requests that wait for the response to ApiVersions. Null if that request is not in flight. */
-  #afterOffers: (() => void)[] | null = null
+  #held: ((exchange: Exchange) => void)[] | null = null
+  /** A second connection, while the first has not answered the check of `checksIdle`. */
+  #spare: Exchange | null = null
+  #spareTimer: Timer | null = null
+  #usedMs = 0
+  #host = ''
   #isConnected = false
   #isClosed = false
 
@@ -139,7 +164,7 @@ export class PeerLink {
 
   /** Rejects with ERR_REFUSED, ERR_DISCONNECTED or ERR_TIMEOUT. A timeout closes the connection, because responses
    *  come in order and all later ones would be late too. Other requests in flight then fail with ERR_DISCONNECTED. With
-   *  `holds`, the response is valid until `holds` is released. An older peer gets the request in its own highest
+   *  `holds`, the response is valid until `holds` is released, and is not late while it keeps arriving. An older peer gets the request in its own highest
    *  version, without the newer fields. If it has none, the call rejects with ERR_UNSUPPORTED_VERSION. */
   send<A extends Api>(
     api: A,
@@ -163,20 +188,45 @@ export class PeerLink {
     timeoutMs: number
   ): Promise<ResponseOf<A>> {
     try {
+      // Large responses belong to fetches, which follow each other and have short time limits.
+      if (this.#o.checksIdle && call.holds === undefined) this.#checkIfIdle()
       const exchange = this.#exchange ?? this.#open()
-      call.limit(exchange, timeoutMs)
-      if (this.#afterOffers === null) call.send(exchange, request, this.#offers, lowest)
-      else this.#afterOffers.push(() => call.send(exchange, request, this.#offers, lowest))
+      this.#limit(call, timeoutMs, exchange.receivedBytes)
+      if (this.#held === null) call.send(exchange, request, this.#offers, lowest)
+      else this.#held.push(chosen => call.send(chosen, request, this.#offers, lowest))
     } catch (error) {
       call.reject(error)
     }
     return call.response
   }
 
+  #limit<A extends Api>(call: Call<A>, timeoutMs: number, receivedBytes: number): void {
+    const judge = (): void => {
+      const exchange = this.#exchange
+      if (call.hasEnded || exchange === null) return
+      if (call.holds !== undefined && exchange.receivedBytes > receivedBytes + PROGRESS_BYTES) {
+        this.#limit(call, timeoutMs, exchange.receivedBytes)
+        return
+      }
+      const why = this.#isConnected ? null : (this.#o.network.names?.troubleOf(this.#host) ?? null)
+      const cause = call.timeOut(timeoutMs, why)
+      exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a timeout', { cause }))
+    }
+    // After a stall of this process, timers run before the responses that have arrived meanwhile are read.
+    call.limit(timeoutMs, () => this.#o.clock.endOfTurn(judge))
+  }
+
   #open(): Exchange {
     if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'the connection was closed')
     const address = this.#o.address()
     if (address === null) throw new MoldauError('ERR_DISCONNECTED', 'the address is not known yet')
+    const exchange = this.#connect(address)
+    this.#exchange = exchange
+    if (this.#o.mayBeOlder?.()) this.#holdRequests(exchange)
+    return exchange
+  }
+
+  #connect(address: Address): Exchange {
     const stream = this.#o.network.connect(address.host, address.port)
     const exchange = new Exchange(stream, {
       clientId: this.#o.clientId,
@@ -187,34 +237,84 @@ export class PeerLink {
     stream.once('connect', () => {
       if (this.#exchange === exchange) this.#isConnected = true
     })
-    this.#exchange = exchange
-    if (this.#o.mayBeOlder?.()) this.#askForOffers(exchange)
+    this.#host = address.host
     return exchange
+  }
+
+  /** A firewall that has forgotten a connection drops its packets, and the request would wait for its whole time limit.
+   *  The request is sent only after the check, so it is never sent twice. */
+  #checkIfIdle(): void {
+    const exchange = this.#exchange
+    const nowMs = this.#o.clock.monotonicMs()
+    const isIdle = nowMs - this.#usedMs >= IDLE_MS
+    this.#usedMs = nowMs
+    if (!isIdle || exchange === null || exchange.inFlight > 0 || this.#held !== null) return
+    this.#holdRequests(exchange)
+    this.#openSpareLater()
+  }
+
+  #openSpareLater(): void {
+    const held = this.#held
+    this.#spareTimer = this.#o.clock.after(SPARE_AFTER_MS, () =>
+      this.#o.clock.endOfTurn(() => this.#held === held && this.#openSpare())
+    )
+  }
+
+  /** The old connection stays open until the new one has answered, because the peer may only be slow. */
+  #openSpare(): void {
+    const address = this.#o.address()
+    if (address === null) return
+    this.#spare = this.#connect(address)
+    this.#askForOffers(this.#spare)
+  }
+
+  #holdRequests(exchange: Exchange): void {
+    this.#held = []
+    this.#askForOffers(exchange)
   }
 
   /** ApiVersions needs no time limit, because the requests that wait for it have theirs. */
   #askForOffers(exchange: Exchange): void {
-    const waiting: (() => void)[] = []
-    const proceed = (): void => {
-      if (this.#afterOffers === waiting) this.#afterOffers = null
-      for (const send of waiting) send()
-    }
     const resolve = (frame: Buffer): void => {
       try {
         const { errorCode, apiKeys } = decodeResponse(apiVersions, 0, frame).body
-        if (errorCode === ErrorCode.NONE) this.#offers = offersOf(apiKeys)
+        if (exchange === this.#spare) this.#changeTo(exchange)
+        if (exchange !== this.#exchange) return
+        // Other links may carry moldau's own APIs, which ApiVersions does not list.
+        if (errorCode === ErrorCode.NONE && this.#o.mayBeOlder?.()) this.#offers = offersOf(apiKeys)
+        this.#release(exchange)
       } catch (error) {
         exchange.abandon(failureOf(error as Error))
       }
-      proceed()
     }
-    this.#afterOffers = waiting
-    exchange.ask(apiVersions, 0, {}, { holds: undefined, resolve, reject: proceed })
+    exchange.ask(apiVersions, 0, {}, { holds: undefined, resolve, reject: () => {} })
+  }
+
+  #changeTo(spare: Exchange): void {
+    const old = this.#exchange
+    this.#exchange = spare
+    this.#spare = null
+    this.#offers = null
+    this.#isConnected = true
+    old?.abandon(new MoldauError('ERR_DISCONNECTED', 'another connection has answered first'))
+    this.#o.onDown?.('silent')
+  }
+
+  /** Passes the held requests to the connection. If it has ended, they fail with it. */
+  #release(exchange: Exchange): void {
+    const held = this.#held ?? []
+    this.#held = null
+    this.#spareTimer?.cancel()
+    this.#spare?.abandon(new MoldauError('ERR_CLOSED', 'the connection is not needed'))
+    this.#spare = this.#spareTimer = null
+    for (const send of held) send(exchange)
   }
 
   #ended(exchange: Exchange, failure: MoldauError): void {
+    if (exchange === this.#spare && this.#held !== null) this.#openSpareLater()
     if (this.#exchange !== exchange) return
     this.#forget()
+    this.#release(exchange)
     this.#o.onDown?.(howItEnded(failure))
   }
 
@@ -225,6 +325,7 @@ export class PeerLink {
     this.#isClosed = true
     this.#forget()
     exchange?.abandon(new MoldauError('ERR_CLOSED', 'the connection was closed'))
+    if (exchange !== null) this.#release(exchange)
     this.#deadlines.clear()
   }
 
@@ -232,7 +333,6 @@ export class PeerLink {
   #forget(): void {
     this.#exchange = null
     this.#offers = null
-    this.#afterOffers = null
     this.#isConnected = false
   }
 }

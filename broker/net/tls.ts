@@ -1,11 +1,12 @@
 // Runs TLS over a stream of network.ts, as server or as client.
 import { X509Certificate } from 'node:crypto'
-import { isIP, Socket } from 'node:net'
+import { isIP, type LookupFunction, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { DetailedPeerCertificate, SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
 import { MoldauError } from '../../protocol/failure.ts'
+import { lookupOption } from '../../storage/files/name-look-ups.ts'
 import { RECORD_BYTES_MAX } from './client-hello.ts'
-import { type ByteStream, systemCode } from './network.ts'
+import { type ByteStream, type FindAddresses, opened, systemCode } from './network.ts'
 
 export type { SecureContext, SecureContextOptions }
 
@@ -123,17 +124,21 @@ export function connectTls(plain: ByteStream, host: string, tls: ClientTls): Byt
 
 /** TLS makes the TCP connection itself. If it is given a socket that still connects, and that socket goes on to the
  *  second address of the name, Node.js crashes with a segmentation fault. */
-export function connectTlsTo(host: string, port: number, tls: ClientTls): TLSSocket {
-  return connectTlsOver({ port }, host, tls).setNoDelay()
+export function connectTlsTo(host: string, port: number, tls: ClientTls, find?: FindAddresses): TLSSocket {
+  return opened(connectTlsOver({ port, lookup: lookupOption(find) }, host, tls)).setNoDelay()
 }
 
 /** As `connectTls` over a new connection of `nodeNetwork`. */
-export function openTlsStream(host: string, port: number, tls: ClientTls): ByteStream {
-  const socket = connectTlsTo(host, port, tls)
+export function openTlsStream(host: string, port: number, tls: ClientTls, find?: FindAddresses): ByteStream {
+  const socket = connectTlsTo(host, port, tls, find)
   return streamOf(socket, socket)
 }
 
-function connectTlsOver(transport: { socket: Duplex } | { port: number }, host: string, tls: ClientTls): TLSSocket {
+function connectTlsOver(
+  transport: { socket: Duplex } | { port: number; lookup: LookupFunction },
+  host: string,
+  tls: ClientTls
+): TLSSocket {
   const socket = nodeTls().connect({
     ...transport,
     host,

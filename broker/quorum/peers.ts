@@ -123,7 +123,15 @@ export class QuorumPeers {
     const { network, clock, requestTimeoutMs: timeoutMs, nodeId } = this.#o
     const clientId = `quorum-${nodeId}`
     // The quorum runs before the metadata can tell how old the other nodes may be.
-    const link = new PeerLink({ network, clock, clientId, address: () => address, timeoutMs, mayBeOlder: () => true })
+    const link = new PeerLink({
+      network,
+      clock,
+      clientId,
+      address: () => address,
+      timeoutMs,
+      mayBeOlder: () => true,
+      checksIdle: true
+    })
     if (this.#isClosed) link.close()
     return link
   }

@@ -83,10 +83,13 @@ export function credentialsOf(properties: Properties, files: FileReader, clock: 
 }
 
 export function securedNetwork(plain: Network, { tls, credentials, onRefused }: ClientSecurity, clock: Clock): Network {
+  const { names } = plain
   return {
+    names,
     listen: (...all) => plain.listen(...all),
     connect(host, port) {
       if (tls === null) return plain.connect(host, port)
+      if (names !== undefined) return names.connect(host, find => openTlsStream(host, port, tls(), find))
       return plain === nodeNetwork
         ? openTlsStream(host, port, tls())
         : connectTls(plain.connect(host, port), host, tls())

@@ -1,12 +1,21 @@
 // Identifies the kind of server at an address that gave no valid Kafka response. The result is used in error messages.
-import { Socket } from 'node:net'
+import { isIP, Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import tls from 'node:tls'
 import { type Address, type ByteStream, type Network, nodeNetwork, systemCode } from '../../broker/net/network.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 
-export type Listener = 'kafka' | 'tls' | 'http' | 'unknown' | 'silent' | 'refused' | 'unresolved' | 'unreachable'
+export type Listener =
+  | 'kafka'
+  | 'tls'
+  | 'http'
+  | 'unknown'
+  | 'silent'
+  | 'refused'
+  | 'unresolved'
+  | 'slow look-up'
+  | 'unreachable'
 
 const LIMIT_MS = 2000
 const CORRELATION_ID = 0x6d6f6c64
@@ -42,7 +51,7 @@ export function afterWaiting(limitMs: number, onLate: () => void): () => void {
 /** Watches the first connection through `network`, to tell a silent address from a slow login. */
 export function watchedForSilence(network: Network) {
   let first: ByteStream | undefined
-  let isConnected = false
+  let waitedFor = (): Listener => 'unreachable'
   let isSilent = false
   /** Calls `onSilence` if nothing was received after `limitMs`. Returns a function that cancels the call. */
   const afterSilence = (limitMs: number, onSilence: () => void) =>
@@ -56,16 +65,28 @@ export function watchedForSilence(network: Network) {
     connect(host, port) {
       const stream = network.connect(host, port)
       first ??= stream
-      stream.once('connect', () => {
-        isConnected = true
-      })
+      if (stream === first) waitedFor = watchSteps(stream, host)
       return stream
     }
   }
   /** Null if the connection has not failed by silence. */
-  const silence = (hasTimedOut: boolean): Listener | null =>
-    isSilent || hasTimedOut ? (isConnected ? 'silent' : 'unreachable') : null
+  const silence = (hasTimedOut: boolean): Listener | null => (isSilent || hasTimedOut ? waitedFor() : null)
   return { network: watched, silence, afterSilence }
+}
+
+/** Returns a function that tells at which step a new connection has stopped. */
+function watchSteps(stream: ByteStream, host: string): () => Listener {
+  let step: Listener = 'unreachable'
+  if (stream instanceof Socket && isIP(host) === 0) {
+    step = 'slow look-up'
+    stream.once('lookup', () => {
+      step = 'unreachable'
+    })
+  }
+  stream.once('connect', () => {
+    step = 'silent'
+  })
+  return () => step
 }
 
 /** Sends an ApiVersions request and returns the first bytes of the response. The result is empty if the listener closes
@@ -73,19 +94,16 @@ export function watchedForSilence(network: Network) {
 function firstBytes({ host, port }: Address, limitMs: number): Promise<Buffer | Listener> {
   return new Promise(resolve => {
     const stream = nodeNetwork.connect(host, port)
-    let isConnected = false
+    const waitedFor = watchSteps(stream, host)
     const finish = (answer: Buffer | Listener): void => {
       clearTimeout(timer)
       resolve(answer)
       stream.destroy()
     }
-    const timer = setTimeout(() => finish(isConnected ? 'silent' : 'unreachable'), limitMs)
-    stream.once('connect', () => {
-      isConnected = true
-    })
+    const timer = setTimeout(() => finish(waitedFor()), limitMs)
     stream.on('data', chunk => finish(Buffer.from(chunk)))
     stream.on('end', () => finish(Buffer.alloc(0)))
-    stream.on('error', error => finish(isConnected ? Buffer.alloc(0) : connectError(error)))
+    stream.on('error', error => finish(waitedFor() === 'silent' ? Buffer.alloc(0) : connectError(error)))
     for (const part of encodeRequest(apiVersions, 0, CORRELATION_ID, 'moldau', {})) stream.write(part)
   })
 }
@@ -124,6 +142,8 @@ export function listenerProblem(listener: Listener, securityOrigin = DEFAULT_SEC
       return 'no process listens there'
     case 'unresolved':
       return 'the host name cannot be resolved'
+    case 'slow look-up':
+      return 'the look-up of the host name takes too long; a name server may be down'
     case 'unreachable':
       return 'the host does not respond'
     case 'silent':

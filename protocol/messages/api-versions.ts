@@ -15,7 +15,9 @@ export const apiVersions = api({
     clientSoftwareName: text.since(3),
     clientSoftwareVersion: text.since(3),
     clusterId: text.since(5).orNull().default(null),
-    nodeId: i32.since(5).default(-1)
+    nodeId: i32.since(5).default(-1),
+    /** moldau's own: a fetch that waits on this connection is answered at once. */
+    endsWaits: bool.tag(1000, 3)
   },
   response: {
     errorCode: i16,

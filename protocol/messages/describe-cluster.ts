@@ -142,7 +142,9 @@ export const describeCluster = api({
         isBackupLate: bool,
         backupFailure: text.orNull(),
         isRestoring: bool
-      }).tag(1000, 0)
+      }).tag(1000, 0),
+      /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
+      nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0)
     }).tag(1002, 0),
     /** The connections and certificates of the responding broker. Empty unless the request asked for them. */
     details: array({

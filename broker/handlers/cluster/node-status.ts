@@ -32,9 +32,11 @@ export function statusOf(services: StatusNeeds): Promise<Status> {
 
 async function readStatus(services: StatusNeeds) {
   const { nodeId, controller, metadata, security, catalog, console } = services
+  const { names } = security.networkFor(services.config.controllerListener)
   const [controllers, isChecked] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
     services.tiering.access.refresh(STORE_AGE_MS, PROBE_MS),
+    names?.check(),
     // A broker checks its free space only while records arrive.
     ...catalog.online.map(each => each.diskSpace.check())
   ])
@@ -50,6 +52,7 @@ async function readStatus(services: StatusNeeds) {
     // Trust stores often hold expired authorities that nothing depends on.
     certificates: security.certificates().filter(each => each.store === 'key'),
     consoleUrl: console.url,
+    nameTroubles: names?.troubles ?? [],
     store: await storeStatusOf(services, !isChecked)
   }
 }
@@ -72,8 +75,9 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security }: S
     reason
   })
   if (node.nodeId === nodeId) return result('answered')
+  const network = security.networkFor(config.controllerListener)
   const link = new PeerLink({
-    network: security.networkFor(config.controllerListener),
+    network,
     clock,
     clientId: `broker-${nodeId}-status`,
     address: () => (node.port === 0 ? null : node),
@@ -85,7 +89,9 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security }: S
   } catch (error) {
     if (!isFailure(error)) throw error
     if (isFailure(error.cause, 'ERR_AUTHENTICATION')) return result('rejected', error.message)
-    if (error.code === 'ERR_TIMEOUT') return result('silent', `no response within ${PROBE_MS} ms`)
+    const nameTrouble = network.names?.troubleOf(node.host) ?? null
+    if (error.code === 'ERR_TIMEOUT')
+      return result('silent', `no response within ${PROBE_MS} ms${nameTrouble === null ? '' : `: ${nameTrouble}`}`)
     return result(error.code === 'ERR_REFUSED' ? 'refused' : 'silent', troubleOf(error))
   } finally {
     link.close()

@@ -164,6 +164,7 @@ export class Client {
       clientId: this.clientId,
       address: () => addressOfBroker(brokerId, this.broker),
       timeoutMs: () => RESPONSE_MS,
+      checksIdle: true,
       // A link must not connect again by itself, because the new connection would have this broker's rights.
       onDown: () => this.closeLink(brokerId)
     })

@@ -48,7 +48,8 @@ export class OtherBrokers {
         clock,
         clientId: `broker-${nodeId}-kafkajs-${brokerId}`,
         address: () => addressOfBroker(brokerId, this.#broker),
-        timeoutMs: () => RESPONSE_MS
+        timeoutMs: () => RESPONSE_MS,
+        checksIdle: true
       })
     this.#links.set(brokerId, link)
     try {

@@ -1,15 +1,17 @@
 // The connection of a replica fetcher to a leader: sends the requests and enforces their timeouts. If the fetcher gets
-// new partitions while a fetch waits at the leader, the fetch is interrupted.
+// new partitions while a fetch waits at the leader, the leader is asked to end the wait.
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Holds } from '../../../protocol/memory-pool.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition } from '../../../protocol/types.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
+import { VERSION } from '../../version.ts'
 
 /** A connection to a leader, such as a PeerLink. Rejects with ERR_REFUSED, ERR_DISCONNECTED, ERR_TIMEOUT or
  *  ERR_CLOSED. */
@@ -34,7 +36,6 @@ export interface LeaderLinkOptions {
 
 export interface FetchReceiver {
   answered(response: ResponseOf<typeof fetch>): void
-  interrupted(): void
   failed(error: unknown): void
 }
 
@@ -46,18 +47,22 @@ export interface LogBounds {
 
 const FETCH_VERSION = 18
 const LIST_OFFSETS_VERSION = 11
+const END_WAITS_VERSION = 3
+const END_WAITS = { clientSoftwareName: 'moldau', clientSoftwareVersion: VERSION, endsWaits: true }
 /** The maximum wait time of a fetch that omits partitions whose logs are being synced or truncated. The wait is short,
  *  so that the next fetch can soon include those partitions. */
 export const SHORT_WAIT_MS = 20
 /** How long the follower waits for a response beyond the fetch's maxWaitMs before it closes the connection. This is
- *  much shorter than replica.socket.timeout.ms. Large responses and slow networks may need more time, so the value
- *  doubles after a timeout, and once more after a second consecutive timeout. */
-const RESPONSE_MARGIN_MS = 3_000
-const DOUBLED_AT_MOST = 2
+ *  much shorter than replica.socket.timeout.ms, because a firewall may have forgotten the connection. A busy leader may
+ *  need more time, so the value doubles after each consecutive timeout. */
+const RESPONSE_MARGIN_MS = 2_000
+const DOUBLED_AT_MOST = 3
 /** When partitions are added, a fetch that waits at the leader is interrupted after INTERRUPT_AFTER_MS, but not more
  *  often than every INTERRUPT_EVERY_MS. */
 const INTERRUPT_AFTER_MS = 1
 const INTERRUPT_EVERY_MS = 30
+/** The request has no effect if it arrives while the leader is still reading for the fetch. */
+const INTERRUPT_ATTEMPTS = 3
 
 export class LeaderLink {
   readonly #o: LeaderLinkOptions
@@ -75,21 +80,21 @@ export class LeaderLink {
 
   /** Calls one method of `receiver`. The records in the response are valid until `holds` is released. */
   fetch(request: RequestDraft<typeof fetch>, holds: Holds, receiver: FetchReceiver): void {
-    const link = this.#open()
     this.#isWaiting = (request.maxWaitMs ?? 0) > SHORT_WAIT_MS
-    link.send(fetch, FETCH_VERSION, request, this.#limitMs(), holds).then(
-      response => {
-        this.#isWaiting = false
-        if (response.errorCode === ErrorCode.NONE) this.#timeOuts = 0
-        receiver.answered(response)
-      },
-      error => {
-        this.#isWaiting = false
-        if (this.#link !== link) return receiver.interrupted()
-        if (isFailure(error, 'ERR_TIMEOUT')) this.#timeOuts++
-        receiver.failed(error)
-      }
-    )
+    this.#open()
+      .send(fetch, FETCH_VERSION, request, this.#limitMs(), holds)
+      .then(
+        response => {
+          this.#isWaiting = false
+          if (response.errorCode === ErrorCode.NONE) this.#timeOuts = 0
+          receiver.answered(response)
+        },
+        error => {
+          this.#isWaiting = false
+          if (isFailure(error, 'ERR_TIMEOUT')) this.#timeOuts++
+          receiver.failed(error)
+        }
+      )
   }
 
   /** Asks the leader where its log begins and ends. Returns null if the leader refuses the request. */
@@ -118,19 +123,21 @@ export class LeaderLink {
     return found?.errorCode === ErrorCode.NONE && found.offset >= 0 ? found.offset : null
   }
 
-  /** Interrupts a fetch that waits at the leader, because newly added partitions would have to wait for its response.
-   *  First waits briefly, in case more partitions are added. Then, if `isNeeded` still returns true, closes the
-   *  connection. The next fetch contains all partitions. */
-  interruptSoon(isNeeded: () => boolean): void {
+  /** Asks the leader to answer the fetch that waits there, because newly added partitions would have to wait for its
+   *  response. First waits briefly, in case more partitions are added, and then asks only if `isNeeded` still returns
+   *  true. Apache Kafka and older releases ignore the request, and answer after replica.fetch.wait.max.ms. */
+  interruptSoon(isNeeded: () => boolean, attempt = 1): void {
     if (!this.#isWaiting || this.#interrupt !== null) return
     const waited = this.#o.clock.monotonicMs() - this.#interruptedMs
     this.#interrupt = this.#o.clock.after(Math.max(INTERRUPT_AFTER_MS, INTERRUPT_EVERY_MS - waited), () => {
       this.#interrupt = null
       if (!this.#isWaiting || !isNeeded()) return
       this.#interruptedMs = this.#o.clock.monotonicMs()
-      const link = this.#link
-      this.#link = null
-      link?.close()
+      // If the connection fails, the fetch reports it.
+      this.#open()
+        .send(apiVersions, END_WAITS_VERSION, END_WAITS, this.#o.config.get('replica.socket.timeout.ms'))
+        .catch(error => isFailure(error) || Promise.reject(error))
+      if (attempt < INTERRUPT_ATTEMPTS) this.interruptSoon(isNeeded, attempt + 1)
     })
   }
 

@@ -183,11 +183,6 @@ export class ReplicaFetcher {
         this.#receiver.failed(error)
       }
     },
-    interrupted: () => {
-      this.#holds.letGo()
-      this.#session.lost()
-      this.#wait('syncs', SYNC_ROUND_MS)
-    },
     failed: error => {
       this.#holds.letGo()
       this.#session.lost()
@@ -353,6 +348,8 @@ export class ReplicaFetcher {
         const bytes = answer.records?.length ?? 0
         this.#o.onFetched?.(bytes)
         const entry = this.#entries.get(keyOf(topicId, answer.partitionIndex))
+        // The partition was added again during the fetch. Only a new session makes the leader repeat its offsets.
+        if (entry?.sent === null && answer.errorCode === ErrorCode.NONE) this.#session.lost()
         if (!entry?.sent) continue
         this.#denials.note('Fetch', answer.errorCode, this.leaderId)
         // If there is no disk space, the records are dropped. The other fields of the response are still applied,

@@ -77,7 +77,14 @@ export class Brokers {
       nodeId === this.own ? this.#o.address : (this.#addresses.get(nodeId) ?? null)
     const link =
       this.#links.get(`${nodeId} ${purpose}`) ??
-      new PeerLink({ network, clock, clientId: CONDITIONAL_CLIENT_ID, address, timeoutMs: () => ASK_MS })
+      new PeerLink({
+        network,
+        clock,
+        clientId: CONDITIONAL_CLIENT_ID,
+        address,
+        timeoutMs: () => ASK_MS,
+        checksIdle: true
+      })
     this.#links.set(`${nodeId} ${purpose}`, link)
     return link
   }

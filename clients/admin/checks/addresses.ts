@@ -56,6 +56,7 @@ function findingOf({ id, address, reach, rejection }: Visit, survey: Survey): Fi
 
 function remedyFor({ id, address, reach }: Pick<Visit, 'id' | 'address' | 'reach'>, isRunning: boolean): string {
   if (reach === 'silent') return `check the load of broker ${id}, and any proxy at that address`
+  if (reach === 'slow look-up') return 'check the name servers of this machine'
   if (reach === 'unreachable') return `check the firewalls on the way, and advertised.listeners of broker ${id}`
   if (!isRunning) return 'check that its advertised.listeners names the address that clients use'
   return reach === 'unresolved'

@@ -10,6 +10,7 @@ import { type Condition, isOut, type NodeState, type Nodes } from './conditions.
 import { ROOM_ADVICE } from './disks.ts'
 import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } from './expiry.ts'
 import { type Finding, type NamedFinding, named } from './finding.ts'
+import { hostNameCauses } from './host-names.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 const WITHOUT_CONTROLLER = 'no leader can be elected, and no topic or setting can be changed'
@@ -25,7 +26,13 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
     ...rejectedByBrokers(survey, state)
   ])
   const disks = named('disks', fullDisks(survey))
-  const rest = [...contact, ...named('addresses', waitingCauses(state)), ...addressCauses(survey, state, 'other')]
+  const names = named('addresses', hostNameCauses(survey, state))
+  const rest = [
+    ...names,
+    ...contact,
+    ...named('addresses', waitingCauses(state)),
+    ...addressCauses(survey, state, 'other')
+  ]
   // A certificate or a disk cannot explain why a port is closed, but it can explain a lack of contact.
   const isWorst = out[0]?.level === 'problem'
   return isWorst ? [...out, ...certificates, ...disks, ...rest] : [...certificates, ...disks, ...rest, ...out]
@@ -136,7 +143,7 @@ function evidenceOf(survey: Survey, { id, condition }: NodeState): string {
   const reach = visit?.reach
   if (visit && reach === 'refused') return `no process listens at ${addressText(visit.address)}`
   if (visit && reach === 'silent') return `${addressText(visit.address)} accepts connections, but is silent`
-  if (visit && (reach === 'unreachable' || reach === 'unresolved'))
+  if (visit && (reach === 'unreachable' || reach === 'unresolved' || reach === 'slow look-up'))
     return `${addressText(visit.address)}: ${listenerProblem(reach)}`
   const probes = statusesOf(survey).flatMap(each => each.controllers.filter(({ nodeId }) => nodeId === id))
   const probe = probes.find(each => (each.outcome === 'refused') === (condition === 'down'))
@@ -152,12 +159,17 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
   const explain = (links: typeof failed): Pick<Finding, 'text' | 'advice'> => {
     const link = links.find(each => each.outcome === 'rejected') ?? links[0]
     if (link === undefined) return { text: '', advice: 'check the network between the nodes, and their logs' }
+    const hasNameTrouble = statusesOf(survey).some(
+      each => each.nodeId === link.from && each.nameTroubles.some(({ nodeId }) => nodeId === link.nodeId)
+    )
     return {
       text: `; broker ${link.from} cannot reach node ${link.nodeId} at ${link.address}: ${link.reason}`,
       advice:
         link.outcome === 'rejected'
           ? 'check the certificates and logins of the controller listener on both nodes'
-          : 'check the network and the firewalls between the nodes'
+          : hasNameTrouble
+            ? `check the name servers of broker ${link.from}`
+            : 'check the network and the firewalls between the nodes'
     }
   }
   if (state.hasController) {

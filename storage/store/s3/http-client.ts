@@ -1,6 +1,8 @@
 // Sends one HTTP request over a connection that is kept, and reads the whole answer.
+
 import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { lookupOption } from '../../files/name-look-ups.ts'
 import type { StorageClock } from '../../files/storage-clock.ts'
 import { PausedConnections, RangeConnection } from './range-connection.ts'
 
@@ -57,7 +59,8 @@ export class HttpClient {
     const { method, origin, path, headers, signal } = request
     const isTls = origin.startsWith('https:')
     const http = isTls ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
-    const agent = this.#agents.get(origin) ?? new http.Agent({ keepAlive: true, timeout: IDLE_MS })
+    const agent =
+      this.#agents.get(origin) ?? new http.Agent({ keepAlive: true, timeout: IDLE_MS, lookup: lookupOption() })
     this.#agents.set(origin, agent)
     try {
       if (isTls) this.#trusted ??= this.#authorities()

@@ -97,6 +97,7 @@ test('requests that wait for the versions fail with their connection, and in the
   const { peer, link, clock } = await olderPeer(t)
   const late = link.send(fetch, 18, FETCH)
   clock.advance(5000)
+  clock.endTurn()
   await t.rejects(late, { code: 'ERR_TIMEOUT' })
   peer.highest.delete(apiVersions)
   await t.rejects(link.send(fetch, 18, FETCH), { code: 'ERR_DISCONNECTED' })

@@ -128,6 +128,7 @@ test('if a request times out, its connection is closed, and all other requests o
   const late = ask(1000)
   const beside = ask(2)
   clock.advance(5000)
+  clock.endTurn()
   await t.rejects(late, { code: 'ERR_TIMEOUT', message: /Heartbeat/i })
   await t.rejects(beside, { code: 'ERR_DISCONNECTED' })
   t.strictSame(ends, ['silent'])

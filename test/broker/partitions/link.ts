@@ -2,6 +2,7 @@
 import { setMaxListeners } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
 import type { ReplicaLink } from '../../../broker/partitions/fetchers/leader-link.ts'
+import { waitersFor } from '../../../broker/runtime/waiters.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 
@@ -11,6 +12,7 @@ export interface SentRequest {
   readonly api: string
   readonly request: object
   readonly limitMs: number
+  readonly link: Link
 }
 
 /** The broker that sends the requests, and the cluster that delivers them. */
@@ -58,8 +60,10 @@ export class Link implements ReplicaLink {
     // Each request adds a listener, which stays until the connection ends.
     setMaxListeners(0, signal)
     if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'closed')
-    cluster.requests.push({ from: id, to: this.#to, api: api.name, request, limitMs })
+    cluster.requests.push({ from: id, to: this.#to, api: api.name, request, limitMs, link: this })
     const isCut = () => cluster.cuts.has(`${id}>${this.#to}`) || !cluster.node(this.#to).isUp
+    // ApiVersions does not wait for an earlier fetch.
+    if ('endsWaits' in request) void turn().then(() => isCut() || waitersFor(signal).endWaits())
     const answer = this.#busy.then(async () => {
       await turn()
       if (isCut()) throw new MoldauError('ERR_REFUSED', 'refused')

@@ -234,4 +234,6 @@ test('a follower fetches from a new leader at once, even if it has a pending fet
   await cluster.until(() => acked, 'the record is acknowledged without waiting for the other fetch', 300)
   shows(t, await response, { errorCode: 0 })
   t.equal(three.partition().log.durableEndOffset, 1)
+  const fetches = cluster.requests.filter(({ from, to, api }) => from === 3 && to === 2 && api === 'Fetch')
+  t.equal(new Set(fetches.map(each => each.link)).size, 1, 'the connection stays open')
 })

@@ -34,7 +34,15 @@ function viewOf(nodeId: number, scene: Scene): View {
     const [outcome, reason = ''] = probes?.[id] ?? ['answered']
     return { nodeId: id, address: `kafka-${id}:9093`, outcome, reason }
   })
-  const status = { nodeId, leaderId, metadataOffset: 9, knowsVoters: true, controllers, fullDirectories: [] }
+  const status = {
+    nodeId,
+    leaderId,
+    metadataOffset: 9,
+    knowsVoters: true,
+    controllers,
+    fullDirectories: [],
+    nameTroubles: []
+  }
   return {
     clusterId: 'c',
     controllerId: leaderId,
@@ -89,6 +97,10 @@ function linesOf(scene: Scene): string {
 const TWO_REFUSED = { 2: 'refused', 3: 'refused' } as const
 const FULL = { fullDirectories: [{ directory: '/data', freeBytes: 0, reserveBytes: 1024 }] }
 
+const nameTrouble = (nodeId: number, hasAddress: boolean) => ({
+  nameTroubles: [{ host: `kafka-${nodeId}`, nodeId, text: `the look-up of kafka-${nodeId} takes 5.0 s`, hasAddress }]
+})
+
 const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'a healthy cluster has no cause': [{ unheard: {}, probes: {} }, /^$/],
   'a controller that has not yet noticed the loss of its majority is not believed': [
@@ -130,6 +142,28 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'running voters that do not reach each other': [
     { leader: -1, probes: { 2: ['silent', 'host unreachable'], 3: ['silent'] } },
     /^problem the cluster has no controller; broker 1 cannot reach node 2 at kafka-2:9093: host unreachable -> check the network/
+  ],
+  'slow look-ups are named while the last addresses serve': [
+    { unheard: {}, probes: {}, status: { 1: nameTrouble(2, true), 2: nameTrouble(1, true) } },
+    /^warning brokers 1, 2 have trouble with host names: on broker 1, the look-up of kafka-2 takes 5.0 s -> check the name servers[^\n]*$/
+  ],
+  'slow look-ups come before the lack of a controller, and no firewall is blamed': [
+    { leader: -1, probes: { 2: ['silent'] }, status: { 1: nameTrouble(2, false) } },
+    /^problem broker 1 has trouble with host names: .*\nproblem the cluster has no controller; .* -> check the name servers of broker 1; [^\n]*$/
+  ],
+  'the name of a dead node is not a cause': [
+    {
+      reach: { 3: 'refused' },
+      fenced: [3],
+      unheard: { 3: 60_000 },
+      probes: { 3: ['silent'] },
+      status: { 1: nameTrouble(3, true) }
+    },
+    /^warning broker 3 is down[^\n]*$/
+  ],
+  "slow look-ups on doctor's own machine are named": [
+    { reach: { 3: 'slow look-up' }, unheard: {}, probes: {} },
+    /^problem broker 3 advertises .* takes too long; .* -> check the name servers of this machine$/
   ],
   'an expired certificate at the port for clients': [
     { reach: { 2: 'rejected' }, unheard: {}, probes: {} },
