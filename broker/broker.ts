@@ -125,7 +125,14 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const security = new Security(given)
   const firstUsers = await parseFirstUsers([given.config.get('moldau.first.users') ?? ''], 'moldau.first.users')
   const limits = limitsOf(given)
-  const parts = { ...given, files: new ReservingFiles(given.files), security, firstUsers, limits }
+  const parts = {
+    ...given,
+    files: new ReservingFiles(given.files),
+    plainFiles: given.files,
+    security,
+    firstUsers,
+    limits
+  }
   const gates = { broker: new Gate(), controller: new Gate() }
   const memory = memoryBudget(parts)
   const progress = new Progress<Running>()
@@ -163,6 +170,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
 }
 
 type Parts = Required<BrokerOptions> & {
+  readonly plainFiles: Files
   readonly security: Security
   readonly limits: Limits
   readonly firstUsers: readonly FirstUser[]
@@ -280,6 +288,7 @@ async function enter(
   if (!(await isDone(partitions.reportDirectories()))) return
   progress.stage = 'unfencing'
   if (!(await isDone(registration.unfence()))) return
+  running.services.health.start()
   await partitions.settled()
   running.services.tiering.start()
   running.services.backup.start()
@@ -306,6 +315,7 @@ async function stopParts(running: Running): Promise<void> {
 async function stopBackgroundWork({ services, partitions }: Running): Promise<void> {
   // Stop the moves between log directories first, because stopping a move may need a request to the controller.
   await partitions.moves.stop()
+  services.health.stop()
   services.tiering.uploads.stop()
   services.backup.stop()
   services.mirrors.stop()

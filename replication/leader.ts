@@ -38,6 +38,8 @@ export interface Leader {
   /** Broker epochs of the brokers that may join the in-sync set: registered, not fenced, not shutting down
    *  (KIP-903). */
   eligible: ReadonlyMap<BrokerId, number>
+  /** Brokers that the controller admits to the in-sync set only if it is too small without them. */
+  degraded: ReadonlySet<BrokerId>
   /** The min.insync.replicas of the topic. It can be larger than the number of replicas (see effectiveMinIsr). */
   minInsyncReplicas: number
   replicaLagTimeMaxMs: number
@@ -56,6 +58,7 @@ export interface Leader {
 
 /** The pause after a refused proposal. Without it, every fetch of the refused follower would cause another proposal. */
 const REFUSAL_PAUSE_MS = 100
+const NOBODY: ReadonlySet<BrokerId> = new Set()
 
 export type Input =
   /** Records were appended to this broker's log. They are not durable yet. */
@@ -96,6 +99,7 @@ export type Input =
   /** The controller has refused the proposal (INELIGIBLE_REPLICA, OPERATION_NOT_ATTEMPTED). */
   | { readonly kind: 'isr-refused'; readonly proposedAt: number; readonly nowMs: TimestampMs }
   | { readonly kind: 'brokers-changed'; readonly eligible: ReadonlyMap<BrokerId, number>; readonly nowMs: TimestampMs }
+  | { readonly kind: 'degraded-changed'; readonly degraded: ReadonlySet<BrokerId> }
   /** Retention or DeleteRecords has moved this log's start offset. */
   | { readonly kind: 'start-offset'; readonly logStartOffset: Offset }
   | { readonly kind: 'configured'; readonly minInsyncReplicas: number; readonly replicaLagTimeMaxMs: number }
@@ -117,6 +121,7 @@ export interface LeaderOptions {
   readonly replicas: readonly BrokerId[]
   readonly isr: readonly BrokerId[]
   readonly eligible: ReadonlyMap<BrokerId, number>
+  readonly degraded?: ReadonlySet<BrokerId>
   readonly minInsyncReplicas: number
   readonly replicaLagTimeMaxMs: number
   readonly logStartOffset: Offset
@@ -141,6 +146,7 @@ export function lead(options: LeaderOptions): Leader {
     proposal: null,
     followers: new Map(),
     eligible: options.eligible,
+    degraded: options.degraded ?? NOBODY,
     minInsyncReplicas: options.minInsyncReplicas,
     replicaLagTimeMaxMs: options.replicaLagTimeMaxMs,
     logStartOffset: options.logStartOffset,
@@ -196,6 +202,9 @@ export function step(leader: Leader, input: Input): Effect[] {
       break
     case 'brokers-changed':
       leader.eligible = input.eligible
+      break
+    case 'degraded-changed':
+      leader.degraded = input.degraded
       break
     case 'start-offset':
       leader.logStartOffset = Math.max(leader.logStartOffset, input.logStartOffset)
@@ -284,12 +293,13 @@ export function hasTooFewWritableReplicas(leader: Leader): boolean {
   return writable < effectiveMinIsr(leader)
 }
 
-/** The lowest log start offset of all live replicas. DeleteRecords responds when this offset has reached the requested
- *  one. */
+/** The lowest log start offset of all live replicas, apart from degraded ones that are out of sync. DeleteRecords
+ *  responds when this offset has reached the requested one. */
 export function lowWatermark(leader: Leader): Offset {
   let low = leader.logStartOffset
   for (const [id, follower] of leader.followers) {
-    if (leader.eligible.has(id)) low = Math.min(low, follower.logStartOffset)
+    const isLive = leader.eligible.has(id) && (!leader.degraded.has(id) || isInMaximalIsr(leader, id))
+    if (isLive) low = Math.min(low, follower.logStartOffset)
   }
   return low
 }
@@ -428,10 +438,10 @@ function isCaughtUp(leader: Leader, follower: Follower): boolean {
   )
 }
 
-/** Whether the follower may join the in-sync set. Its disk must have space, and its fetches must come from the
- *  registered process of the broker (KIP-903). */
+/** Whether the follower may join the in-sync set. Its disk must have space, it must not be degraded unless it is
+ *  needed, and its fetches must come from the registered process of the broker (KIP-903). */
 function mayJoin(leader: Leader, id: BrokerId, follower: Follower): boolean {
-  if (!follower.takesRecords) return false
+  if (!follower.takesRecords || (leader.degraded.has(id) && !isUnderMinIsr(leader))) return false
   const registered = leader.eligible.get(id)
   return registered !== undefined && (follower.brokerEpoch === -1 || follower.brokerEpoch === registered)
 }

@@ -51,6 +51,8 @@ interface Call<A extends Api> {
   readonly api: A
   readonly version: number
   readonly request: RequestDraft<A>
+  /** Returns the fields that are to be up to date in each attempt. */
+  readonly current?: (() => Partial<RequestDraft<A>>) | undefined
   readonly lane: Lane
   /** Time limit for all attempts together. */
   readonly timeoutMs: number
@@ -101,10 +103,22 @@ export class Channel implements ControllerChannel {
     return this.#call({ api: brokerRegistration, version: 4, request, local, ...this.#sessionLimits() })
   }
 
-  heartbeat(request: RequestDraft<typeof brokerHeartbeat>, timeoutMs = this.#o.sessionTimeoutMs()) {
+  heartbeat(
+    request: RequestDraft<typeof brokerHeartbeat>,
+    timeoutMs = this.#o.sessionTimeoutMs(),
+    current?: () => Partial<RequestDraft<typeof brokerHeartbeat>>
+  ) {
     const { controller } = this.#o
     const local = (whole: RequestOf<typeof brokerHeartbeat>) => controller.heartbeat(whole, null)
-    return this.#call({ api: brokerHeartbeat, version: 2, request, local, ...this.#sessionLimits(), timeoutMs })
+    return this.#call({
+      api: brokerHeartbeat,
+      version: 2,
+      request,
+      current,
+      local,
+      ...this.#sessionLimits(),
+      timeoutMs
+    })
   }
 
   registerController(request: RequestDraft<typeof controllerRegistration>) {
@@ -225,10 +239,11 @@ export class Channel implements ControllerChannel {
    * missing fields of the request and the response get their defaults, as they would when encoded for the network.
    */
   #call<A extends Api>(call: Call<A>): Promise<ResponseOf<A>> {
-    const { api, version, request, lane, timeoutMs, attemptMs = timeoutMs, local } = call
-    const send = (link: PeerLink, limitMs: number) => link.send(api, version, request, limitMs)
+    const { api, version, lane, timeoutMs, attemptMs = timeoutMs, local, current } = call
+    const request = (): RequestDraft<A> => (current ? { ...call.request, ...current() } : call.request)
+    const send = (link: PeerLink, limitMs: number) => link.send(api, version, request(), limitMs)
     const locally = async () => {
-      const whole = completed(api.request, version, request) as RequestOf<A>
+      const whole = completed(api.request, version, request()) as RequestOf<A>
       return completed(api.response, version, await local(whole)) as ResponseOf<A>
     }
     return this.#retry({ name: api.name, lane, timeoutMs, attemptMs }, send, locally)

@@ -41,6 +41,7 @@ import {
   type Rules
 } from '../../replication/controller/decision.ts'
 import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
+import { decideDemotions } from '../../replication/controller/health/demotions.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
 import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
@@ -62,6 +63,7 @@ import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Machine, type MachineState } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
+import { BrokerHealth } from './broker-health.ts'
 import { BrokerSessions, type Caller, interBrokerAddress } from './broker-sessions.ts'
 import { listEnds } from './listed-ends.ts'
 import { MetadataLimit } from './metadata-limit.ts'
@@ -111,6 +113,7 @@ export class Controller implements MachineState<MetadataRecord> {
   /** The first records of a new cluster. They are written if this node is the cluster's first controller. */
   #bootstrap: readonly MetadataRecord[] = []
   #machine: Machine<MetadataRecord> | null = null
+  #health: BrokerHealth | null = null
 
   constructor(o: ControllerOptions) {
     const { metadataLog, clock, stalls, logger, config, probe } = o
@@ -128,7 +131,7 @@ export class Controller implements MachineState<MetadataRecord> {
         const address = this.#newest.controllers.get(brokerId)?.endPoints[0]
         return address !== undefined && (await o.accepts(address))
       },
-      timeoutMs: () => config.get('broker.session.timeout.ms'),
+      timeoutMs: () => this.#health?.sessionTimeoutMs ?? config.get('broker.session.timeout.ms'),
       addressOf: brokerId => this.#addressOf(this.#newest.brokers.get(brokerId)?.endPoints ?? []),
       isLastLiveIsrMember: (brokerId, awaitsContact) =>
         isLastLiveIsrMember(this.#newest, brokerId, id => id !== o.nodeId && awaitsContact(id), this.#rules()),
@@ -197,6 +200,7 @@ export class Controller implements MachineState<MetadataRecord> {
     const { config, self, newClusterId } = this.#o
     this.#newest = this.metadata.image.copy()
     this.#machine = new Machine(this.metadataLog, this)
+    this.#health = this.#watchHealth()
     const minInsyncReplicas = config.get('min.insync.replicas')
     const facts = {
       ...self,
@@ -218,8 +222,31 @@ export class Controller implements MachineState<MetadataRecord> {
     this.#sessions.end()
     const machine = this.#machine
     this.#machine = null
+    this.#health = null
     machine?.close(reason ?? notController())
     this.#newest = this.metadata.image
+  }
+
+  #watchHealth(): BrokerHealth {
+    const { config, logger, stalls } = this.#o
+    const parts = { config, logger, awakeMs: stalls.awakeMs, image: () => this.#newest }
+    const loadOf = (brokerId: BrokerId): number => this.#sessions.loadOf(brokerId)
+    return new BrokerHealth({ ...parts, loadOf, demote: () => this.#demote() }, this.metadataLog.leaderEpoch)
+  }
+
+  /** With a disk that hangs, this node can still commit through its followers, but it cannot create topics or write
+   *  snapshots. So it demotes its own broker first, and then lets another voter lead. */
+  #demote(): void {
+    const health = this.#health
+    const hasHungDisk = health?.list.some(
+      ({ brokerId, cause, returnsInMs }) => brokerId === this.#o.nodeId && cause === 'disk-hangs' && returnsInMs < 0
+    )
+    this.#submit((image, rules) => ({ records: decideDemotions(image, rules), response: null })).then(
+      () => {
+        if (hasHungDisk && this.#health === health) this.metadataLog.stepDown()
+      },
+      error => this.#failed(error, 'election-failed')
+    )
   }
 
   /** The ids of the unfenced brokers. This node is left out if its registration is from an earlier process. */
@@ -281,7 +308,7 @@ export class Controller implements MachineState<MetadataRecord> {
 
   #rules(): Rules {
     const { config, random } = this.#o
-    return rulesOf(config, random, this.#sessions, this.metadataLog.voters)
+    return rulesOf(config, random, this.#sessions, this.metadataLog.voters, this.#health?.degraded)
   }
 
   /** Like `decide`, but resolves when all live brokers know the change and this broker has applied it. Clients then see
@@ -381,6 +408,8 @@ export class Controller implements MachineState<MetadataRecord> {
     const { logger } = this.#o
     const { brokerId } = request
     const wasFenced = this.#newest.brokers.get(brokerId)?.fenced
+    const health = this.#health
+    health?.reported(request)
     const response = await this.decide((image, rules) => {
       const othersOffset = this.#sessions.lowestOffsetBut(brokerId, id => isActive(image.brokers.get(id)))
       const shutdownOffset = this.#sessions.shutdownOffset(brokerId)
@@ -404,6 +433,8 @@ export class Controller implements MachineState<MetadataRecord> {
     }
     return {
       ...response,
+      degraded: health?.list ?? [],
+      controllerEpoch: health?.epoch ?? 0,
       askedLogEnds: response.errorCode === ErrorCode.NONE ? this.#unclean.questions.heard(request) : []
     }
   }

@@ -111,6 +111,19 @@ export function linkTo(
   })
 }
 
+/** Unlike `linkTo`, it does not ask for the broker's versions, which would not list the ping. */
+export function pingLinkTo(brokerId: BrokerId, o: Surroundings & { readonly metadata: MetadataCache }): PeerLink {
+  const { network, clock, config } = o
+  const clientId = `broker-${config.nodeId}-ping-${brokerId}`
+  return new PeerLink({
+    network,
+    clock,
+    clientId,
+    address: () => addressOfBroker(brokerId, o),
+    timeoutMs: () => PROBE_MS
+  })
+}
+
 /** Returns true if too few voters are running to elect a controller. A voter counts as running unless its address
  *  refuses connections. */
 export async function isWithoutQuorum(o: Surroundings & { readonly controller: Controller }): Promise<boolean> {

@@ -111,7 +111,8 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
     timeouts: {
       electionMs: config.get('controller.quorum.election.timeout.ms'),
       fetchMs: config.get('controller.quorum.fetch.timeout.ms'),
-      backoffMaxMs: config.get('controller.quorum.election.backoff.max.ms')
+      backoffMaxMs: config.get('controller.quorum.election.backoff.max.ms'),
+      mayGrow: !config.isGiven('controller.quorum.fetch.timeout.ms')
     },
     requestTimeoutMs: () => config.get('controller.quorum.request.timeout.ms'),
     fetchMaxBytes: () => config.get('controller.quorum.fetch.max.bytes'),

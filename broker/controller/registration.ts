@@ -14,7 +14,14 @@ import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replicati
 import { CHECKS_SCHEMAS } from '../../replication/controller/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { KNOWS_KAFKAJS, KNOWS_MIRRORS, kafkaNodes, mayDropRegistration } from '../../replication/metadata/programs.ts'
+import {
+  KNOWS_HEALTH,
+  KNOWS_KAFKAJS,
+  KNOWS_MIRRORS,
+  kafkaNodes,
+  mayDropRegistration
+} from '../../replication/metadata/programs.ts'
+import type { Health } from '../health/health.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -39,7 +46,9 @@ export interface RegistrationChannel {
   registerBroker(request: RequestDraft<typeof brokerRegistration>): Promise<ResponseOf<typeof brokerRegistration>>
   heartbeat(
     request: RequestDraft<typeof brokerHeartbeat>,
-    limitMs?: number
+    limitMs?: number,
+    /** Called for each attempt. After an election, measurements from before it would blame the wrong broker. */
+    current?: () => Partial<RequestDraft<typeof brokerHeartbeat>>
   ): Promise<ResponseOf<typeof brokerHeartbeat>>
   registerController(
     request: RequestDraft<typeof controllerRegistration>
@@ -81,6 +90,8 @@ export interface RegistrationOptions {
   readonly sickness: () => Sickness
   /** Where the logs end that the controller has asked about. Absent: the controller has to ask with ListOffsets. */
   readonly logEndsOf?: (asked: AskedLogEnds) => LogEnds
+  /** Absent: the controller does not compare this broker with the others. */
+  readonly health?: Pick<Health, 'report' | 'verdict' | 'heard'>
   /** The offset after the last metadata record that this broker has read. */
   readonly metadataEndOffset: () => Offset
   /** The broker epoch that an earlier process stored, or -1 if synced records may be missing (KIP-966). */
@@ -313,7 +324,8 @@ export class Registration {
   }
 
   #self() {
-    const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories } = this.#o
+    const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories, health } = this.#o
+    const marks = [CHECKS_SCHEMAS, KNOWS_KAFKAJS, KNOWS_MIRRORS, ...(health ? [KNOWS_HEALTH] : [])]
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',
@@ -322,18 +334,19 @@ export class Registration {
       machine,
       isMigratingZkBroker: false,
       listeners: [...endpoints],
-      features: [...OWN_FEATURES, CHECKS_SCHEMAS, KNOWS_KAFKAJS, KNOWS_MIRRORS, ...tieringMarks(this.#o.tiering)],
+      features: [...OWN_FEATURES, ...marks, ...tieringMarks(this.#o.tiering)],
       logDirs: directories.registered
     }
   }
 
   #heartbeat(wantShutDown: boolean, limitMs?: number) {
-    const { channel, nodeId, metadataEndOffset, directories, sickness } = this.#o
+    const { channel, nodeId, metadataEndOffset, directories, sickness, health } = this.#o
     const { fullLogDirs, unreadableReplicas } = sickness()
     const state = {
       load: this.#o.load(),
       metadataBytesMax: this.#o.metadataBytesMax ?? 0,
       logEnds: this.#o.logEndsOf?.(this.#askedLogEnds) ?? null,
+      ...health?.verdict,
       wantFence: false,
       wantShutDown,
       offlineLogDirs: directories.offline,
@@ -342,7 +355,7 @@ export class Registration {
       unreadableReplicas: [...unreadableReplicas]
     }
     const request = { brokerId: nodeId, brokerEpoch: this.#brokerEpoch, currentMetadataOffset: metadataEndOffset() - 1 }
-    return channel.heartbeat({ ...request, ...state }, limitMs)
+    return channel.heartbeat({ ...request, ...state }, limitMs, health && (() => ({ health: [health.report()] })))
   }
 
   #schedule(ms: number): void {
@@ -374,6 +387,7 @@ export class Registration {
     if (response === null || this.#isStopping) return false
     if (response.errorCode === ErrorCode.NONE) {
       this.#heardMs = this.#o.clock.monotonicMs()
+      this.#o.health?.heard({ controllerEpoch: response.controllerEpoch, degraded: response.degraded })
       // A partition without a leader waits for the answer. A repeated question waits for the next regular heartbeat.
       if (this.#askedLogEnds.length === 0 && response.askedLogEnds.length > 0) this.#isNews = true
       this.#askedLogEnds = response.askedLogEnds

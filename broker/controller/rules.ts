@@ -3,6 +3,7 @@
 
 import { ResourceType } from '../../protocol/constants.ts'
 import type { Rules } from '../../replication/controller/decision.ts'
+import type { DegradedBrokers } from '../../replication/controller/health/degraded-brokers.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { type Scope, settingOf, settingRefusal } from '../config/settings/table.ts'
 import { dynamicRefusal } from '../config/sources/sources.ts'
@@ -19,13 +20,16 @@ export function rulesOf(
   config: BrokerConfig,
   random: Random,
   reports: Pick<Rules, 'hasRoom' | 'loadOf'>,
-  voters: Rules['voters']
+  voters: Rules['voters'],
+  degraded?: Pick<DegradedBrokers, 'has' | 'leavesIsr'>
 ): Rules {
   return {
     random,
     voters,
     isCombined: config.isBroker,
     hasRoom: (brokerId, partition) => reports.hasRoom(brokerId, partition),
+    isDegraded: brokerId => degraded?.has(brokerId) === true,
+    isKeptOutOfIsr: brokerId => degraded?.leavesIsr(brokerId) === true,
     loadOf: brokerId => reports.loadOf(brokerId),
     numPartitions: config.get('num.partitions'),
     defaultReplicationFactor: config.get('default.replication.factor'),

@@ -16,7 +16,8 @@ import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import type { Input } from '../../replication/quorum/inputs.ts'
 import { fetchingDirectory, type Quorum } from '../../replication/quorum/state.ts'
 import { pause } from '../../storage/files/pause.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { PeerLink } from '../net/peers.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { QuorumAddresses } from './addresses.ts'
@@ -94,7 +95,7 @@ export interface FollowerOptions {
   readonly requestTimeoutMs: () => number
   readonly fetchMaxBytes: () => number
   readonly snapshotMaxBytes: () => number
-  /** The end offset of the metadata image, which contains only committed records. */
+  /** The end of the records in this node's log that are known to be committed. */
   readonly committedEnd: () => Offset
   /** Called with the batches that the log has appended. */
   readonly onFetched: (batches: readonly Uncommitted[]) => void
@@ -123,6 +124,8 @@ export interface Following {
 }
 
 export class QuorumFollower {
+  /** How many fetches a leader has answered, apart from those that only show that this node is alive. */
+  fetches = 0
   readonly #o: FollowerOptions
   readonly #denials: PeerDenials
   #following: Following | null = null
@@ -154,7 +157,7 @@ export class QuorumFollower {
 
   /** Fetches once and applies the response. Returns true if the next fetch may be sent at once. */
   async #fetch(following: Following): Promise<boolean> {
-    const { log, peers, quorum, requestTimeoutMs } = this.#o
+    const { peers, quorum, requestTimeoutMs } = this.#o
     const link = peers.fetching(following.leaderId)
     if (link === null) {
       // The leader's address is unknown. Report the leader as gone, so that the quorum searches for a leader, and
@@ -164,7 +167,7 @@ export class QuorumFollower {
     }
     // The leader assumes that all records below the fetch offset are durable on this node, so flush the log before
     // fetching.
-    await log.log.flush()
+    await this.#flush(following, link)
     if (this.#following !== following) return false
     let response: ResponseOf<typeof fetch>
     try {
@@ -183,9 +186,42 @@ export class QuorumFollower {
       this.#o.logger.warn({ leader: following.leaderId, error: errorName(response.errorCode) }, 'quorum-fetch-refused')
       return false
     }
+    if (partition.errorCode === ErrorCode.NONE) this.fetches++
     this.#o.onAccepted()
     this.#o.addresses.reportedIn(response.nodeEndpoints, partition.currentLeader)
     return await this.#answered(partition, following)
+  }
+
+  /** During a slow sync, this node keeps fetching and drops the records. Otherwise slow disks would make the leader
+   *  resign and its followers elect another, which needs further syncs. */
+  async #flush(following: Following, link: PeerLink): Promise<void> {
+    const { log, clock, onFailure } = this.#o
+    let isFlushed = false
+    const repeat = async (): Promise<void> => {
+      await this.#keepContact(following, link)
+      if (!isFlushed && this.#following === following) timer = later()
+    }
+    const later = (): Timer => clock.after(MAX_WAIT_MS, () => void repeat().catch(onFailure))
+    let timer = later()
+    try {
+      await log.log.flush()
+    } finally {
+      isFlushed = true
+      timer.cancel()
+    }
+  }
+
+  async #keepContact(following: Following, link: PeerLink): Promise<void> {
+    const { quorum, runner } = this.#o
+    if (!this.#isFollowed(following)) return
+    const request = { ...this.#request(following, quorum.highWatermark), maxWaitMs: 0, maxBytes: 1 }
+    try {
+      const { errorCode, responses } = await link.send(fetch, FETCH_VERSION, request)
+      if (errorCode !== ErrorCode.NONE || responses[0]?.partitions[0]?.errorCode !== ErrorCode.NONE) return
+      runner.take({ kind: 'fetch-answered', from: following.leaderId, epoch: following.epoch, highWatermark: -1 })
+    } catch (error) {
+      await this.#unanswered(error, following)
+    }
   }
 
   #request({ epoch }: Following, highWatermark: Offset) {
@@ -194,7 +230,7 @@ export class QuorumFollower {
       partition: 0,
       currentLeaderEpoch: epoch,
       fetchOffset: log.log.syncedEndOffset,
-      lastFetchedEpoch: log.lastEpoch,
+      lastFetchedEpoch: log.lastSyncedEpoch,
       logStartOffset: log.log.logStartOffset,
       partitionMaxBytes: fetchMaxBytes(),
       replicaDirectoryId: fetchingDirectory(quorum),

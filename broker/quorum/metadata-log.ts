@@ -1,7 +1,7 @@
 // The metadata log of this node, and its membership in the quorum. Loads the snapshot and the log, leads or follows as
-// the quorum decides, and deletes records covered by a snapshot. Invariants: the cache contains only committed records.
-// An epoch is on the disk before this node leads, follows or votes in that epoch. This node acknowledges only synced
-// records.
+// the quorum decides, and deletes records covered by a snapshot. Invariants: the cache contains only committed records,
+// though it may have more than the log (read-ahead.ts). An epoch is on the disk before this node leads, follows or votes
+// in that epoch. This node acknowledges only synced records.
 
 import { MoldauError } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
@@ -13,14 +13,14 @@ import { leaderChangeBatch, metadataBatch, votersBatch } from '../../replication
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
-import { OBSERVER_SESSION_MS } from '../../replication/quorum/leader.ts'
-import { leaderHighWatermark, type Quorum, type QuorumTimeouts, type Replica } from '../../replication/quorum/state.ts'
+import { leaderHighWatermark, type Quorum, type QuorumTimeouts } from '../../replication/quorum/state.ts'
 import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { MachineLog } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import { describeReplicas, type ReplicaView } from './describe.ts'
 import type { QuorumFacts } from './facts.ts'
 import type { FetchedSnapshot } from './follower.ts'
 import { KafkaJoins } from './kafka-joins.ts'
@@ -29,6 +29,7 @@ import { LeadersClusterId } from './leaders-cluster-id.ts'
 import { type LoadedMetadata, loadBootstrap, loadMetadata } from './load.ts'
 import type { LoadOptions } from './load-voters.ts'
 import { Participant } from './participant.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { MetadataSnapshots } from './stored/metadata-snapshots.ts'
 import { QuorumLog } from './stored/quorum-log.ts'
 import { SnapshotSchedule } from './stored/snapshot-schedule.ts'
@@ -45,6 +46,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   readonly #participant: Participant
   readonly #snapshots: SnapshotSchedule
   readonly #known: KnownOffsets
+  readonly #readAhead: ReadAhead
   readonly #leadersClusterId: LeadersClusterId
   readonly #leaderListeners = new Set<() => void>()
   #caughtUpWaiters: { resolve: () => void; reject: (error: MoldauError) => void }[] = []
@@ -53,6 +55,8 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
    *  not lead, or if the controller has been told. */
   #leadsFrom: Offset | null = null
   #isLeading = false
+  /** The end of the records in the log that are known to be committed. */
+  #committedEnd: Offset
   /** True once the cache has reached the high watermark that a leader has reported to this process. */
   #isInTime = false
   #adopting: Uuid | null = null
@@ -71,7 +75,9 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#log = log
     this.cache = cache
     this.#uncommitted = uncommitted
-    this.#snapshots = new SnapshotSchedule({ ...o, ...loaded, log, highWatermark: () => this.highWatermark })
+    this.#committedEnd = cache.endOffset
+    const ends = { highWatermark: () => this.highWatermark, isCacheAhead: () => cache.endOffset > this.#committedEnd }
+    this.#snapshots = new SnapshotSchedule({ ...o, ...loaded, log, ...ends })
     this.#participant = new Participant({
       ...o,
       ...vote,
@@ -83,13 +89,11 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
         lead: (epoch, grantingVoters) => this.#lead(epoch, grantingVoters),
         resigned: () => this.#resigned(),
         committed: upto => this.#commit(upto),
-        viewChanged: () => {
-          for (const listener of [...this.#leaderListeners]) listener()
-        },
+        viewChanged: () => this.#leaderChanged(),
         settled: () => this.#settled()
       },
       follower: {
-        committedEnd: () => cache.endOffset,
+        committedEnd: () => this.#committedEnd,
         onFetched: batches => {
           for (const batch of batches) uncommitted.push(batch)
         },
@@ -99,6 +103,16 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       onFailure: error => this.#failed(error)
     })
     this.#known = new KnownOffsets(this.#participant.quorum, o.clock)
+    this.#readAhead = new ReadAhead({
+      ...o,
+      participant: this.#participant,
+      cache,
+      awakeMs: o.stalls.awakeMs,
+      clusterId: () => this.clusterId,
+      apply: (records, endOffset) => this.#apply(records, endOffset),
+      onLeader: () => this.#leaderChanged(),
+      onFailure: error => this.#failed(error)
+    })
     this.#leadersClusterId = new LeadersClusterId(this.#participant, o.logger)
     this.kafkaJoins = new KafkaJoins({ ...o, metadata: cache, isCaughtUp: () => this.#isInTime })
   }
@@ -125,9 +139,11 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#ended !== null
   }
 
-  /** -1 if no leader is known. */
+  /** -1 if no leader is known. A node whose disk hangs cannot enter a new epoch, but may have heard of its leader. */
   get leaderId(): BrokerId {
-    return this.#participant.view.leaderId
+    const { view } = this.#participant
+    const { leader } = this.#readAhead
+    return leader.leaderEpoch > view.epoch ? leader.leaderId : view.leaderId
   }
 
   get isLeader(): boolean {
@@ -225,6 +241,16 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#known.when(endOffset, limitMs)
   }
 
+  /** Lets another voter lead, if this node leads and the others are enough for a majority. */
+  stepDown(): void {
+    this.#participant.runner.take({ kind: 'stepping-down' })
+  }
+
+  /** Called repeatedly while the disk of this node is late. */
+  expectDelay(): void {
+    this.#readAhead.expectDelay()
+  }
+
   /** Hands over the leadership (EndQuorumEpoch) and leaves the quorum. Resolves within a second. */
   async handOver(): Promise<void> {
     if (this.#ended) return
@@ -273,6 +299,10 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   /** Writes a snapshot if enough records were added, or enough time has passed, since the last snapshot. */
   maybeSnapshot(): Promise<void> {
     return this.#snapshots.maybe()
+  }
+
+  #leaderChanged(): void {
+    for (const listener of [...this.#leaderListeners]) listener()
   }
 
   #lead(epoch: LeaderEpoch, grantingVoters: readonly BrokerId[]): void {
@@ -329,20 +359,25 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
 
   #commit(upto: Offset): void {
     const batches = this.#uncommitted.take(upto)
-    const records = batches.flatMap(batch => batch.records)
-    const endOffset = Math.max(this.cache.endOffset, batches.at(-1)?.endOffset ?? upto)
-    this.#log.voters.commit(endOffset)
-    this.cache.commit(records, endOffset)
-    if (records.some(record => record.type === 'FeatureLevelRecord')) checkFeatures(this.cache.image)
+    const records = batches.flatMap(batch => (batch.endOffset > this.cache.endOffset ? batch.records : []))
+    this.#committedEnd = Math.max(this.#committedEnd, batches.at(-1)?.endOffset ?? upto)
+    this.#log.voters.commit(this.#committedEnd)
+    this.#apply(records, Math.max(this.cache.endOffset, this.#committedEnd))
     this.#snapshots.committed(batches)
     this.#maybeTellLead()
     if (this.#isLeading) this.#on.committed()
+  }
+
+  #apply(records: readonly MetadataRecord[], endOffset: Offset): void {
+    this.cache.commit(records, endOffset)
+    if (records.some(record => record.type === 'FeatureLevelRecord')) checkFeatures(this.cache.image)
   }
 
   #settled(): void {
     const { isFresh } = this.quorum
     const told = leaderHighWatermark(this.quorum)
     if (told >= 0 && this.cache.endOffset >= told) this.#isInTime = true
+    if (this.isCaughtUp && !this.isOnlyVoter) this.#readAhead.start()
     if (this.clusterId === null && this.cache.image.metadataVersion > 0) {
       this.#leadersClusterId.ask().catch(error => this.#failed(error))
     }
@@ -356,7 +391,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const image = new MetadataImage()
     for (const record of records) image.apply(record)
     checkFeatures(image)
-    if (id.endOffset < this.cache.endOffset) {
+    if (id.endOffset < this.#committedEnd) {
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
         `the leader's snapshot ends at ${id.endOffset}, below what was committed`
@@ -365,7 +400,8 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     await this.#snapshots.hold()
     await this.#log.replaceWith(id, bytes)
     this.#uncommitted.clear()
-    this.cache.replace(image, id.endOffset)
+    this.#committedEnd = id.endOffset
+    if (id.endOffset >= this.cache.endOffset) this.cache.replace(image, id.endOffset)
     this.#snapshots.installed(id.endOffset)
   }
 
@@ -398,6 +434,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   #end(reason: MoldauError): void {
     if (this.#ended) return
     this.#ended = reason
+    this.#readAhead.stop()
     this.#participant.stop()
     this.#resigned()
     this.#snapshots.stop()
@@ -442,47 +479,4 @@ export interface QuorumListener {
   resign(): void
   /** Called when the high watermark has advanced while this node leads. The cache contains the committed records. */
   committed(): void
-}
-
-// The replicas in a DescribeQuorum response, as the leader knows them (raft/.../LeaderState.java, KIP-836). Converts
-// the quorum's monotonic times to wall-clock times.
-
-export interface ReplicaView {
-  readonly replicaId: BrokerId
-  readonly replicaDirectoryId: Uuid
-  readonly logEndOffset: Offset
-  /** -1 means never. */
-  readonly lastFetchTimestamp: TimestampMs
-  readonly lastCaughtUpTimestamp: TimestampMs
-}
-
-/** Null if this node is not the leader. */
-export function describeReplicas(
-  { nodeId, directoryId, role, voterSet: { voters } }: Quorum,
-  logEndOffset: Offset,
-  clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
-): { readonly currentVoters: ReplicaView[]; readonly observers: ReplicaView[] } | null {
-  if (role.kind !== 'leader') return null
-  const nowMs = clock.nowMs()
-  const monotonicMs = clock.monotonicMs()
-  const at = (ms: number): TimestampMs => (ms < 0 ? -1 : Math.round(nowMs - (monotonicMs - ms)))
-  const view = ({ nodeId, directoryId, logEndOffset, lastFetchMs, lastCaughtUpMs }: Replica): ReplicaView => ({
-    replicaId: nodeId,
-    replicaDirectoryId: directoryId,
-    logEndOffset,
-    lastFetchTimestamp: at(lastFetchMs),
-    lastCaughtUpTimestamp: at(lastCaughtUpMs)
-  })
-  // The leader never has a lag.
-  const self = { replicaId: nodeId, logEndOffset, lastFetchTimestamp: nowMs, lastCaughtUpTimestamp: nowMs }
-  const currentVoters = voters.map(voter => {
-    const replica = role.replicas.get(voter.nodeId)
-    // As in Kafka, a static voter is shown without a directory.
-    return { ...(replica ? view(replica) : self), replicaDirectoryId: voter.directoryId }
-  })
-  const observers = [...role.observers.values()]
-    .filter(each => monotonicMs - each.lastFetchMs < OBSERVER_SESSION_MS)
-    .map(view)
-  if (!voters.some(voter => voter.nodeId === nodeId)) observers.push({ ...self, replicaDirectoryId: directoryId })
-  return { currentVoters, observers }
 }

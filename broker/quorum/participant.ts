@@ -149,6 +149,11 @@ export class Participant {
     return this.quorum.voterSet.voters.map(voter => voter.nodeId)
   }
 
+  /** How many fetches of this node a leader has answered. */
+  get fetches(): number {
+    return this.#follower.fetches
+  }
+
   get view(): QuorumView {
     return this.#view
   }

@@ -80,6 +80,7 @@ export class QuorumServer {
       responses: [{ topic: topic.topic, topicId: topic.topicId, partitions: [partition] }],
       nodeEndpoints: partition.errorCode === ErrorCode.NONE && by >= 0 ? [] : this.#nodeEndpoints()
     })
+    if (request.readsCommittedMetadata) return answer(await this.#committedFrom(asked, request.maxWaitMs, signal))
     const { currentLeaderEpoch, fetchOffset, lastFetchedEpoch } = asked
     if (request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 || lastFetchedEpoch > currentLeaderEpoch) {
       return answer(this.#refusal(ErrorCode.INVALID_REQUEST))
@@ -93,6 +94,24 @@ export class QuorumServer {
       const waitMs = deadlineMs - clock.monotonicMs()
       if (!looked.mayWait || waitMs <= 0 || signal.aborted) return answer(looked.partition)
       await this.#moved(asked, waitMs, signal)
+    }
+  }
+
+  /** Any node may answer, because committed records are the same everywhere (read-ahead.ts). */
+  async #committedFrom(asked: FetchPartition, maxWaitMs: number, signal: AbortSignal): Promise<FetchedPartition> {
+    const { quorum, log } = this.#o
+    const { fetchOffset, partitionMaxBytes } = asked
+    const hasRecords = (): boolean => quorum.highWatermark > fetchOffset
+    await this.#until(hasRecords, Math.max(0, Math.min(maxWaitMs, MAX_WAIT_MS)), signal)
+    if (!hasRecords()) return this.#found()
+    if (fetchOffset < log.log.logStartOffset) return this.#refusal(ErrorCode.OFFSET_OUT_OF_RANGE)
+    try {
+      const maxBytes = Math.max(1, Math.min(partitionMaxBytes, MAX_BYTES))
+      const { records } = await log.log.read(fetchOffset, { maxBytes, upto: quorum.highWatermark, minOneMessage: true })
+      return { ...this.#found(), records }
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return this.#refusal(ErrorCode.UNKNOWN_SERVER_ERROR)
     }
   }
 
@@ -233,8 +252,17 @@ export class QuorumServer {
   }
 
   /** Resolves when there is something new for the replica, after the time limit, or when the connection has ended. */
-  #moved({ fetchOffset, ...asked }: FetchPartition, waitMs: number, signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#o
+  #moved(asked: FetchPartition, waitMs: number, signal: AbortSignal): Promise<void> {
+    const hasMoved = (): boolean => {
+      const hasRecords = this.#o.log.log.logEndOffset !== asked.fetchOffset
+      const isFenced = this.#leaderRefusal(asked.currentLeaderEpoch) !== ErrorCode.NONE
+      return hasRecords || isFenced || this.#hasNews(asked)
+    }
+    return this.#until(hasMoved, waitMs, signal)
+  }
+
+  #until(holds: () => boolean, waitMs: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#o
     return new Promise(resolve => {
       const done = (): void => {
         timer.cancel()
@@ -243,9 +271,7 @@ export class QuorumServer {
         resolve()
       }
       const wake = (): void => {
-        const hasRecords: boolean = log.log.logEndOffset !== fetchOffset
-        const isFenced = this.#leaderRefusal(asked.currentLeaderEpoch) !== ErrorCode.NONE
-        if (hasRecords || isFenced || this.#hasNews({ fetchOffset, ...asked })) done()
+        if (holds()) done()
       }
       const timer = clock.after(waitMs, done)
       this.#parked.add(wake)

@@ -36,6 +36,9 @@ export class Stalls {
     return this.#seenMs + this.#pendingMs()
   }
 
+  /** Monotonic time that does not advance during stalls. */
+  readonly awakeMs = (): number => this.#clock.monotonicMs() - this.totalMs
+
   /** Calls `fn` when all data received so far has been handled. */
   afterPoll(fn: () => void): void {
     this.#clock.endOfTurn(fn)

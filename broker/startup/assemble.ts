@@ -14,7 +14,7 @@ import type { Channel } from '../controller/channel.ts'
 import type { Controller } from '../controller/controller.ts'
 import { keepUpCredentials } from '../controller/credential-upkeep.ts'
 import { writeIdleRecords } from '../controller/idle-records.ts'
-import { internalReplicationFactor, isWithoutQuorum, linkTo, openChannel } from '../controller/links.ts'
+import { internalReplicationFactor, isWithoutQuorum, linkTo, openChannel, pingLinkTo } from '../controller/links.ts'
 import { openController } from '../controller/open.ts'
 import { ProducerIds } from '../controller/producer-ids.ts'
 import { Registration, type RegistrationOptions } from '../controller/registration.ts'
@@ -24,6 +24,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { coordinateGroups } from '../groups/setup.ts'
 import type { Services } from '../handlers/base/services.ts'
 import { HANDLERS } from '../handlers/index.ts'
+import { Health } from '../health/health.ts'
 import type { Surroundings } from '../kafkajs/clients/surroundings.ts'
 import { Kafkajs } from '../kafkajs/kafkajs.ts'
 import type { Limits } from '../limits/limits.ts'
@@ -59,6 +60,8 @@ export interface AssemblyOptions extends Pick<TieringOptions, 'store' | 'listLim
   readonly random: Random
   readonly logger: Logger
   readonly files: Files
+  /** The same, without the use of reserve files. */
+  readonly plainFiles: Files
   readonly network: Network
   readonly security: Security
   readonly limits: Limits
@@ -127,6 +130,7 @@ export async function assemble(
   writeIdleRecords(controller, o)
   const channel = openChannel({ controller, network: toControllers, clock, config, settled })
   const measures = new Measures()
+  const health = healthOf(o, { catalog, controller, stalls })
   const partitions: Partitions = new Partitions({
     nodeId: config.isBroker ? nodeId : NO_BROKER,
     catalog,
@@ -141,7 +145,7 @@ export async function assemble(
       openLink: brokerId => linkTo(brokerId, { metadata, network: toBrokers, clock, config }),
       throttle: new ReplicationThrottle('follower', { nodeId, config, metadata, clock }),
       alterPartition: request => channel.alterPartition(request),
-      lagMs: () => clock.monotonicMs() - stalls.totalMs
+      lagMs: stalls.awakeMs
     })
   })
   const producerIds = new ProducerIds(() =>
@@ -155,12 +159,34 @@ export async function assemble(
     partitions,
     brokerEpoch: () => registration.brokerEpoch
   })
-  const base = { catalog, controller, channel, partitions, stalls, measures, producerIds, tiering }
+  const base = { catalog, controller, channel, partitions, stalls, measures, health, producerIds, tiering }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
   const copies = copiesOf(o, parts, () => registration.brokerEpoch)
   return { ...parts, services: withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers), registration }
+}
+
+function healthOf(
+  { config, clock, logger, plainFiles, security }: AssemblyOptions,
+  { catalog, controller, stalls }: Pick<Running, 'catalog' | 'controller' | 'stalls'>
+): Health {
+  const { metadata, metadataLog } = controller
+  const network = security.networkFor(config.interBrokerListener)
+  const health = new Health({
+    config,
+    metadata,
+    clock,
+    stalls,
+    logger,
+    files: plainFiles,
+    directories: () => catalog.online.map(each => each.directory),
+    openLink: brokerId => pingLinkTo(brokerId, { metadata, network, clock, config })
+  })
+  health.onLate(() => {
+    if (health.hasLateDisk) metadataLog.expectDelay()
+  })
+  return health
 }
 
 /** The workarounds for kafkajs call handlers, which in turn use all services. */
@@ -217,8 +243,9 @@ function registrationOf(
     partitions,
     controller,
     channel,
-    measures
-  }: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions'> & Pick<Services, 'measures'>,
+    measures,
+    health
+  }: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions'> & Pick<Services, 'measures' | 'health'>,
   identity: Pick<RegistrationOptions, 'incarnationId' | 'endpoints' | 'controllerEndPoints'>
 ): Registration {
   const { metadata } = controller
@@ -245,6 +272,7 @@ function registrationOf(
     directories: partitions.directories,
     sickness: () => sicknessOf(catalog, metadata),
     logEndsOf: asked => logEndsOf(partitions, metadata.image, asked),
+    health,
     metadataEndOffset: () => metadata.endOffset,
     previousBrokerEpoch: () => previousBrokerEpoch(files, catalog, isSyncedBeforeAck),
     heartbeatIntervalMs: () => config.get('broker.heartbeat.interval.ms'),
@@ -254,6 +282,7 @@ function registrationOf(
   registration.followMetadata(metadata)
   // The controller refuses replicas for a cordoned broker until a heartbeat says otherwise.
   config.onChange(() => registration.reportNow())
+  health.onLate(() => registration.reportNow())
   return registration
 }
 
@@ -261,7 +290,7 @@ function registrationOf(
 function servicesOf(
   { config, clock, random, logger, hostGateway, security, limits }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> &
-    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'backup' | 'mirrors'>,
+    Pick<Services, 'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors'>,
   bound: readonly BoundListener[]
 ): Omit<Services, 'kafkajs'> {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
@@ -301,6 +330,7 @@ function servicesOf(
       () => 1 + random.below(2 ** 31 - 1),
       limits['fetch-sessions']
     ),
+    health: parts.health,
     tiering: parts.tiering,
     backup: parts.backup,
     mirrors: parts.mirrors,

@@ -2,6 +2,7 @@
 // (KIP-1066). The fields with tags from 1000 on are moldau's own. Kafka skips these fields, and so do releases of
 // moldau that do not know them.
 
+import { degradations, healthReports } from '../health.ts'
 import { api, array, bool, i16, i32, i64, uuid } from '../schema.ts'
 
 /** A broker renews its session with the controller and asks to be unfenced or to stop. */
@@ -28,6 +29,10 @@ export const brokerHeartbeat = api({
     load: i64.tag(1002, 0),
     /** The memory that the broker has for the metadata and its replicas (broker/limits/limits.ts). */
     metadataBytesMax: i64.tag(1003, 0),
+    health: healthReports.tag(1004, 0),
+    /** These two repeat the last response, so that a new controller knows what the previous one has decided. */
+    degraded: degradations.tag(1005, 0),
+    controllerEpoch: i32.tag(1006, 0),
     /** The answers to `askedLogEnds` of the last response. Null from a broker that does not know that field. */
     logEnds: array({ topicId: uuid, partitionId: i32, lastEpoch: i32, endOffset: i64 })
       .orNull()
@@ -40,6 +45,9 @@ export const brokerHeartbeat = api({
     isCaughtUp: bool,
     isFenced: bool.default(true),
     shouldShutDown: bool,
+    degraded: degradations.tag(1005, 0),
+    /** The epoch of the quorum. */
+    controllerEpoch: i32.tag(1006, 0),
     /** The partitions for which an unclean election compares the logs (replication/controller/best-log.ts). */
     askedLogEnds: array({ topicId: uuid, partitionId: i32 }).tag(1020, 0)
   }

@@ -3,7 +3,7 @@
 // the follower's state (KIP-903), version 16 node endpoints (KIP-951), version 17 directory ids (KIP-853), version 18
 // the follower's high watermark (KIP-1166).
 
-import { api, array, INT64_MAX, i8, i16, i32, i64, i64max, records, struct, text, uuid } from '../schema.ts'
+import { api, array, bool, INT64_MAX, i8, i16, i32, i64, i64max, records, struct, text, uuid } from '../schema.ts'
 
 /** A consumer or a follower reads record batches. */
 export const fetch = api({
@@ -19,6 +19,9 @@ export const fetch = api({
       replicaId: i32.default(-1),
       replicaEpoch: i64.default(-1)
     }).tag(1, 15),
+    /** moldau's own: any controller answers with the metadata that it knows to be committed
+     *  (broker/quorum/read-ahead.ts). */
+    readsCommittedMetadata: bool.tag(1000, 18),
     maxWaitMs: i32,
     minBytes: i32,
     maxBytes: i32.default(2147483647),

@@ -9,7 +9,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
-import { KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
+import { KNOWS_HEALTH, KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
 import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features.ts'
@@ -132,7 +132,7 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
 const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
 
 export function controllerFeatures(isBroker: boolean): Registration['features'] {
-  return [...OWN_FEATURES, KNOWS_TIERING, KNOWS_MIRRORS, ...(isBroker ? [] : [WITHOUT_BROKER])]
+  return [...OWN_FEATURES, KNOWS_TIERING, KNOWS_MIRRORS, KNOWS_HEALTH, ...(isBroker ? [] : [WITHOUT_BROKER])]
 }
 
 /** Whether the node of a controller is also a broker. Null if the controller is not registered. */

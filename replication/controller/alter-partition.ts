@@ -12,7 +12,7 @@ import type { MetadataImage } from '../metadata/image.ts'
 import { changed, isDirectoryOnline, type Partition, RECOVERED, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { brokerEpochRefusal, type Decision, isActive, type Rules } from './decision.ts'
-import { partitionChange } from './partition-change.ts'
+import { effectiveMinIsr, partitionChange } from './partition-change.ts'
 
 type Request = Omit<RequestOf<typeof alterPartition>, 'storeChanges' | 'restoreStep' | 'mirrorStep'>
 type Asked = Request['topics'][number]['partitions'][number]
@@ -107,11 +107,14 @@ function refusalOf(
     return ErrorCode.INVALID_REQUEST
   }
   const isFull = (id: BrokerId): boolean => !INTERNAL_TOPICS.has(topic.name) && !rules.hasRoom(id, partition)
+  const isKeptOut = (id: BrokerId): boolean =>
+    rules.isKeptOutOfIsr(id) && partition.isr.length >= effectiveMinIsr(image, topic, partition, rules)
   const isEligible = (member: { readonly brokerId: BrokerId; readonly brokerEpoch: number }): boolean => {
     const broker = image.brokers.get(member.brokerId)
-    // A follower with a full disk must not join the in-sync set. Leaders of earlier releases do not know this rule, and
-    // propose any follower that has caught up.
-    if (!partition.isr.includes(member.brokerId) && isFull(member.brokerId)) return false
+    // A follower that has a full disk or is degraded must not join the in-sync set. Leaders of earlier releases do not
+    // know this rule, and propose any follower that has caught up.
+    const isJoining = !partition.isr.includes(member.brokerId)
+    if (isJoining && (isFull(member.brokerId) || isKeptOut(member.brokerId))) return false
     if (!isDirectoryOnline(partition, member.brokerId, broker?.logDirs ?? [])) return false
     return isActive(broker) && (member.brokerEpoch === -1 || member.brokerEpoch === broker?.brokerEpoch)
   }

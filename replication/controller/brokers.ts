@@ -175,7 +175,7 @@ export interface Heartbeat extends Outcome {
  *  broker a leader, so the stopping broker may exit. */
 export function decideHeartbeat(
   image: MetadataImage,
-  request: RequestOf<typeof brokerHeartbeat>,
+  request: Omit<RequestOf<typeof brokerHeartbeat>, 'health' | 'degraded' | 'controllerEpoch'>,
   o: { readonly othersOffset: Offset; readonly shutdownOffset: Offset | null },
   rules: Rules
 ): Decision<Heartbeat> {

@@ -49,6 +49,11 @@ export interface Rules {
   /** False while the broker reports that all its disks are full, or that the disk with its replica of `partition` is
    *  full. */
   hasRoom(brokerId: BrokerId, partition?: Partition): boolean
+  /** True while the broker makes no progress, or has not been well for long enough (health/). It is to lead nothing
+   *  that another broker can lead. */
+  isDegraded(brokerId: BrokerId): boolean
+  /** True for a degraded broker that is to be only in those in-sync sets that are too small without it. */
+  isKeptOutOfIsr(brokerId: BrokerId): boolean
   /** The broker's recent client traffic in bytes per second, as reported by the broker. */
   loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */

@@ -93,7 +93,8 @@ function electOne(
   }
   // A preferred leader with a full disk is not elected, because it would refuse every write.
   const isFull = isPreferred && !rules.hasRoom(partition.replicas[0]!, partition) && !INTERNAL_TOPICS.has(name)
-  if (isFull) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
+  const isDegraded = isPreferred && rules.isDegraded(partition.replicas[0]!)
+  if (isFull || isDegraded) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
   const desired: DesiredChange = isPreferred
     ? { election: 'preferred' }
     : { election: 'unclean', candidates: candidates?.(topic, partitionId, partition) }

@@ -206,10 +206,10 @@ function placementOf(image: MetadataImage, rules: Rules): Placement {
   return new Placement(brokers, brokers.length > 1 ? image.topicsById.values() : [], rules.random)
 }
 
-/** Returns the live brokers that have disk space. If there are none, returns all live brokers. */
+/** Returns the live brokers that have disk space and are not degraded. If there are none, returns all live brokers. */
 function writableAmong(image: MetadataImage, brokerIds: readonly BrokerId[], rules: Rules): readonly BrokerId[] {
   const live = brokerIds.filter(id => isActive(image.brokers.get(id)))
-  const writable = live.filter(id => rules.hasRoom(id))
+  const writable = live.filter(id => rules.hasRoom(id) && !rules.isDegraded(id))
   return writable.length > 0 ? writable : live
 }
 

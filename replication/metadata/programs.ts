@@ -74,6 +74,8 @@ export function mayDropRegistration(image: MetadataImage, brokerId: BrokerId, pr
 /** Only for registrations. A mark never gets a level. */
 export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
 export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
+/** The node answers pings and requests for committed metadata, and reports its health in heartbeats. */
+export const KNOWS_HEALTH = mark('moldau.knows.health')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 
 export function hasMark({ features }: Registration, { name }: { name: string }): boolean {

@@ -19,7 +19,7 @@ import {
   seekLeader,
   vote
 } from './roles.ts'
-import { type Election, isSelfVoter, majority, type Quorum } from './state.ts'
+import { type Election, fetchTimeoutMs, isSelfVoter, majority, type Quorum } from './state.ts'
 import { isDirectory } from './voters.ts'
 
 type VoteRequested = Input & { kind: 'vote-requested' }
@@ -73,9 +73,10 @@ function grants(context: StepContext, input: VoteRequested): boolean {
 /** Whether to grant a pre-vote. Unlike a vote, a pre-vote does not bind this node. The node refuses while its leader
  *  still responds to fetches, because an election would only disrupt a working leader. */
 function grantsPreVote({ quorum, at }: StepContext, input: VoteRequested): boolean {
-  const { role, timeouts } = quorum
+  const { role } = quorum
   if (role.kind === 'leader') return false
-  const isLed = role.kind === 'follower' && role.lastFetchMs !== -1 && at.nowMs < role.lastFetchMs + timeouts.fetchMs
+  const timeoutMs = fetchTimeoutMs(quorum, at.nowMs)
+  const isLed = role.kind === 'follower' && role.lastFetchMs !== -1 && at.nowMs < role.lastFetchMs + timeoutMs
   if (isLed && !quorum.isLeaderGone) return false
   // A node with an empty directory may not vote. But it may grant a pre-vote to another node with an empty log, because
   // that pre-vote only means that this log is empty too.

@@ -14,7 +14,7 @@ import {
   type StepContext,
   seekLeader
 } from './roles.ts'
-import { CHECK_QUORUM_FACTOR, isSelfVoter, majority, type Quorum } from './state.ts'
+import { CHECK_QUORUM_FACTOR, fetchTimeoutMs, isSelfVoter, majority, type Quorum } from './state.ts'
 import { isDirectory } from './voters.ts'
 
 /** When a leader resigns, its first preferred successor starts a candidacy at once, and the second after this delay.
@@ -132,7 +132,7 @@ export function onFetchAnswered(context: StepContext, input: Input & { kind: 'fe
   const { role } = quorum
   if (role.kind !== 'follower') return
   role.lastFetchMs = at.nowMs
-  role.deadlineMs = at.nowMs + quorum.timeouts.fetchMs
+  role.deadlineMs = at.nowMs + fetchTimeoutMs(quorum, at.nowMs)
   quorum.isLeaderGone = false
   quorum.losses = 0
   role.leaderHighWatermark = Math.max(role.leaderHighWatermark, input.highWatermark)

@@ -98,6 +98,8 @@ export type Input =
   | { readonly kind: 'voters-read'; readonly voterSet: VoterSet }
   /** The address of this leader refuses connections, so the leader's process is dead. */
   | { readonly kind: 'hinted'; readonly leaderId: BrokerId }
+  /** This node's disk hangs: it hands over its leadership, if the other voters can do without it. */
+  | { readonly kind: 'stepping-down' }
   /** This node stops: it hands over its leadership and starts no more candidacies. */
   | { readonly kind: 'stopping' }
   /** The log has failed: this node no longer leads, votes or starts candidacies. */

@@ -8,9 +8,11 @@ import type { Input } from './inputs.ts'
 import { backoffMs, others, type StepContext } from './roles.ts'
 import {
   CHECK_QUORUM_FACTOR,
+  fetchTimeoutMs,
   isSelfVoter,
   majority,
   newReplica,
+  noteTimeout,
   type Quorum,
   type Replica,
   type Role
@@ -111,12 +113,17 @@ function checkQuorumMs(quorum: Quorum, role: Leader): number {
   const times = others(quorum).map(id => Math.max(role.sinceMs, role.replicas.get(id)?.lastFetchMs ?? -1))
   if (isSelfVoter(quorum)) times.push(Infinity)
   times.sort((left, right) => right - left)
-  return times[majority(quorum) - 1]! + CHECK_QUORUM_FACTOR * quorum.timeouts.fetchMs
+  const heardMs = times[majority(quorum) - 1]!
+  // With dynamic voters, `mayJoin` (follower.ts) relies on the configured timeout.
+  const fetchMs = quorum.voterSet.kraftVersion === 0 ? fetchTimeoutMs(quorum, heardMs) : quorum.timeouts.fetchMs
+  return heardMs + CHECK_QUORUM_FACTOR * fetchMs
 }
 
 export function onLeaderTicked(context: StepContext, role: Leader): void {
   const { quorum, at } = context
-  if (at.nowMs >= Math.min(role.handOverMs, checkQuorumMs(quorum, role))) resign(context)
+  const isAlone = at.nowMs >= checkQuorumMs(quorum, role)
+  if (isAlone) noteTimeout(quorum, at.nowMs)
+  if (isAlone || at.nowMs >= role.handOverMs) resign(context)
   else if (at.nowMs >= role.beginMs) beginAgain(context, role)
 }
 
@@ -134,6 +141,15 @@ function beginAgain(context: StepContext, role: Leader): void {
   }
   role.begins++
   role.beginMs = at.nowMs + (isKnownToAll ? intervalMs : Math.min(intervalMs, backoffMs(context, role.begins)))
+}
+
+/** Resigns if the other voters that have everything committed, and have fetched lately, are a majority. */
+export function stepDown(context: StepContext): void {
+  const { quorum, at } = context
+  if (quorum.role.kind !== 'leader') return
+  const isWell = ({ logEndOffset, lastFetchMs }: Replica): boolean =>
+    lastFetchMs !== -1 && at.nowMs - lastFetchMs < quorum.timeouts.fetchMs && logEndOffset >= quorum.highWatermark
+  if ([...quorum.role.replicas.values()].filter(isWell).length >= majority(quorum)) resign(context)
 }
 
 /** Ends the leadership. This node votes for no other candidate in this epoch. This node also asks the other voters to

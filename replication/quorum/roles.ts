@@ -5,7 +5,7 @@
 // leadership.
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { At, Effect } from './inputs.ts'
-import { type Election, isSelfVoter, newReplica, type Quorum, type Role } from './state.ts'
+import { type Election, fetchTimeoutMs, isSelfVoter, newReplica, noteTimeout, type Quorum, type Role } from './state.ts'
 import { findVoter, isOnlyVoter } from './voters.ts'
 
 /** One step in progress, with its effects so far. */
@@ -89,6 +89,7 @@ export function startUp(context: StepContext): void {
 export function enterEpoch(context: StepContext, epoch: LeaderEpoch): void {
   const { quorum, at } = context
   const { role } = quorum
+  noteEndOfEpoch(context)
   quorum.epoch = epoch
   quorum.leaderId = -1
   quorum.votedId = -1
@@ -97,6 +98,10 @@ export function enterEpoch(context: StepContext, epoch: LeaderEpoch): void {
   if (quorum.isFresh && isStaticVoter(quorum)) askAll(context)
   else if (!mayBecomeCandidate(quorum)) quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + BACKOFF_MS }
   else quorum.role = { kind: 'unattached', deadlineMs: candidacyStartMs(role) ?? at.nowMs + electionMs(context) }
+}
+
+function noteEndOfEpoch({ quorum, at }: StepContext): void {
+  if (quorum.leaderId !== -1 && !quorum.isLeaderGone) noteTimeout(quorum, at.nowMs)
 }
 
 function candidacyStartMs(role: Role): number | null {
@@ -118,7 +123,7 @@ export function becomeFollower({ quorum, at }: StepContext, leaderId: BrokerId):
   quorum.leaderId = leaderId
   quorum.role = {
     kind: 'follower',
-    deadlineMs: at.nowMs + quorum.timeouts.fetchMs,
+    deadlineMs: at.nowMs + fetchTimeoutMs(quorum, at.nowMs),
     lastFetchMs: -1,
     leaderHighWatermark: -1,
     joinedAt: -1
@@ -163,6 +168,7 @@ export function askAll(context: StepContext): void {
  *  the leadership are stored together. */
 export function becomeCandidate(context: StepContext): void {
   const { quorum } = context
+  noteEndOfEpoch(context)
   quorum.epoch++
   quorum.leaderId = -1
   quorum.votedId = quorum.nodeId

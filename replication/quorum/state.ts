@@ -16,6 +16,8 @@ export interface QuorumTimeouts {
   readonly fetchMs: number
   /** controller.quorum.election.backoff.max.ms */
   readonly backoffMaxMs: number
+  /** True if `fetchMs` is the default, and may grow (see `fetchTimeoutMs`). */
+  readonly mayGrow?: boolean
 }
 
 /** The content of the quorum-state file. */
@@ -135,6 +137,8 @@ export interface Quorum extends ReplicaKey {
   stored: StoredVote | null
   /** Consecutive lost elections, or searches that have found no leader. */
   losses: number
+  /** How many leaderships have lately ended with a timeout, and when the last one has. */
+  timedOut: { readonly count: number; readonly atMs: number }
   /** This node's log. */
   logEndOffset: Offset
   lastEpoch: LeaderEpoch
@@ -177,11 +181,32 @@ export function createQuorum(options: QuorumOptions): Quorum {
     isLeaderGone: false,
     stored,
     losses: 0,
+    timedOut: { count: 0, atMs: 0 },
     logEndOffset: 0,
     lastEpoch: 0,
     syncedEndOffset: 0,
     highWatermark: -1
   }
+}
+
+/** Timeouts count as one series while they are less than this apart. */
+const SERIES_MS = 60_000
+const GROWTH_MAX = 8
+
+/** Called when this node stops having a leader that had neither died nor handed over. */
+export function noteTimeout(quorum: Quorum, nowMs: number): void {
+  quorum.timedOut = { count: timeoutsAt(quorum, nowMs) + 1, atMs: nowMs }
+}
+
+function timeoutsAt({ timedOut }: Quorum, nowMs: number): number {
+  return nowMs - timedOut.atMs < SERIES_MS ? timedOut.count : 0
+}
+
+/** One leader that falls silent may be broken. If its successor falls silent too, the nodes are probably overloaded, and
+ *  each election adds to the load. So the timeout doubles with each further one. */
+export function fetchTimeoutMs(quorum: Quorum, nowMs: number): number {
+  const { fetchMs, mayGrow } = quorum.timeouts
+  return mayGrow ? fetchMs * Math.min(GROWTH_MAX, 2 ** Math.max(0, timeoutsAt(quorum, nowMs) - 1)) : fetchMs
 }
 
 export function majority(quorum: Quorum): number {

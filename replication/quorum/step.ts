@@ -14,7 +14,7 @@ import {
 } from './follower.ts'
 import type { At, Effect, Input, LogEnd } from './inputs.ts'
 import { type Before, checkInvariants } from './invariants.ts'
-import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, onVotersRead, resign } from './leader.ts'
+import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, onVotersRead, resign, stepDown } from './leader.ts'
 import { type StepContext, seekLeader, startUp } from './roles.ts'
 import type { Quorum, Role } from './state.ts'
 
@@ -107,6 +107,9 @@ function take(context: StepContext, input: Input): void {
       break
     case 'hinted':
       onHinted(context, input.leaderId)
+      break
+    case 'stepping-down':
+      stepDown(context)
       break
     case 'stopping':
       onStopping(context)

@@ -37,6 +37,8 @@ function story(arena: Partial<Arena> = {}): Story {
     setDiskFull: (node, isFull) => note(`${isFull ? 'fill' : 'empty'} ${node}`),
     setDiskUnreadable: () => {},
     setDiskSlow: (node, isSlow) => note(`${isSlow ? 'slow' : 'fast'} ${node}`),
+    hangDisk: () => {},
+    setPortBlocked: () => {},
     failSync: () => () => true,
     wipe: node => note(`wipe ${node}`),
     flipBit: () => true,

@@ -34,6 +34,11 @@ export const replicationSettings = {
     30000,
     'A follower is removed from the in-sync replicas if it has not caught up for this long.'
   ),
+  'moldau.progress.timeout.ms': int(
+    1500,
+    'A broker is degraded if its disk or a link to it does not respond for this long while the other brokers are well. It then hands over its leaderships and leaves the in-sync replicas. 0: no broker is degraded, not even for a slow disk.',
+    { min: 0, update: 'cluster-wide' }
+  ),
   'replica.fetch.backoff.ms': int(1000, 'How long a follower waits after a failed fetch.', {
     min: 0
   }),

@@ -10,6 +10,7 @@ import type { ProducerIds } from '../../controller/producer-ids.ts'
 import type { FetchSessions } from '../../fetch/sessions.ts'
 import type { WokenFetches } from '../../fetch/woken.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
+import type { Health } from '../../health/health.ts'
 import type { Kafkajs } from '../../kafkajs/kafkajs.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { WaitingRequests } from '../../limits/waiting-requests.ts'
@@ -38,6 +39,7 @@ export interface Services extends TransactionServices {
   readonly logger: Logger
   /** Counters for /metrics. */
   readonly measures: Measures
+  readonly health: Health
   readonly limits: Limits
   readonly waitingRequests: WaitingRequests
   readonly kafkajs: Kafkajs

@@ -33,11 +33,9 @@ export const onBrokerHeartbeat = handler({
   rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: async (request, context, { controller }) => {
-    const { errorCode, isCaughtUp, isFenced, shouldShutDown, askedLogEnds } = await controller.heartbeat(
-      request,
-      context
-    )
-    return { errorCode, isCaughtUp, isFenced, shouldShutDown, askedLogEnds }
+    const response = await controller.heartbeat(request, context)
+    const { errorCode, isCaughtUp, isFenced, shouldShutDown, degraded, controllerEpoch, askedLogEnds } = response
+    return { errorCode, isCaughtUp, isFenced, shouldShutDown, degraded, controllerEpoch, askedLogEnds }
   }
 })
 

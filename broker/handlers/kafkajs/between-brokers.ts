@@ -1,20 +1,22 @@
-// Answers the requests that brokers send each other for their kafkajs clients. The sender needs ClusterAction. A refusal
-// closes the connection, so that no forwarded request runs with the rights of its sender.
+// Answers the requests that brokers send each other for their kafkajs clients, and pings. The sender needs ClusterAction. A
+// refusal closes the connection, so that no forwarded request runs with the rights of its sender.
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import * as messages from '../../../protocol/cluster/kafkajs-messages.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
+import { ping } from '../../../protocol/health.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import type { Connection } from '../../net/connection.ts'
 import type { Services } from '../base/services.ts'
 
-type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups'>
+type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups' | 'health'>
 type Answer<A extends Api> = (request: RequestOf<A>, services: Needs, connection: Connection) => ResponseDraft<A>
 
 const entry = <A extends Api>(api: A, answer: Answer<A>) =>
   [api.key, { api, answer } as unknown as { api: Api; answer: Answer<Api> }] as const
 
 const ANSWERS = new Map([
+  entry(ping, (request, { health }) => health.answer(request)),
   entry(messages.forwardFor, ({ principal, clientHost, groupId }, { kafkajs }, connection) => {
     // `isDelegated` keeps the connection from creating or reading the user's delegation tokens.
     connection.forwardedFor = { principal, clientHost, isDelegated: true }

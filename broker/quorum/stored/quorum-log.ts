@@ -44,6 +44,14 @@ export class QuorumLog {
   }
 
   /** The epoch of the last record, or of the newest snapshot if the log is empty. */
+  /** The epoch of the last synced record. */
+  get lastSyncedEpoch(): LeaderEpoch {
+    const { epochs, logEndOffset, logStartOffset, syncedEndOffset } = this.log
+    if (syncedEndOffset === logEndOffset) return this.lastEpoch
+    const ofLog = syncedEndOffset > logStartOffset ? epochs.epochForOffset(syncedEndOffset - 1) : undefined
+    return ofLog ?? this.snapshots.latest?.epoch ?? 0
+  }
+
   get lastEpoch(): LeaderEpoch {
     const { epochs, logEndOffset, logStartOffset } = this.log
     const ofLog = logEndOffset > logStartOffset ? epochs.latest?.epoch : undefined

@@ -14,6 +14,8 @@ export interface SnapshotScheduleOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly highWatermark: () => Offset
+  /** True while the cache has records that this node's log lacks, or does not know to be committed. */
+  readonly isCacheAhead?: () => boolean
   readonly snapshotBytesMax: () => number
   readonly snapshotIntervalMs: () => number
   readonly snapshotEndOffset: Offset
@@ -80,7 +82,7 @@ export class SnapshotSchedule {
   async maybe(): Promise<void> {
     const { cache, clock, log, snapshotBytesMax, snapshotIntervalMs } = this.#o
     const covered = this.#isNeeded ? log.log.logStartOffset : this.#endOffset
-    if (this.#writing || this.#isHeld || cache.endOffset <= covered) return
+    if (this.#writing || this.#isHeld || cache.endOffset <= covered || this.#o.isCacheAhead?.()) return
     // Write no snapshot during a metadata transaction: the image does not contain the transaction's records yet, so the
     // snapshot would lack these records.
     if (cache.image.isInTransaction) return

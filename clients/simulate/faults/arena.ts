@@ -30,6 +30,10 @@ export interface Arena {
   /** While the disk is unreadable, reads of log files fail. */
   setDiskUnreadable(node: number, isUnreadable: boolean): void
   setDiskSlow(node: number, isSlow: boolean): void
+  /** Operations that begin within `ms` end only after that time. */
+  hangDisk(node: number, ms: number): void
+  /** While the port is blocked, no other node reaches the node's broker. */
+  setPortBlocked(node: number, isBlocked: boolean): void
   /** Makes the next sync fail. The returned function ends this fault, and returns true if a sync has failed. */
   failSync(node: number): () => boolean
   /** Makes one log directory fail, but never the directory with the metadata log. The returned function ends this

@@ -160,6 +160,8 @@ export class Injector {
       case 'isolate':
       case 'slow-link':
       case 'slow-disk':
+      case 'hung-disk':
+      case 'blocked-port':
       case 'clock-jump':
       case 'unclean-election':
       case 'power-loss-all':
@@ -209,6 +211,8 @@ export class Injector {
         return true
       case 'unclean-election':
         return this.#killInTurn(ms)
+      case 'hung-disk':
+        return this.#during(ms, { begin: () => this.#arena.hangDisk(node, ms), end: () => {} })
       case 'failed-sync':
         return this.#failSync(node, ms)
       case 'failed-directory':
@@ -233,6 +237,8 @@ export class Injector {
         return this.#state(key, isOn => arena.setDiskFull(node, isOn))
       case 'slow-disk':
         return this.#state(key, isOn => arena.setDiskSlow(node, isOn))
+      case 'blocked-port':
+        return this.#state(key, isOn => arena.setPortBlocked(node, isOn))
       case 'unreadable-disk':
         return this.#state(key, isOn => arena.setDiskUnreadable(node, isOn))
       case 'clock-jump': {

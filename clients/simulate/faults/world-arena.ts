@@ -4,7 +4,7 @@ import { unixPath } from '../../../storage/files/files-memory.ts'
 import { checkFailedAlone } from '../checkers/replicas/directories.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { StoreFault } from '../world/fault-kinds.ts'
-import { DATA_DIRECTORY } from '../world/layout.ts'
+import { BROKER_PORT, DATA_DIRECTORY } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
 import type { SimStore } from '../world/store.ts'
@@ -144,6 +144,16 @@ export class WorldArena implements Arena {
 
   setDiskSlow(index: number, isSlow: boolean): void {
     this.#node(index).disk.slowness = isSlow ? SLOWNESS : 1
+  }
+
+  hangDisk(index: number, ms: number): void {
+    this.#node(index).disk.stall(ms)
+  }
+
+  setPortBlocked(index: number, isBlocked: boolean): void {
+    const { network, nodes } = this.#world
+    const { host } = this.#node(index)
+    for (const other of nodes) if (other.host !== host) network.setBlocked(other.host, host, BROKER_PORT, isBlocked)
   }
 
   failSync(index: number): () => boolean {

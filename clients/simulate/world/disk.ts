@@ -47,6 +47,8 @@ export class SimDisk {
   #process: SimProcess | null = null
   /** The duration of every operation is multiplied by this number. */
   slowness = 1
+  /** Added to the duration of every sync. */
+  syncDelayMs = 0
   #stuckUntilUs = 0
   readonly #toReplace = new Set<string>()
 
@@ -80,7 +82,7 @@ export class SimDisk {
   /** A blocking sync takes no simulated time, so no fault can fall between it and its write. Most syncs do not block. */
   #maySyncBlock(): boolean {
     const { agenda, dice } = this.#o
-    return this.slowness === 1 && this.#stuckUntilUs <= agenda.nowUs && dice.below(3) === 0
+    return this.slowness === 1 && this.syncDelayMs === 0 && this.#stuckUntilUs <= agenda.nowUs && dice.below(3) === 0
   }
 
   #later(complete: () => void, operation: FailingOperation): void {
@@ -88,7 +90,7 @@ export class SimDisk {
     const process = this.#process
     const [least, most] = TIMES_US[operation]
     const us = dice.between(least, most) * this.slowness + Math.max(0, this.#stuckUntilUs - agenda.nowUs)
-    agenda.after(us, () => process?.run('io', complete))
+    agenda.after(us + (operation === 'sync' ? this.syncDelayMs * 1000 : 0), () => process?.run('io', complete))
   }
 
   /** Gives a new process access to the disk. */
@@ -179,6 +181,7 @@ export class SimDisk {
     this.#files.heal()
     this.#files.totalBytes = MemoryFiles.UNLIMITED_BYTES
     this.slowness = 1
+    this.syncDelayMs = 0
     this.#stuckUntilUs = 0
   }
 

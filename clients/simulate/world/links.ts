@@ -42,6 +42,7 @@ export class Link {
   delayUs = 0
   #isCut = false
   #isFarDown = false
+  readonly #blockedPorts = new Set<number>()
   readonly #waiting = new Set<Flow>()
 
   constructor(parts: Pick<Link, 'from' | 'to' | 'agenda' | 'trace' | 'dice' | 'latency'>) {
@@ -60,6 +61,16 @@ export class Link {
   /** True if no segment arrives, because the link is cut or the receiving host has no power. */
   get isSilent(): boolean {
     return this.#isCut || this.#isFarDown
+  }
+
+  isSilentFor(port: number): boolean {
+    return this.isSilent || this.#blockedPorts.has(port)
+  }
+
+  /** Stops or passes the segments for one port of the receiving host. */
+  setBlocked(port: number, isBlocked: boolean): void {
+    if (isBlocked) this.#blockedPorts.add(port)
+    else if (this.#blockedPorts.delete(port)) this.#sendAgain()
   }
 
   cut(): void {
@@ -97,11 +108,14 @@ export class Link {
 export class Flow {
   readonly #link: Link
   readonly #to: Receiver
+  readonly #port: number
   #queue: Segment[] = []
   #isScheduled = false
   #lastUs = 0
 
-  constructor(link: Link, to: Receiver) {
+  /** `port` is that of the receiver. */
+  constructor(link: Link, to: Receiver, port: number) {
+    this.#port = port
     this.#link = link
     this.#to = to
   }
@@ -136,7 +150,7 @@ export class Flow {
 
   #arrive(): void {
     const { trace, dice, agenda } = this.#link
-    if (this.#link.isSilent) {
+    if (this.#link.isSilentFor(this.#port)) {
       if (this.#queue[0]?.kind === 'reset') this.#queue = []
       this.#link.wait(this)
       return

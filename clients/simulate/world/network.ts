@@ -91,6 +91,11 @@ export class SimNetwork {
     this.link(from, to).heal()
   }
 
+  /** Like `cut` and `heal`, for one port of the receiving host, as a firewall's rule does. */
+  setBlocked(from: string, to: string, port: number, isBlocked: boolean): void {
+    this.link(from, to).setBlocked(port, isBlocked)
+  }
+
   /** Cuts every link from and to the host. */
   isolate(name: string): void {
     for (const other of this.#hosts.keys()) {
@@ -236,7 +241,7 @@ export class SimNetwork {
     }
     this.#agenda.after(link.drawUs(), () => {
       if (stream.isGone || stream.destroyed) return
-      if (link.isSilent) onSilence()
+      if (link.isSilentFor(stream.remotePort)) onSilence()
       else this.#answer(stream, host, target, onSilence)
     })
   }

@@ -73,7 +73,7 @@ export class SimStream extends EventEmitter implements ByteStream, Receiver {
   /** Sets the other end of the connection. */
   join(peer: SimStream): void {
     this.#peer = peer
-    this.#out = new Flow(this.#link, peer)
+    this.#out = new Flow(this.#link, peer, this.remotePort)
   }
 
   /** Tells the other end that the connection is established. */

@@ -227,6 +227,9 @@ export function signOfLife(
     load: 0,
     metadataBytesMax: 0,
     logEnds: [],
+    health: [],
+    degraded: [],
+    controllerEpoch: 0,
     fullLogDirs: [],
     unreadableReplicas: []
   }

@@ -62,7 +62,7 @@ class Story {
         const beat = await (this.beats.shift() ?? {})
         if (beat === 'silence') return timedOut()
         const live = { throttleTimeMs: 0, errorCode: NONE, isCaughtUp: true, isFenced: false, shouldShutDown: false }
-        return { ...live, askedLogEnds: [], ...beat }
+        return { ...live, askedLogEnds: [], degraded: [], controllerEpoch: 0, ...beat }
       }
     },
     nodeId: 1,

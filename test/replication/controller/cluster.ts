@@ -32,6 +32,8 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
       voters: [],
       isCombined: true,
       hasRoom: () => true,
+      isDegraded: () => false,
+      isKeptOutOfIsr: () => false,
       loadOf: () => 0,
       minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? 1),
       mayElectUnclean: overrides => overrides.get('unclean.leader.election.enable') === 'true',

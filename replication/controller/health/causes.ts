@@ -1,0 +1,165 @@
+// Finds the brokers that make no progress while the others do (compare KIP-631, which knows only silence). A broker is
+// always compared with the others, so that nobody is blamed when all are slow. Safety never depends on the result.
+import type { Cause, HealthReport, Timing } from '../../../protocol/health.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+
+/** A live broker as the controller sees it. */
+export interface Observed {
+  readonly brokerId: BrokerId
+  readonly rack: string | null
+  readonly machine: string | null
+  /** From its last heartbeat; null if this controller has had none. */
+  readonly report: HealthReport | null
+  /** By how much its next heartbeat is overdue. */
+  readonly overdueMs: number
+  /** Client traffic in bytes per second. */
+  readonly load: number
+  readonly isDegraded: boolean
+  readonly isController: boolean
+}
+
+export interface Found {
+  readonly cause: Cause
+  readonly peers: readonly BrokerId[]
+}
+
+/** An operation hangs if it takes this many times as long as the other brokers' worst pause. */
+const HANG_FACTOR = 4
+/** An operation is slow if it usually takes this many times as long as on the other brokers, and reaches its limit. */
+const SLOW_FACTOR = 5
+const SLOW_SYNC_MS = 100
+const SLOW_PING_MS = 150
+/** A broker with this many times the others' load may be slow. Its successor would be just as slow. */
+const BUSY_FACTOR = 2
+const BUSY_LOAD_MIN = 1024 * 1024
+/** A degraded broker counts as well only below this share of each limit. */
+const RECOVERY_SHARE = 0.5
+
+interface Link extends Timing {
+  readonly from: BrokerId
+  readonly brokerId: BrokerId
+}
+
+/** `timeoutMs` is the shortest time after which an operation counts as hanging. */
+export function findCauses(brokers: readonly Observed[], timeoutMs: number): Map<BrokerId, Found> {
+  const isSilent = ({ report, overdueMs }: Observed): boolean => report === null || overdueMs >= timeoutMs / 2
+  const heard = brokers.filter(each => !isSilent(each))
+  const links = linksOf(brokers, heard)
+  const found = new Map<BrokerId, Found>()
+  const note = ({ brokerId }: Observed, cause: Cause, own: readonly Link[] = []): void => {
+    if (!found.has(brokerId)) found.set(brokerId, { cause, peers: peersOf(brokerId, own) })
+  }
+  const hangs = (broker: Observed, waitMs: number): boolean =>
+    waitMs >= timeoutMs * shareOf(broker) && waitMs >= hangLimitMs(broker, brokers) * shareOf(broker)
+
+  for (const broker of heard) if (hangs(broker, broker.report?.disk.waitMs ?? 0)) note(broker, 'disk-hangs')
+  const waiting = links.filter(each => each.waitMs >= timeoutMs / 2)
+  for (const [broker, own] of blame(waiting, brokers, isSilent)) {
+    if (!own.some(each => hangs(broker, each.waitMs))) continue
+    const reachesAll = own.every(each => each.from !== broker.brokerId)
+    const isReached = links.some(each => each.brokerId === broker.brokerId && each.waitMs < timeoutMs / 4)
+    if (isSilent(broker)) note(broker, isReached ? 'cut-off' : 'silent', own)
+    else note(broker, reachesAll ? 'unreachable' : 'cut-off', own)
+  }
+  for (const broker of heard) if (hasSlowDisk(broker, heard)) note(broker, 'disk-slow')
+  const slow = links.filter(each => each.lowMs >= SLOW_PING_MS * RECOVERY_SHARE)
+  for (const [broker, own] of blame(slow, brokers, isSilent)) {
+    if (hasSlowLinks(broker, own, links, heard)) note(broker, 'slow', own)
+  }
+  return found
+}
+
+/** A silent broker does not report its links, so the others' wait for its pings stands in for them. */
+function linksOf(brokers: readonly Observed[], heard: readonly Observed[]): Link[] {
+  const isHeard = new Map(brokers.map(each => [each.brokerId, heard.includes(each)]))
+  return heard.flatMap(({ brokerId: from, report }) =>
+    (report?.links ?? []).flatMap((link): Link[] => {
+      if (!isHeard.has(link.brokerId)) return []
+      const back = { from: link.brokerId, brokerId: from, waitMs: link.overdueMs, lowMs: 0, medianMs: 0 }
+      return isHeard.get(link.brokerId) ? [{ ...link, from }] : [{ ...link, from }, back]
+    })
+  )
+}
+
+function shareOf({ isDegraded }: Observed): number {
+  return isDegraded ? RECOVERY_SHARE : 1
+}
+
+/** The brokers with which a broker is compared: those that would not fail together with it, if there are any. */
+function othersOf(broker: Observed, brokers: readonly Observed[]): readonly Observed[] {
+  const others = brokers.filter(each => each !== broker)
+  const onOtherMachines = others.filter(each => each.machine === null || each.machine !== broker.machine)
+  const inOtherRacks = onOtherMachines.filter(each => each.rack === null || each.rack !== broker.rack)
+  return [inOtherRacks, onOtherMachines].find(each => each.length > 0) ?? others
+}
+
+/** The worst of the others' values. Among many, one more may be bad. Without values, nothing compares as worse. */
+function worstOf(values: readonly number[]): number {
+  return values.toSorted((a, b) => b - a)[values.length >= 4 ? 1 : 0] ?? Number.POSITIVE_INFINITY
+}
+
+function hangLimitMs(broker: Observed, brokers: readonly Observed[]): number {
+  const others = othersOf(broker, brokers)
+  if (others.every(each => each.report === null)) return Number.POSITIVE_INFINITY
+  const pauseMs = ({ report, overdueMs }: Observed) => Math.max(report?.peakMs ?? 0, overdueMs)
+  return HANG_FACTOR * worstOf(others.map(pauseMs))
+}
+
+function isBusy({ load }: Observed, others: readonly Observed[]): boolean {
+  return load >= BUSY_LOAD_MIN && others.every(each => load > BUSY_FACTOR * each.load)
+}
+
+function hasSlowDisk(broker: Observed, heard: readonly Observed[]): boolean {
+  const usualMs = worstOf(othersOf(broker, heard).map(each => each.report?.disk.medianMs ?? 0))
+  return (broker.report?.disk.lowMs ?? 0) >= Math.max(SLOW_SYNC_MS, SLOW_FACTOR * usualMs) * shareOf(broker)
+}
+
+function hasSlowLinks(broker: Observed, own: readonly Link[], links: readonly Link[], heard: readonly Observed[]) {
+  const others = othersOf(broker, heard)
+  const ids = new Set(others.map(each => each.brokerId))
+  const usualMs = worstOf(links.filter(each => ids.has(each.from) && ids.has(each.brokerId)).map(each => each.medianMs))
+  const limitMs = Math.max(SLOW_PING_MS, SLOW_FACTOR * usualMs) * shareOf(broker)
+  return own.some(each => each.lowMs >= limitMs) && !isBusy(broker, others)
+}
+
+function peersOf(brokerId: BrokerId, own: readonly Link[]): BrokerId[] {
+  return [...new Set(own.map(each => (each.from === brokerId ? each.brokerId : each.from)))].sort((a, b) => a - b)
+}
+
+/**
+ * Chooses few brokers that account for all bad links, each with its links. Chooses none if that takes half of the
+ * brokers or more: then the network or the load is at fault, and other leaders would not help.
+ */
+function blame(
+  bad: readonly Link[],
+  brokers: readonly Observed[],
+  isSilent: (broker: Observed) => boolean
+): Map<Observed, readonly Link[]> {
+  const blamed = new Map<Observed, readonly Link[]>()
+  let left = bad
+  while (left.length > 0) {
+    if (blamed.size === degradedMax(brokers.length)) return new Map()
+    const ranked = brokers.map(broker => {
+      const { brokerId, isDegraded, isController } = broker
+      const own = left.filter(each => each.from === brokerId || each.brokerId === brokerId)
+      // Of the two ends of one link, prefer the one whose removal changes least.
+      const reachesAll = own.every(each => each.from !== brokerId)
+      const rank = [peersOf(brokerId, own).length, isSilent(broker), isDegraded, reachesAll, !isController, brokerId]
+      return { broker, own, rank: rank.map(Number) }
+    })
+    const { broker, own } = ranked.reduce((best, each) => (isHigher(each.rank, best.rank) ? each : best))
+    blamed.set(broker, own)
+    left = left.filter(each => !own.includes(each))
+  }
+  return blamed
+}
+
+function isHigher(left: readonly number[], right: readonly number[]): boolean {
+  const at = left.findIndex((value, index) => value !== right[index])
+  return at >= 0 && left[at]! > right[at]!
+}
+
+/** How many of this many live brokers may be degraded at once. */
+export function degradedMax(brokers: number): number {
+  return Math.max(1, Math.floor((brokers - 1) / 2))
+}

@@ -1,0 +1,120 @@
+// Which brokers are degraded, and when each returns. The state is not stored: brokers repeat it to a new controller.
+// Invariant: no broker becomes degraded unless fewer than half of the live brokers, or only one, are degraded afterwards.
+import assert from 'node:assert/strict'
+import type { Degradation } from '../../../protocol/health.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import { degradedMax, type Found } from './causes.ts'
+
+/** How long a broker has to be well before it returns. The time doubles whenever it is degraded again. */
+const FIRST_WAIT_MS = 5000
+const LONGEST_WAIT_MS = 120_000
+/** After this time in service, a broker's earlier failures do not count. */
+const FORGET_MS = 600_000
+
+export interface Judgement {
+  readonly nowMs: number
+  /** The epochs of all registered brokers. */
+  readonly epochs: ReadonlyMap<BrokerId, number>
+  /** The brokers that were judged, and whether each sends its heartbeats in time. */
+  readonly live: ReadonlyMap<BrokerId, boolean>
+  readonly found: ReadonlyMap<BrokerId, Found>
+  /** False if the operator has set how long a follower may lag. */
+  readonly mayShrinkIsr: boolean
+}
+
+export interface Change {
+  readonly kind: 'degraded' | 'returned'
+  readonly degradation: Degradation
+}
+
+interface Entry extends Omit<Degradation, 'returnsInMs'> {
+  /** Null while the broker is not known to be well. */
+  readonly wellSinceMs: number | null
+}
+
+export class DegradedBrokers {
+  readonly #entries = new Map<BrokerId, Entry>()
+  /** Brokers that have returned lately. */
+  readonly #returned = new Map<BrokerId, { readonly count: number; readonly atMs: number }>()
+
+  has(brokerId: BrokerId): boolean {
+    return this.#entries.has(brokerId)
+  }
+
+  leavesIsr(brokerId: BrokerId): boolean {
+    return this.#entries.get(brokerId)?.leavesIsr === true
+  }
+
+  list(nowMs: number): Degradation[] {
+    return [...this.#entries.values()].map(each => shown(each, nowMs))
+  }
+
+  /** Takes over what an earlier controller has decided. */
+  inherit(degradations: readonly Degradation[], nowMs: number): void {
+    for (const { returnsInMs, ...rest } of degradations) {
+      const wellSinceMs = returnsInMs < 0 ? null : nowMs + Math.min(0, returnsInMs - waitMs(rest.count))
+      if (!this.has(rest.brokerId)) this.#entries.set(rest.brokerId, { ...rest, wellSinceMs })
+    }
+  }
+
+  judge(judgement: Judgement): Change[] {
+    const { nowMs, live, found } = judgement
+    const changes: Change[] = []
+    const release = (entry: Entry): void => {
+      this.#entries.delete(entry.brokerId)
+      this.#returned.set(entry.brokerId, { count: entry.count, atMs: nowMs })
+      changes.push({ kind: 'returned', degradation: shown(entry, nowMs) })
+    }
+    for (const [brokerId, { atMs }] of this.#returned) if (nowMs - atMs >= FORGET_MS) this.#returned.delete(brokerId)
+    for (const before of this.#entries.values()) {
+      const entry = renewed(before, judgement)
+      if (entry === null || shown(entry, nowMs).returnsInMs === 0) release(before)
+      else this.#entries.set(entry.brokerId, entry)
+    }
+    const fresh = [...found].filter(([brokerId]) => !this.has(brokerId))
+    const max = degradedMax(live.size)
+    if (fresh.length === 0 || found.size > max) return changes
+    // A broker that only waits for its return makes room for one that is failing.
+    const waiting = [...this.#entries.values()].filter(({ brokerId }) => live.has(brokerId) && !found.has(brokerId))
+    for (const entry of waiting.slice(max - found.size)) release(entry)
+    for (const [brokerId, why] of fresh) {
+      const count = (this.#returned.get(brokerId)?.count ?? 0) + 1
+      const entry = failing({ brokerId, brokerEpoch: judgement.epochs.get(brokerId) ?? -1, count }, why, judgement)
+      this.#entries.set(brokerId, entry)
+      changes.push({ kind: 'degraded', degradation: shown(entry, nowMs) })
+    }
+    assert([...live.keys()].filter(id => this.has(id)).length <= max, 'most brokers are never degraded')
+    return changes
+  }
+}
+
+/** Returns null if the broker has restarted or is removed. A restart is how an operator mends most causes. */
+function renewed(entry: Entry, judgement: Judgement): Entry | null {
+  const { brokerId } = entry
+  if (judgement.epochs.get(brokerId) !== entry.brokerEpoch) return null
+  const why = judgement.found.get(brokerId)
+  // When a cut ends, the broker's own pings may succeed a moment before those of the others.
+  if (why?.cause === 'unreachable') return { ...entry, wellSinceMs: null }
+  if (why !== undefined) return failing(entry, why, judgement)
+  const isHeard = judgement.live.get(brokerId) === true
+  return { ...entry, wellSinceMs: isHeard ? (entry.wellSinceMs ?? judgement.nowMs) : null }
+}
+
+/** A broker that reaches all others can still follow them, and is one more copy. */
+function failing(
+  { brokerId, brokerEpoch, count }: Pick<Entry, 'brokerId' | 'brokerEpoch' | 'count'>,
+  { cause, peers }: Found,
+  { mayShrinkIsr }: Judgement
+): Entry {
+  const leavesIsr = mayShrinkIsr && cause !== 'unreachable'
+  return { brokerId, brokerEpoch, count, cause, peers, leavesIsr, wellSinceMs: null }
+}
+
+function waitMs(count: number): number {
+  return Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** Math.max(0, count - 1))
+}
+
+function shown({ wellSinceMs, ...rest }: Entry, nowMs: number): Degradation {
+  const leftMs = wellSinceMs === null ? -1 : Math.max(0, Math.ceil(wellSinceMs + waitMs(rest.count) - nowMs))
+  return { ...rest, returnsInMs: leftMs }
+}

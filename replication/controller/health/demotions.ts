@@ -1,0 +1,52 @@
+// Takes leaderships and places in in-sync sets from degraded brokers. It is repeated while any broker is degraded, because
+// a successor may get in sync later. Invariants: every election is clean, no partition loses its leader, and an in-sync
+// set that can commit keeps min.insync.replicas members.
+import assert from 'node:assert/strict'
+import type { BrokerId } from '../../../protocol/types.ts'
+import type { MetadataImage } from '../../metadata/image.ts'
+import { changed, NO_LEADER, type Partition, type Topic } from '../../metadata/partition.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { isActive, type Rules } from '../decision.ts'
+import { effectiveMinIsr, partitionChange } from '../partition-change.ts'
+
+export function decideDemotions(image: MetadataImage, rules: Rules): MetadataRecord[] {
+  const records: MetadataRecord[] = []
+  for (const topic of image.topicsById.values()) {
+    for (const [id, partition] of topic.partitions.entries()) {
+      const record = partition.isr.some(each => rules.isDegraded(each)) && demotionOf(image, topic, id, rules)
+      if (record) records.push(record)
+    }
+  }
+  return records
+}
+
+function demotionOf(image: MetadataImage, topic: Topic, id: number, rules: Rules): MetadataRecord | null {
+  const partition = topic.partitions[id] as Partition
+  const minIsr = effectiveMinIsr(image, topic, partition, rules)
+  const isHealthy = (brokerId: BrokerId): boolean =>
+    isActive(image.brokers.get(brokerId)) && !rules.isDegraded(brokerId)
+  const isr = desiredIsr(partition, minIsr, isHealthy, rules)
+  if (isr === null) return null
+  const record = partitionChange(image, topic, id, { isr, election: 'online' }, rules, isHealthy)
+  if (record === null) return null
+  const after = changed(partition, record.record)
+  if (after.leader === NO_LEADER || after.leaderRecoveryState !== partition.leaderRecoveryState) return null
+  const couldCommit = partition.isr.length >= minIsr
+  assert(!couldCommit || after.isr.length >= Math.min(minIsr, after.replicas.length), 'suspicion keeps the minimum')
+  return record
+}
+
+/** Returns null if nothing is to change. */
+function desiredIsr(
+  { isr, elr, leader }: Partition,
+  minIsr: number,
+  isHealthy: (brokerId: BrokerId) => boolean,
+  rules: Rules
+): readonly BrokerId[] | null {
+  // The leader may have removed the followers that could not reach it. It has committed nothing since, so they are
+  // eligible leader replicas (KIP-966), and one of them is elected from an empty set.
+  if (!isr.some(isHealthy)) return elr.filter(isHealthy).length >= minIsr ? [] : null
+  const leaving = isr.filter(id => rules.isKeptOutOfIsr(id)).slice(0, Math.max(0, isr.length - minIsr))
+  if (leaving.length === 0 && !rules.isDegraded(leader)) return null
+  return isr.filter(id => !leaving.includes(id))
+}
