@@ -144,6 +144,18 @@ export function fetchPositionOf({ status, leaderEpoch, log }: Follower): FetchPo
   return { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
 }
 
+/** Whether a truncation to `to` may remove records that were committed. The high watermark alone cannot tell: it lags,
+ *  most of all after a crash. `firstEpoch` is the epoch of the record at `to`, and `uncleanEpoch` the one that the last
+ *  unclean election began. The leader of a clean election has all committed records. */
+export function mayCutCommitted(
+  follower: Follower,
+  to: Offset,
+  firstEpoch: LeaderEpoch,
+  uncleanEpoch: LeaderEpoch
+): boolean {
+  return to < follower.highWatermark || firstEpoch < uncleanEpoch
+}
+
 /** Handles one input; all changes of the state happen here. */
 export function step(follower: Follower, input: Input): Effect[] {
   const effects: Effect[] = []

@@ -368,7 +368,7 @@ export class Partitions {
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
     else if (leader === nodeId) await this.#roles.lead(partition, registered)
     else if (leader === NO_LEADER || !replication) this.#roles.resign(partition, leaderEpoch, leader)
-    else await this.#roles.follow(partition, leader, leaderEpoch)
+    else await this.#roles.follow(partition, registered)
   }
 
   #mayLeadAlone(): boolean {

@@ -90,12 +90,13 @@ export class RoleChanges {
     return true
   }
 
-  async follow(partition: Partition, leaderId: BrokerId, leaderEpoch: LeaderEpoch): Promise<void> {
+  async follow(partition: Partition, registered: Topic['partitions'][number]): Promise<void> {
+    const { leader: leaderId, leaderEpoch, uncleanEpoch } = registered
     const wasFollowing = partition.following
     if (partition.leaderEpoch < leaderEpoch || wasFollowing === null) this.resign(partition, leaderEpoch, leaderId)
     await partition.settled
     if (partition.log.isOffline || this.#o.isStopped()) return
-    const following = partition.becomeFollower({ leaderId, leaderEpoch }, this.store)
+    const following = partition.becomeFollower({ leaderId, leaderEpoch, uncleanEpoch }, this.store)
     this.store?.checkEpochs(partition)
     this.#o.fetchers?.follow(partition)
     const { topic, partition: index } = partition.topicPartition

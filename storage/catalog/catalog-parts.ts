@@ -9,6 +9,7 @@ import type { StorageClock } from '../files/storage-clock.ts'
 import { Journal } from '../journal/journal.ts'
 import type { Log } from '../log/log.ts'
 import { type CatalogOptions, cachesOf } from './catalog-options.ts'
+import { CutRecords } from './cut-records.ts'
 import { Deletions } from './deletions.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
 import { parseDirectoryName } from './directory/partition-names.ts'
@@ -37,6 +38,7 @@ export interface CatalogParts extends LoadedDirectory {
   readonly opener: LogOpener
   readonly failure: DirectoryFailure
   readonly deletions: Deletions
+  readonly cutRecords: CutRecords
   readonly housekeeping: Housekeeping
   readonly reports: LogReports
   readonly unreadable: UnreadableLogs
@@ -44,7 +46,8 @@ export interface CatalogParts extends LoadedDirectory {
   readonly journal: Journal | undefined
 }
 
-export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): CatalogParts {
+/** `names` are the entries of the directory at the start. */
+export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: readonly string[]): CatalogParts {
   const { files, clock, random, policy, settings } = o
   const { directory, directoryId, checkpoints, suspects, reserveFile } = loaded
   const logs = new Map<string, Log>()
@@ -67,6 +70,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
     fail: error => void failure.ofWork(error),
     onEvent: (level, event, data) => o.onEvent(level, event, data)
   })
+  const cutRecords = new CutRecords({ ...o, openFiles: caches.openFiles, directory, diskSpace, names })
   const opener = new LogOpener({
     ...loaded,
     storage: { files, ...caches, clock, random, policy, diskSpace, journal },
@@ -87,10 +91,24 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
         throw error
       }
     },
-    beforeTruncation: (name, to) => checkpoints.lower(name, to, logs)
+    beforeTruncation: (name, to) => checkpoints.lower(name, to, logs),
+    keepCut: (topicPartition, from, upto) => cutRecords.begin(topicPartition, from, upto)
   })
   const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
-  return { ...loaded, files, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace, journal }
+  return {
+    ...loaded,
+    files,
+    logs,
+    opener,
+    failure,
+    deletions,
+    cutRecords,
+    housekeeping,
+    reports,
+    unreadable,
+    diskSpace,
+    journal
+  }
 }
 
 /** Watches the free space of a log directory, using the catalog's settings, and reports changes to the logger. */

@@ -92,14 +92,15 @@ export class Catalog {
     this.cleanShutdown = this.hadSuspects ? null : found.cleanShutdown
     for (const suspect of suspects.all) o.onEvent('error', 'log-suspect', { ...suspect })
     const wasStopped = this.cleanShutdown !== null
-    this.parts = catalogParts(o, {
+    const loaded = {
       directory: home.path,
       directoryId: home.directoryId,
       checkpoints,
       suspects,
       reserveFile,
       wasStopped
-    })
+    }
+    this.parts = catalogParts(o, loaded, found.names)
     this.diskSpace = this.parts.diskSpace
     this.snapshots = new SnapshotCache(
       home.store,

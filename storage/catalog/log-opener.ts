@@ -38,6 +38,7 @@ export interface LogOpenerOptions {
   readonly onSetAside: (data: object) => void
   readonly recordLogStart: () => Promise<void>
   readonly beforeTruncation: (name: string, to: Offset) => Promise<void>
+  readonly keepCut: NonNullable<LogOptions['keepCut']>
 }
 
 export class LogOpener {
@@ -120,6 +121,7 @@ export class LogOpener {
       onReadFailure: error => o.onReadFailure(name, error),
       onRecoveryPoint: () => o.onRecoveryPoint(),
       recordLogStart: o.recordLogStart,
+      keepCut: o.keepCut,
       beforeTruncation: to => o.beforeTruncation(name, to)
     }
   }

@@ -49,6 +49,19 @@ export function startWith({ logStartOffset, epochs }: LogState, end: RemoteEnd):
   return isOfOtherHistory ? end.startOffset : Math.max(logStartOffset, end.startOffset)
 }
 
+/** The first offset at which the log has other records than the remote log, as far as the epochs tell. The log end offset
+ *  if there is none. */
+export function firstDifference({ epochs, localStartOffset, logEndOffset }: LogState, end: RemoteEnd): Offset {
+  const from = Math.max(localStartOffset, end.startOffset)
+  const differs = (offset: Offset): boolean => {
+    const own = epochs.epochForOffset(offset)
+    const stored = end.epochs.findLast(each => each.startOffset <= offset)?.epoch
+    return own !== undefined && stored !== undefined && own !== stored
+  }
+  const starts = [...epochs.entries, ...end.epochs].map(each => Math.max(from, each.startOffset))
+  return starts.filter(differs).reduce((first, offset) => Math.min(first, offset), logEndOffset)
+}
+
 /** Whether the epochs of some records that are only in the store are unknown. */
 export function lacksEpochs(log: LogState): boolean {
   const { remote, epochs, logStartOffset, localStartOffset } = log

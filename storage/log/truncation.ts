@@ -14,8 +14,9 @@ import { positionsIn, slicesOf } from './segments/scan.ts'
 import { Segment } from './segments/segment.ts'
 import { deleteSegmentFiles } from './segments/segment-files.ts'
 import { trustedPosition } from './segments/trusted-position.ts'
+import type { CutKeeper } from './state/options.ts'
 import type { LogState } from './state/state.ts'
-import { type RemoteEnd, startWith } from './tiers.ts'
+import { firstDifference, type RemoteEnd, startWith } from './tiers.ts'
 
 export class Truncation {
   readonly #log: LogState
@@ -25,8 +26,9 @@ export class Truncation {
   }
 
   /** Truncates the log to at most `offset`, removing whole batches, and rebuilds the producer state. The truncation is
-   *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. */
-  async truncateTo(offset: Offset): Promise<Offset> {
+   *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. With
+   *  `setsAside`, the removed batches are kept outside of the log. */
+  async truncateTo(offset: Offset, setsAside: boolean): Promise<Offset> {
     const log = this.#log
     if (offset >= log.logEndOffset) {
       // The epochs that began at or beyond `offset` are removed, because this log contains no batch from those epochs
@@ -34,16 +36,39 @@ export class Truncation {
       log.epochs.truncateFromEnd(offset)
       return log.logEndOffset
     }
-    // Below its first segment, a tiered log has no producer state to go on with. It must keep its log start offset.
-    if (offset < log.localStartOffset) return await this.truncateFullyAndStartAt(Math.min(offset, log.logStartOffset))
     await this.#start(async () => {
-      const cut = await planCut(log, offset)
-      if (cut.end < log.logStartOffset) return await this.#restartAt(log.logStartOffset)
-      await this.#hideFrom(cut.end)
-      await performCut(log, cut)
-      await rebuildProducers(log, cut.end)
+      const keeper = setsAside ? this.#keeperFrom(Math.max(offset, log.localStartOffset)) : undefined
+      await this.#cutAt(offset, keeper)
+      await keeper?.finish()
     })
     return log.logEndOffset
+  }
+
+  /** The keeper passes over the segments that end before `from`. */
+  #keeperFrom(from: Offset): CutKeeper | undefined {
+    const { options, segments, logEndOffset } = this.#log
+    const keeper = from < logEndOffset ? options.keepCut?.(options.topicPartition, from, logEndOffset) : undefined
+    const firstBase = segments.at(Math.max(0, segments.floorIndex(from)))!.baseOffset
+    return (
+      keeper && {
+        copy: async (segment, ...place) =>
+          segment.baseOffset < firstBase ? undefined : keeper.copy(segment, ...place),
+        move: async segment => (segment.baseOffset < firstBase ? undefined : keeper.move(segment)),
+        finish: () => keeper.finish()
+      }
+    )
+  }
+
+  async #cutAt(offset: Offset, keeper: CutKeeper | undefined): Promise<void> {
+    const log = this.#log
+    // Below its first segment, a tiered log has no producer state to go on with. It must keep its log start offset.
+    if (offset < log.localStartOffset) return await this.#restartAt(Math.min(offset, log.logStartOffset), keeper)
+    const cut = await planCut(log, offset)
+    if (cut.end < log.logStartOffset) return await this.#restartAt(log.logStartOffset, keeper)
+    await keeper?.copy(log.segments.at(cut.index)!, cut.position, cut.end)
+    await this.#hideFrom(cut.end)
+    await performCut(log, cut, keeper)
+    await rebuildProducers(log, cut.end)
   }
 
   /** Deletes all records. The log then begins and ends at `offset`. */
@@ -53,7 +78,8 @@ export class Truncation {
   }
 
   /** Deletes all records, and continues the remote log. After a crash, the log has its old records, or none and ends
-   *  below the remote log's end, or is complete: the new segment is created only when epochs and snapshot are durable. */
+   *  below the remote log's end, or is complete: the new segment is created only when epochs and snapshot are durable.
+   *  Records that differ from those of the remote log are set aside. */
   async beginAt(end: RemoteEnd): Promise<Offset> {
     const log = this.#log
     const { endOffset, epochs, producers } = end
@@ -61,7 +87,9 @@ export class Truncation {
     const start = Math.min(startWith(log, end), endOffset)
     const files = splitProducers(producers)
     await this.#start(async () => {
-      await this.#restartAt(Math.min(log.logStartOffset, start, endOffset - 1))
+      const keeper = this.#keeperFrom(firstDifference(log, end))
+      await this.#restartAt(Math.min(log.logStartOffset, start, endOffset - 1), keeper)
+      await keeper?.finish()
       log.epochs.replaceBelow(endOffset, epochs)
       log.epochs.truncateFromStart(start)
       if (files.older !== null) await log.snapshots.replaceOlder(endOffset, files.older)
@@ -105,8 +133,11 @@ export class Truncation {
     }
   }
 
-  async #restartAt(offset: Offset): Promise<void> {
+  async #restartAt(offset: Offset, keeper?: CutKeeper): Promise<void> {
     const log = this.#log
+    // The new segment takes the file of this one.
+    const reused = [...log.segments].find(each => each.baseOffset === offset)
+    if (reused) await keeper?.copy(reused, 0, offset)
     await this.#hideFrom(offset)
     log.logStartOffset = offset
     log.recordedStart = null
@@ -116,7 +147,7 @@ export class Truncation {
     await log.options.files.unlink(path.join(log.directory, EPOCHS_FILE))
     log.producers.clear()
     await log.snapshots.deleteBelow(offset)
-    await replaceAll(log, offset)
+    await replaceAll(log, offset, keeper)
   }
 
   /** Lowers the offsets in the checkpoint files, and then the log end offset. From then on, no read goes beyond
@@ -152,11 +183,12 @@ export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
   return { index, position: found.position, end: found.endOffset, newest: found.newest }
 }
 
-export async function performCut(log: LogState, cut: Cut): Promise<void> {
+export async function performCut(log: LogState, cut: Cut, keeper?: CutKeeper): Promise<void> {
   const { segments } = log
   const { files, openFiles, isUrgent } = log.options
   const place = { files, openFiles, directory: log.directory }
   for (const segment of segments.replace(cut.index + 1, segments.count - cut.index - 1).reverse()) {
+    await keeper?.move(segment)
     await deleteSegmentFiles(place, segment)
   }
   const { active } = segments
@@ -182,7 +214,7 @@ export async function performCut(log: LogState, cut: Cut): Promise<void> {
 
 /** Replaces all segments by an empty one at `offset`. The new segment is created first. Then the old segments are
  *  deleted, starting with the oldest. So after a crash, the log ends either at its old end or at the new start. */
-export async function replaceAll(log: LogState, offset: Offset): Promise<void> {
+export async function replaceAll(log: LogState, offset: Offset, keeper?: CutKeeper): Promise<void> {
   const { files, openFiles, clock, isUrgent } = log.options
   const place = { files, openFiles, directory: log.directory }
   const size = { sizeInBytes: 0, createdMs: clock.nowMs(), rollJitterMs: 0 }
@@ -200,6 +232,7 @@ export async function replaceAll(log: LogState, offset: Offset): Promise<void> {
   }
   await files.syncDirectory(log.directory)
   for (const old of replaced) {
+    if (old.baseOffset !== offset) await keeper?.move(old)
     if (old.baseOffset !== offset) await deleteSegmentFiles(place, old)
     else if (old.abortedIndex) await files.unlink(old.abortedIndex.path)
   }

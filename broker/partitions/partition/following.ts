@@ -21,6 +21,7 @@ import {
   follow,
   type Input,
   type LogState,
+  mayCutCommitted,
   type StoreOffer,
   step
 } from '../../../replication/follower.ts'
@@ -36,6 +37,8 @@ export interface FollowingOptions {
   readonly leaderEpoch: LeaderEpoch
   /** The high watermark that this broker knew at the start of the epoch. */
   readonly highWatermark: Offset
+  /** The leader epoch that the last unclean election began, or -1. */
+  readonly uncleanEpoch?: LeaderEpoch
   readonly logger: Logger | null
   readonly store: { isPreferred(): boolean; readEnd(): Promise<RemoteEnd | null> } | null
   readonly onHighWatermark: () => void
@@ -172,9 +175,13 @@ export class Following {
       case 'append':
         this.#append()
         return
-      case 'truncate':
-        this.#cut(() => log.truncateTo(effect.to), { to: effect.to })
+      case 'truncate': {
+        const { to } = effect
+        const firstEpoch = log.epochs.epochForOffset(to) ?? -1
+        const setsAside = mayCutCommitted(this.#follower, to, firstEpoch, this.#o.uncleanEpoch ?? -1)
+        this.#cut(() => log.truncateTo(to, setsAside), { to })
         return
+      }
       case 'restart':
         this.#cut(() => log.truncateFullyAndStartAt(effect.at), { restartAt: effect.at })
         return

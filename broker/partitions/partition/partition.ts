@@ -290,7 +290,10 @@ export class Partition {
 
   /** Begins to follow another broker. Changes nothing if this broker already follows that broker in this leader
    *  epoch. */
-  becomeFollower({ leaderId, leaderEpoch }: FollowerRole, store: ReplicaStore | null = null): Following {
+  becomeFollower(
+    { leaderId, leaderEpoch, uncleanEpoch = -1 }: FollowerRole,
+    store: ReplicaStore | null = null
+  ): Following {
     assert(leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
     const present = this.#following
     if (present !== null && present.leaderEpoch === leaderEpoch && present.leaderId === leaderId) return present
@@ -301,6 +304,7 @@ export class Partition {
       leaderId,
       leaderEpoch,
       highWatermark: this.#highWatermark,
+      uncleanEpoch,
       logger: this.#o.logger ?? null,
       store: store && { isPreferred: () => store.isPreferred, readEnd: () => store.readEnd(this) },
       onHighWatermark: () => this.#advanced(following.highWatermark),

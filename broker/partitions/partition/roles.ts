@@ -21,6 +21,8 @@ export interface LeaderRole {
 export interface FollowerRole {
   readonly leaderId: BrokerId
   readonly leaderEpoch: LeaderEpoch
+  /** The leader epoch that the last unclean election began, or -1. */
+  readonly uncleanEpoch?: LeaderEpoch
 }
 
 export function leaderRole(registered: Partition, image: MetadataImage, replicaLagTimeMaxMs: number): LeaderRole {

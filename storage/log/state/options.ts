@@ -9,6 +9,7 @@ import type { StorageClock } from '../../files/storage-clock.ts'
 import type { Journal } from '../../journal/journal.ts'
 import type { ProducerMemory } from '../producers/producer-memory.ts'
 import type { LogConfig } from '../segments/config.ts'
+import type { Segment } from '../segments/segment.ts'
 import type { FailedOperation, FlushPolicy } from '../write/writer.ts'
 import type { TailCache } from './tail-cache.ts'
 
@@ -27,6 +28,15 @@ export interface SharedStorage {
   readonly journal?: Journal | undefined
   /** `isLow` is true while free space is below the reserve. Records from clients are then refused. */
   readonly diskSpace: { readonly isLow: boolean; note?(bytes: number): void; takeRoom?(bytes: number): boolean }
+}
+
+/** Takes the bytes that a truncation removes. */
+export interface CutKeeper {
+  /** Copies the segment from `position` on, where the records from `offset` on begin. */
+  copy(segment: Segment, position: number, offset: Offset): Promise<void>
+  /** Takes the file of a segment that has left the log. */
+  move(segment: Segment): Promise<void>
+  finish(): Promise<void>
 }
 
 /** A failed write or sync that has taken the log offline. Each failure is reported once. */
@@ -94,4 +104,6 @@ export interface LogOptions extends SharedStorage {
   /** Lowers the recovery point and the synced end in the checkpoint files to `to`. Must not resolve before the lower
    *  values are durable. */
   readonly beforeTruncation?: (to: Offset) => Promise<void>
+  /** Called before a truncation whose records are to be kept. */
+  readonly keepCut?: (topicPartition: TopicPartition, from: Offset, upto: Offset) => CutKeeper
 }

@@ -1,0 +1,189 @@
+// Keeps the records that replicas of one log directory have cut after an unclean election. Each cut becomes a directory
+// of segment files whose name ends with `-stray`, so that neither moldau nor Kafka takes it for a replica, and the dump
+// tools of both read it. The oldest ones are deleted when together they take more than a tenth of the disk.
+import path from 'node:path'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import type { DiskSpace } from '../files/disk-space.ts'
+import { type Files, isOutOfSpace } from '../files/files.ts'
+import type { OpenFiles } from '../files/open-files.ts'
+import { filePath } from '../log/segments/file-names.ts'
+import type { Segment } from '../log/segments/segment.ts'
+import { copyBytes, syncSegment } from '../log/segments/segment-files.ts'
+import type { CutKeeper } from '../log/state/options.ts'
+import type { CatalogOptions } from './catalog-options.ts'
+import { fateName } from './directory/partition-names.ts'
+
+const DISK_SHARE = 0.1
+const DIRECTORIES_MAX = 10_000
+/** The number orders the directories without a clock. */
+const NAME = /\.cut(\d{6,15})-stray$/
+
+export interface CutRecordsOptions extends Pick<CatalogOptions, 'onEvent'> {
+  readonly files: Files
+  readonly openFiles: OpenFiles
+  readonly directory: string
+  readonly diskSpace: DiskSpace
+  /** The entries of the directory at the start. */
+  readonly names: readonly string[]
+}
+
+export interface KeptCuts {
+  readonly count: number
+  readonly bytes: number
+  /** The path of the newest directory. */
+  readonly newest: string
+}
+
+const numberOf = (name: string): number => Number(NAME.exec(name)?.[1])
+
+export class CutRecords {
+  readonly #o: CutRecordsOptions
+  /** The size of each directory by its name, or null if it has not been read yet. */
+  readonly #kept = new Map<string, number | null>()
+  #lastNumber = 0
+  #work: Promise<unknown> = Promise.resolve()
+
+  constructor(o: CutRecordsOptions) {
+    this.#o = o
+    for (const name of o.names.filter(each => NAME.test(each))) {
+      this.#kept.set(name, null)
+      this.#lastNumber = Math.max(this.#lastNumber, numberOf(name))
+    }
+  }
+
+  /** Null if nothing is kept, or if the directory cannot be read. */
+  async summary(): Promise<KeptCuts | null> {
+    if (this.#kept.size === 0) return null
+    const kept = (await this.#inTurn(() => this.#list())) ?? []
+    const newest = kept.at(-1)
+    if (newest === undefined) return null
+    return { count: kept.length, bytes: sumOf(kept), newest: path.join(this.#o.directory, newest.name) }
+  }
+
+  /** The records from offset `from` up to `upto` are about to be cut. */
+  begin(topicPartition: TopicPartition, from: Offset, upto: Offset): CutKeeper {
+    const name = fateName(topicPartition, 'stray', `cut${String(++this.#lastNumber).padStart(6, '0')}`)
+    const cut = new Cut(this.#o, path.join(this.#o.directory, name))
+    return {
+      copy: (segment, position, offset) => cut.copy(segment, position, offset),
+      move: segment => cut.move(segment),
+      finish: async () => {
+        const { directory, bytes, lostBytes, reason } = cut
+        const facts = { ...topicPartition, from, upto }
+        if (lostBytes > 0) this.#o.onEvent('error', 'cut-records-not-kept', { ...facts, bytes: lostBytes, reason })
+        if (bytes === 0) return void (await this.#inTurn(() => this.#o.files.removeDirectory(directory)))
+        this.#o.onEvent('warn', 'cut-records-kept', { ...facts, bytes, directory })
+        await this.#inTurn(() => this.#add(name, bytes))
+      }
+    }
+  }
+
+  /** The newest directory stays whatever its size, because it may hold the only copy of a whole partition. */
+  async #add(name: string, bytes: number): Promise<void> {
+    const { files, directory, diskSpace, onEvent } = this.#o
+    this.#kept.set(name, bytes)
+    const bytesMax = (diskSpace.usage?.totalBytes ?? Number.POSITIVE_INFINITY) * DISK_SHARE
+    const kept = await this.#list()
+    let total = sumOf(kept)
+    for (const oldest of kept.slice(0, -1)) {
+      if (total <= bytesMax && this.#kept.size <= DIRECTORIES_MAX) return
+      await files.removeDirectory(path.join(directory, oldest.name))
+      this.#kept.delete(oldest.name)
+      total -= oldest.bytes
+      onEvent('warn', 'cut-records-deleted', { directory: path.join(directory, oldest.name), bytes: oldest.bytes })
+    }
+  }
+
+  /** The oldest first, without those that the operator has deleted. */
+  async #list(): Promise<{ name: string; bytes: number }[]> {
+    const { files, directory } = this.#o
+    const present = new Set(await files.readdir(directory))
+    for (const [name, bytes] of this.#kept) {
+      if (!present.has(name)) this.#kept.delete(name)
+      else if (bytes === null) this.#kept.set(name, await bytesIn(files, path.join(directory, name)))
+    }
+    return [...this.#kept]
+      .map(([name, bytes]) => ({ name, bytes: bytes ?? 0 }))
+      .sort((a, b) => numberOf(a.name) - numberOf(b.name))
+  }
+
+  /** Resolves with null if the disk refuses. The logs do not depend on these files, and report a broken disk themselves. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T | null> {
+    const done = this.#work.then(work).catch(error => {
+      if (isFailure(error)) return null
+      throw error
+    })
+    this.#work = done.catch(() => {})
+    return done
+  }
+}
+
+const sumOf = (kept: readonly { bytes: number }[]): number => kept.reduce((sum, each) => sum + each.bytes, 0)
+
+async function bytesIn(files: Files, directory: string): Promise<number> {
+  let bytes = 0
+  for (const name of await files.readdir(directory))
+    bytes += (await files.stat(path.join(directory, name)))?.sizeInBytes ?? 0
+  return bytes
+}
+
+/** The files of one cut. Each is durable when its method resolves. If one cannot be kept, the cut still goes on, because
+ *  the partition needs the replica. */
+class Cut {
+  readonly directory: string
+  bytes = 0
+  lostBytes = 0
+  reason = ''
+  readonly #o: CutRecordsOptions
+
+  constructor(o: CutRecordsOptions, directory: string) {
+    this.#o = o
+    this.directory = directory
+  }
+
+  async copy(segment: Segment, position: number, offset: Offset): Promise<void> {
+    const { files, openFiles, diskSpace } = this.#o
+    const range = { from: position, upto: segment.sizeInBytes }
+    await this.#keep(range.upto - range.from, async bytes => {
+      await diskSpace.check()
+      if (!diskSpace.takeRoom(bytes)) throw new MoldauError('ERR_NO_SPACE', 'the disk has no room for a copy')
+      const fd = openFiles.pin(segment.file)
+      try {
+        await copyBytes(files, fd, range, filePath(this.directory, offset, 'log'))
+      } finally {
+        openFiles.unpin(segment.file)
+      }
+    })
+  }
+
+  async move(segment: Segment): Promise<void> {
+    const { files, openFiles } = this.#o
+    if (segment.sizeInBytes === 0) return
+    // Until now, the journal may have had the only durable copy.
+    await syncSegment(this.#o, segment)
+    openFiles.close(segment.file)
+    await this.#keep(segment.sizeInBytes, async () => {
+      files.rename(segment.file.path, filePath(this.directory, segment.baseOffset, 'log'))
+    })
+  }
+
+  async #keep(bytes: number, store: (bytes: number) => Promise<void>): Promise<void> {
+    const { files, directory } = this.#o
+    if (bytes <= 0) return
+    try {
+      if (this.bytes === 0) {
+        await files.mkdir(this.directory)
+        await files.syncDirectory(directory)
+      }
+      await store(bytes)
+      await files.syncDirectory(this.directory)
+      this.bytes += bytes
+    } catch (error) {
+      // A failed sync takes the log offline, like any other (rule 5 in storage/README.md).
+      if (!isOutOfSpace(error) && !isFailure(error, 'ERR_TOO_MANY_FILES')) throw error
+      this.lostBytes += bytes
+      this.reason = error.message
+    }
+  }
+}
