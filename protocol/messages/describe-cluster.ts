@@ -144,7 +144,13 @@ export const describeCluster = api({
         isRestoring: bool
       }).tag(1000, 0),
       /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
-      nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0)
+      nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0),
+      /** For each log directory that has any, the records that were set aside after unclean elections: the number of
+       *  their directories, their size, and the path of the newest. */
+      cutRecords: array({ count: i32, bytes: i64, newest: text }).tag(1020, 0),
+      /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if
+       *  no majority agrees (broker/health/cluster-clock.ts). */
+      clock: array({ clockMs: i64, offsetMs: i64, doubtMs: i64 }).tag(1021, 0)
     }).tag(1002, 0),
     /** The connections and certificates of the responding broker. Empty unless the request asked for them. */
     details: array({

@@ -2,6 +2,7 @@
 import { isFailure } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import type { ProbeOutcome } from '../../../protocol/messages/describe-cluster.ts'
+import { pause } from '../../../storage/files/pause.ts'
 import type { VoterAddress } from '../../config/config.ts'
 import { addressText } from '../../config/endpoints.ts'
 import { PeerLink } from '../../net/peers.ts'
@@ -33,9 +34,10 @@ export function statusOf(services: StatusNeeds): Promise<Status> {
 async function readStatus(services: StatusNeeds) {
   const { nodeId, controller, metadata, security, catalog, console } = services
   const { names } = security.networkFor(services.config.controllerListener)
-  const [controllers, isChecked] = await Promise.all([
+  const [controllers, isChecked, cutRecords] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
     services.tiering.access.refresh(STORE_AGE_MS, PROBE_MS),
+    cutRecordsOf(services),
     names?.check(),
     // A broker checks its free space only while records arrive.
     ...catalog.online.map(each => each.diskSpace.check())
@@ -53,8 +55,15 @@ async function readStatus(services: StatusNeeds) {
     certificates: security.certificates().filter(each => each.store === 'key'),
     consoleUrl: console.url,
     nameTroubles: names?.troubles ?? [],
+    cutRecords,
     store: await storeStatusOf(services, !isChecked)
   }
+}
+
+/** Does not wait for a disk that hangs. */
+async function cutRecordsOf({ catalog, clock }: StatusNeeds) {
+  const summaries = catalog.online.map(each => Promise.race([each.parts.cutRecords.summary(), pause(clock, PROBE_MS)]))
+  return (await Promise.all(summaries)).flatMap(each => each ?? [])
 }
 
 /** The voters. At kraft.version 0, a broker with bootstrap servers knows only the registered controllers. */

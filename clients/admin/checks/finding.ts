@@ -28,8 +28,9 @@ export function unchecked(check: string, reason: string): Finding {
 
 /** A fault in one of these can cause the faults in the following ones. */
 const PROBLEMS = ['certificates', 'store', 'disks', 'voters', 'partitions', 'transactions', 'queues', 'mirrors']
-/** What holds clients back already comes before what may do so later. */
+/** A wrong clock can explain other findings. What holds clients back already comes before what may do so later. */
 const WARNINGS = [
+  'clocks',
   'voters',
   'transactions',
   'queues',

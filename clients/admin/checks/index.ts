@@ -6,7 +6,9 @@ import type { Remote } from '../../remote/remote.ts'
 import { addressFindings } from './addresses.ts'
 import { causesOf } from './causes.ts'
 import { checkCertificates } from './certificates.ts'
+import { clockFindings } from './clocks.ts'
 import { type Nodes, nodesOf } from './conditions.ts'
+import { cutRecordFindings } from './cut-records.ts'
 import { checkDisks } from './disks.ts'
 import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
 import { checkGroups } from './groups.ts'
@@ -19,7 +21,7 @@ import { storeFindings } from './store.ts'
 import { checkStuckGroups } from './stuck-groups.ts'
 import { surveyOf } from './survey.ts'
 import { checkTransactions } from './transactions.ts'
-import { clockFindings, voterFindings } from './voters.ts'
+import { voterFindings } from './voters.ts'
 
 export interface Diagnosis extends Nodes {
   readonly survey: Survey
@@ -36,6 +38,7 @@ const CHECKS = {
   voters: (_, found) => voterFindings(found.survey, found),
   partitions: checkPartitions,
   disks: checkDisks,
+  elections: (_, { survey }) => cutRecordFindings(statusesOf(survey)),
   store: (_, { survey }) => storeFindings(statusesOf(survey)),
   mirrors: (remote, { survey }) => checkMirrors(remote, survey),
   groups: checkAllGroups,

@@ -1,11 +1,10 @@
-// Findings from the controller's own account of the quorum: voters that run but do not follow, and its clock. Pure.
+// Findings from the controller's own account of the quorum: voters that run but do not follow. Pure.
 import { LOST_CONTACT_MS, type Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
 import type { Survey } from './observations.ts'
 
 /** A voter that has not fetched for this long is reported. A running voter fetches at least twice a second. */
 const SILENT_MS = 5000
-const TOLERATED_CLOCK_MS = 2000
 
 export function voterFindings({ quorum }: Survey, { nodes, hasController }: Nodes): readonly Finding[] {
   if (quorum === 'denied' || !hasController) return []
@@ -36,25 +35,4 @@ export function voterFindings({ quorum }: Survey, { nodes, hasController }: Node
           advice: `check the log of node ${id}, and the network from it to the controller, node ${quorum.leaderId}`
         }
   )
-}
-
-/** Compares the clock of the active controller with the clock of this machine. In a DescribeQuorum response, the
- *  leader's own last caught-up timestamp is the controller's current time. */
-export function clockFindings({ quorum }: Survey): readonly Finding[] {
-  if (quorum === null || quorum === 'denied') return []
-  const { beforeMs, afterMs, leaderId, currentVoters } = quorum
-  const timeMs = currentVoters.find(each => each.replicaId === leaderId)?.lastCaughtUpTimestamp ?? -1
-  if (timeMs < 0) return []
-  const aheadMs = timeMs > afterMs ? timeMs - afterMs : Math.min(0, timeMs - beforeMs)
-  if (Math.abs(aheadMs) <= TOLERATED_CLOCK_MS)
-    return [{ level: 'ok', text: 'the clocks of the controller and of this machine agree' }]
-  const seconds = Math.round(Math.abs(aheadMs) / 1000)
-  const direction = aheadMs > 0 ? 'ahead of' : 'behind'
-  return [
-    {
-      level: 'warning',
-      text: `the clock of the controller, node ${leaderId}, is ${seconds} s ${direction} this machine's clock`,
-      advice: 'synchronize both clocks with NTP: retention and lookups by time depend on the clocks'
-    }
-  ]
 }

@@ -2,7 +2,9 @@
 // users without Describe on the cluster.
 import { test } from 'tap'
 import { causesOf } from '../../../clients/admin/checks/causes.ts'
+import { clockFindings } from '../../../clients/admin/checks/clocks.ts'
 import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
+import { cutRecordFindings } from '../../../clients/admin/checks/cut-records.ts'
 import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
 import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -41,6 +43,8 @@ function viewOf(nodeId: number, scene: Scene): View {
     knowsVoters: true,
     controllers,
     fullDirectories: [],
+    cutRecords: [],
+    clock: [],
     nameTroubles: []
   }
   return {
@@ -254,4 +258,35 @@ test('a node that returns with an expired certificate before it is fenced has no
     probes: { 3: ['rejected', 'certificate has expired'] }
   })
   t.equal(nodesOf(survey).nodes[2]?.condition, 'starting')
+})
+
+test('a wrong clock is named with its node and its offset, or as a disagreement without a majority', async t => {
+  const HOUR_MS = 3_600_000
+  const textsOf = (clocks: Record<number, [offsetMs: number, doubtMs: number]>) => {
+    const status = Object.fromEntries(
+      Object.entries(clocks).map(([id, [offsetMs, doubtMs]]) => [
+        id,
+        { clock: [{ clockMs: NOW_MS, offsetMs, doubtMs }] }
+      ])
+    )
+    return clockFindings(surveyOf({ probes: {}, unheard: {}, status })).map(each => `${each.level} ${each.text}`)
+  }
+  t.strictSame(textsOf({ 2: [1500, 0] }), ['ok the clocks of the controller and of this machine agree'])
+  t.strictSame(textsOf({ 2: [-2 * HOUR_MS, 0] }), [
+    "warning the clock of node 2 is 2h behind the other brokers' clocks"
+  ])
+  t.match(
+    textsOf({ 1: [0, HOUR_MS], 2: [0, HOUR_MS] }).join(),
+    /^warning .* 1h apart, and no majority agrees: node 1 has 2027/
+  )
+})
+
+test('records that were set aside after an unclean election are named with their place', async t => {
+  const cutRecords = [{ count: 3, bytes: 2048, newest: '/data/orders-0.cut000003-stray' }]
+  t.strictSame(
+    cutRecordFindings([{ nodeId: 2, cutRecords }]).map(each => each.text),
+    [
+      'broker 2 keeps 2.0 KB of records that an unclean election has removed, in /data/orders-0.cut000003-stray and 2 more directories'
+    ]
+  )
 })
