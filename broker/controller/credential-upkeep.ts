@@ -3,6 +3,7 @@
 import { isFailure } from '../../protocol/failure.ts'
 import { decideRemoveExpiredTokens } from '../../replication/controller/security/delegation-tokens.ts'
 import { decideFirstUsers } from '../../replication/controller/security/scram-users.ts'
+import { expiryMs } from '../../storage/files/storage-clock.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -28,7 +29,7 @@ export function keepUpCredentials(controller: Controller, { config, clock, logge
   const removeExpired = (): void => {
     timer?.cancel()
     if (!controller.isActive) return
-    controller.decide(image => decideRemoveExpiredTokens(image, clock.nowMs())).catch(failed)
+    controller.decide(image => decideRemoveExpiredTokens(image, expiryMs(clock))).catch(failed)
     timer = clock.after(config.get('delegation.token.expiry.check.interval.ms'), removeExpired)
   }
   controller.onActivation(() => {

@@ -2,7 +2,8 @@
 // a log in memory.
 
 import type { LogRecord } from '../../protocol/records/records.ts'
-import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
+import type { LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
+import type { WallClock } from '../../storage/files/storage-clock.ts'
 
 /**
  * This broker's replica, leader or follower, of one partition of a coordinator's topic. Each log has exactly one
@@ -36,8 +37,7 @@ export interface CoordinatorLog {
   epochBefore(offset: Offset): LeaderEpoch
 }
 
-export interface CoordinatorClock {
-  nowMs(): TimestampMs
+export interface CoordinatorClock extends WallClock {
   monotonicMs(): number
   after(ms: number, fn: () => void): { cancel(): void }
   endOfTurn(fn: () => void): void

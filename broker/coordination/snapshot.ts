@@ -5,6 +5,7 @@
 // uncommitted records. So the snapshot's header is written last, when these records are committed. A snapshot is only a
 // cache. It is ignored if it does not match the log exactly.
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
+import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import type { CoordinatorClock, CoordinatorLog, Snapshots, StoredState } from './ports.ts'
 
 interface Head {
@@ -64,7 +65,7 @@ export async function readSnapshot(place: SnapshotPlace, state: StoredState): Pr
   if (!log.holds(head.endOffset, head.leaderEpoch)) return null
   // An old snapshot could restore deleted entries, because the cleaner may have removed the tombstones of these entries
   // from the log.
-  const ageMs = clock.nowMs() - head.writtenMs
+  const ageMs = latestMs(clock) - head.writtenMs
   const maxAgeMs = Math.min(MAX_AGE_MS, log.deleteRetentionMs / 2)
   if (log.logEndOffset > head.offset && (ageMs < 0 || ageMs >= maxAgeMs)) return null
   for (let i = 0; i < head.chunks; i++) {
@@ -86,8 +87,8 @@ export interface SnapshotTask {
 export async function writeSnapshot(place: SnapshotPlace, state: StoredState, task: SnapshotTask): Promise<boolean> {
   const { snapshots, log, clock, key } = place
   const start = Math.min(task.applied().offset, log.highWatermark)
-  const writtenMs = clock.nowMs()
-  const stamp = `${start}-${writtenMs}-${log.leaderEpoch}`
+  const writtenMs = expiryMs(clock)
+  const stamp = `${start}-${clock.nowMs()}-${log.leaderEpoch}`
   const last = (await snapshots.get(key)) as Head | undefined
   const slot = last?.slot === 0 ? 1 : 0
   let chunks = 0

@@ -5,6 +5,7 @@ import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardParts } from '../coordination/shard.ts'
 import { checkMemberCommit, checkMemberFetch, checkMemberTransaction, seek } from './assigned/commits.ts'
@@ -125,7 +126,7 @@ export class GroupShard extends Shard<GroupChange> {
     const { groupId, memberId } = request
     const group = this.#live.get(groupId)
     this.watch.heardFrom(groupId, memberId)
-    const decision = decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
+    const decision = decideCommit(request, latestMs(clock), settings.offsetMetadataMax)
     if (this.#refusalOf(groupId, decision.records) !== null) return refuse(ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
     if (request.removeMembers && isFromOutside(request)) this.watch.committing(group, request)
     if (group && isSeek(group, request, this.#state.metadata.get(groupId))) return this.#seek(groupId, decision)
@@ -150,7 +151,7 @@ export class GroupShard extends Shard<GroupChange> {
       ? checkMemberTransaction(assigned, request, apiVersion)
       : checkTransactionalCommit(this.#live.get(groupId), request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
-    const { records, response } = decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
+    const { records, response } = decideCommit(request, latestMs(clock), settings.offsetMetadataMax)
     const bytes = records.reduce((sum, each) => sum + (each.kind === 'offset' ? pendingBytes(each) : 0), 0)
     // A running application needs this memory again for each transaction, and frees it at the end.
     const refusal = this.#state.memory.refusalOf(groupId, bytes, EXCESS) ?? this.#refusalOf(groupId, records)
@@ -274,7 +275,7 @@ export class GroupShard extends Shard<GroupChange> {
       // A share group has no offsets here, and stays until it is deleted.
       if (this.assigned.all.get(groupId)?.type === 'share') continue
       const group = this.#committing(groupId)
-      const { records, allExpired } = expiredOffsets(this.#state, group, groupId, clock.nowMs(), retentionMs)
+      const { records, allExpired } = expiredOffsets(this.#state, group, groupId, expiryMs(clock), retentionMs)
       const isOver = allExpired && (!group || (group.state === 'Empty' && !this.#live.get(groupId)?.pendingJoins.size))
       if (isOver) await this.#bury(records, groupId)
       else await this.#appendAll(records)
@@ -401,7 +402,7 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   #now(): Now {
-    return { wallMs: this.#parts.clock.nowMs(), monotonicMs: this.awakeMs() }
+    return { wallMs: latestMs(this.#parts.clock), monotonicMs: this.awakeMs() }
   }
 
   /** Writes tombstones for the offsets in batches, and then a tombstone for the group itself. */

@@ -1,12 +1,14 @@
 // Appends batches of clients to a partition. Nearly all batches are validated and appended at once. If a batch takes
 // long to decompress, another thread validates it, and a check of its schemas may have to wait too. Later batches for
 // the same partition wait for that batch, so that a producer's batches stay in order.
+import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import { expiryMs } from '../../storage/files/storage-clock.ts'
 import type { AppendResult } from '../../storage/log/log.ts'
 import { type Refusal, type ValidBatch, validateQuickly } from '../../storage/log/write/validate.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Partition } from './partition/partition.ts'
-import { validateInThread } from './validation-thread.ts'
+import { validateInThread, validationMs } from './validation-thread.ts'
 
 /** For each partition with waiting batches, a promise that resolves after the last of those batches. */
 const waiting = new Map<Partition, Promise<unknown>>()
@@ -42,9 +44,9 @@ export function appendFromClient(
   check: BatchCheck | null = null
 ): AppendResult | Promise<AppendResult> {
   if (waiting.size === 0 || !waiting.has(partition)) {
-    const valid = validateQuickly(records, partition.log.config, clock.nowMs())
+    const valid = validateQuickly(records, partition.log.config, validationMs(partition.log.config, clock))
     if (valid !== 'long-work') {
-      if (valid.kind === 'refused') return valid
+      if (valid.kind === 'refused') return refusalOf(valid, clock)
       const verdict = check === null ? null : check.now(partition, valid.batch, valid.decompressed)
       if (verdict !== 'later') return verdict ?? append(partition, valid.batch)
       // Copied, because the memory of the request is reused after its handler has returned.
@@ -55,6 +57,13 @@ export function appendFromClient(
   }
   const result = appendInTurn(partition, Buffer.from(records), clock, append, check, waiting.get(partition))
   return inTurn(partition, check === null ? 0 : records.length, result)
+}
+
+/** A broker that has not heard another clock since its start may be the one that is wrong, so the producer is to retry. */
+function refusalOf(refusal: Refusal, clock: Clock): Refusal {
+  if (refusal.errorCode !== ErrorCode.INVALID_TIMESTAMP || expiryMs(clock) !== 0) return refusal
+  const errorMessage = 'the timestamps do not fit the clock of this broker, which it has not compared with others yet'
+  return { ...refusal, errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, errorMessage, recordErrors: [] }
 }
 
 /** Makes later batches for the partition wait for `result`. */
@@ -79,12 +88,12 @@ async function appendInTurn(
 ): Promise<AppendResult> {
   await before
   checkLeader(partition)
-  let valid = validateQuickly(records, partition.log.config, clock.nowMs())
+  let valid = validateQuickly(records, partition.log.config, validationMs(partition.log.config, clock))
   if (valid === 'long-work') {
     valid = await validateInThread(records, partition.log.config, clock)
     checkLeader(partition)
   }
-  if (valid.kind === 'refused') return valid
+  if (valid.kind === 'refused') return refusalOf(valid, clock)
   const verdict = check === null ? null : check.now(partition, valid.batch, valid.decompressed)
   if (verdict === 'later') return appendChecked(partition, valid.batch, append, check!)
   return verdict ?? append(partition, valid.batch)

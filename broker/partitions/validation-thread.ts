@@ -1,5 +1,7 @@
 // The thread that validates large compressed batches. The thread starts on first use and ends after some idle time. It
 // validates one batch at a time, so that only one decompressed batch is in memory.
+
+import { latestMs } from '../../storage/files/storage-clock.ts'
 import type { LogConfig } from '../../storage/log/segments/config.ts'
 import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/write/validate.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -22,10 +24,18 @@ export async function validateInThread(
 ): Promise<ValidBatch | Refusal> {
   if (!thread?.isRunning)
     thread = new JobThread({ program: PROGRAM, inheritsFlags: true, clock, idleMs: IDLE_MS, stuckMs: Infinity })
-  const nowMs = clock.nowMs()
+  const nowMs = validationMs(config, clock)
   const validated = await thread.run({ records, config, nowMs })
   if (validated instanceof NoResult) return validateClientBatch(records, config, nowMs)
   return validated.kind === 'refused' ? validated : { ...validated, batch: asBuffer(validated.batch) }
+}
+
+/** The time against which a batch is validated. Where it only limits how far timestamps lie ahead, a clock that may be
+ *  behind must not refuse them: producers do not repeat such a batch. */
+export function validationMs(config: LogConfig, clock: Clock): number {
+  const isOnlyUpperLimit =
+    config.messageTimestampType === 'CreateTime' && config.messageTimestampBeforeMaxMs === Infinity
+  return isOnlyUpperLimit ? latestMs(clock) : clock.nowMs()
 }
 
 const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -2,14 +2,13 @@
 // simulated clock and a seed. Code below broker.ts never calls Date or setTimeout.
 import { randomBytes, randomInt } from 'node:crypto'
 import { performance } from 'node:perf_hooks'
+import type { WallClock } from '../../storage/files/storage-clock.ts'
 
 export interface Timer {
   cancel(): void
 }
 
-export interface Clock {
-  /** Wall clock in milliseconds since 1970, for timestamps that leave the process. */
-  nowMs(): number
+export interface Clock extends WallClock {
   /** Monotonic time in milliseconds, for deadlines and durations. */
   monotonicMs(): number
   /** Calls `fn` once, after at least `ms` milliseconds. The timer does not keep the process alive. */

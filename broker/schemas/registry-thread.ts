@@ -27,6 +27,8 @@ export interface RegistryThreadOptions {
   readonly address: () => Address
   readonly clusterId: () => string
   readonly replicationFactor: () => number
+  /** How far the clock of this machine is ahead of the cluster's. */
+  readonly clockOffsetMs?: () => number
 }
 
 const PROGRAM = new URL('./registry-worker.js', import.meta.url)
@@ -35,7 +37,7 @@ const WAITING_MAX = 4096
 const WAITING_CHARACTERS_MAX = 8 * REQUEST_BYTES_MAX
 /** The share of the heap's size that the stored schemas may take. */
 const STATE_SHARE = 0.25
-/** How often the thread is told of renewed certificates and passwords, and of the size of the cluster. */
+/** How often the thread is told of renewed certificates and passwords, of the size of the cluster, and of its time. */
 const REFRESH_MS = 1000
 
 /** With `auto`, the registry is served if it has a listener of its own, or if only this machine can reach it. */
@@ -135,7 +137,8 @@ export class RegistryThread {
     const { config, metadata, authorizer, security, replicationFactor } = this.#o
     if (!this.#thread.isRunning || performance.now() - this.#toldMs > REFRESH_MS) {
       const properties = [...security.interBrokerProperties()]
-      this.#thread.post({ kind: 'cluster', properties, replicationFactor: replicationFactor() })
+      const clockOffsetMs = this.#o.clockOffsetMs?.() ?? 0
+      this.#thread.post({ kind: 'cluster', properties, replicationFactor: replicationFactor(), clockOffsetMs })
       this.#toldMs = performance.now()
     }
     if (this.#hasCurrentAcls || !authorizer.isEnabled) return

@@ -20,7 +20,12 @@ export type ToRegistry =
   | { readonly kind: 'request'; readonly id: number; readonly request: RegistryRequest; readonly caller: Caller | null }
   | { readonly kind: 'acls'; readonly acls: Acl[]; readonly superUsers: string; readonly allowsIfNoAcl: boolean }
   /** `properties` are those of a client that logs in as this broker. */
-  | { readonly kind: 'cluster'; readonly properties: [string, string][]; readonly replicationFactor: number }
+  | {
+      readonly kind: 'cluster'
+      readonly properties: [string, string][]
+      readonly replicationFactor: number
+      readonly clockOffsetMs: number
+    }
 
 export type FromRegistry =
   | {
@@ -44,12 +49,14 @@ let network: Network
 let loggedIn: Promise<unknown> = Promise.resolve()
 let loggedInWith = ''
 let replicationFactor = 1
+let clockOffsetMs = 0
 let acls = new DecisionCache(policyOf([], '', false))
 
 const registry = new Registry({
   ...(workerData as RegistrySettings),
   network: () => network,
-  clock: systemClock,
+  // A leader refuses records whose timestamps lie far ahead.
+  clock: { ...systemClock, nowMs: () => systemClock.nowMs() - clockOffsetMs },
   random: systemRandom,
   loadFormat,
   replicationFactor: () => replicationFactor,
@@ -90,6 +97,7 @@ port.on('message', (message: ToRegistry) => {
     acls = new DecisionCache(policy, new MemoryLimit(() => ACL_CACHE_BYTES))
   } else {
     replicationFactor = message.replicationFactor
+    clockOffsetMs = message.clockOffsetMs
     const properties = JSON.stringify(message.properties)
     if (properties === loggedInWith) return
     loggedInWith = properties

@@ -5,6 +5,7 @@ import { backoffMs } from '../../protocol/backoff.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { pause } from '../../storage/files/pause.ts'
+import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardPlace } from '../coordination/shard.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
@@ -62,7 +63,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
     while (leadership === this.leadership) {
       if (this.log.hasTooFewReplicas) return refuse(ErrorCode.COORDINATOR_NOT_AVAILABLE)
       const current = this.state.all.get(id)
-      const decision = decide(current, { nowMs: parts.clock.nowMs(), level: parts.level(), freshProducerId })
+      const decision = decide(current, { nowMs: latestMs(parts.clock), level: parts.level(), freshProducerId })
       if (decision.kind === 'accept') return await this.#store(id, decision.next)
       if (decision.kind === 'refuse') {
         // Wait until all appended records are committed before refusing, because the refusal may depend on one of these
@@ -87,7 +88,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
   async expire(): Promise<void> {
     if (this.status !== 'active') return
     const { clock, settings } = this.#parts
-    const oldestMs = clock.nowMs() - settings.idExpirationMs
+    const oldestMs = expiryMs(clock) - settings.idExpirationMs
     await inSlices(clock, this.state.all.keys(), id => {
       const current = this.state.all.get(id)
       if (current === undefined || isOpen(current) || current.updatedMs > oldestMs) return
@@ -123,7 +124,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
     } else if (transaction.state === 'Ongoing' && !this.#timeouts.has(id)) {
       const nowMs = this.awakeMs()
       // The start time may come from an earlier coordinator's clock, and so may be in the future.
-      const ageMs = Math.max(0, clock.nowMs() - transaction.startMs)
+      const ageMs = Math.max(0, expiryMs(clock) - transaction.startMs)
       this.#timeouts.set(id, nowMs + transaction.timeoutMs - ageMs)
       this.#checkAtMs = Math.min(this.#checkAtMs, nowMs + settings.timeoutCheckIntervalMs)
       this.schedule()
@@ -147,7 +148,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
       const marker = { producerId, producerEpoch, commits, coordinatorEpoch: this.log.leaderEpoch, transactionVersion }
       if (missing.size > 0) missing = await this.#parts.writeMarkers(marker, missing)
       if (leadership !== this.leadership) return
-      if (missing.size === 0) void this.#store(id, completed(prepared, clock.nowMs()))
+      if (missing.size === 0) void this.#store(id, completed(prepared, latestMs(clock)))
       if (this.state.all.get(id) !== prepared) {
         this.#counts[commits ? 'committed' : 'aborted']++
         this.#endings.delete(id)

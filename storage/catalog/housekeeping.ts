@@ -6,7 +6,7 @@ import { Cleaner, type CleanerOptions } from '../cleaner/cleaner.ts'
 import { checkAges } from '../cleaner/trusted-timestamp.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import { Periodic } from '../files/periodic.ts'
-import type { StorageClock } from '../files/storage-clock.ts'
+import { expiryMs, type StorageClock } from '../files/storage-clock.ts'
 import { checkpoint } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
@@ -156,14 +156,17 @@ export class Housekeeping {
     await this.#each(async (log, name) => {
       // Old records of the metadata log are deleted when a snapshot contains them (KIP-630), not by age or size.
       if (log.topicPartition.topic === METADATA_TOPIC) return
-      await checkAges(log, files.highWatermarkOf(name), clock.nowMs())
-      deleteOldSegments(log.state, files.highWatermarkOf(name), clock.nowMs())
+      // A replica that deleted by age could take its log start offset into a later leadership, so it waits for that of its
+      // leader. That needs no trust in any clock, also beside Apache Kafka. A tiered log deletes only what the store has.
+      const timeOf = () => (log.isLed || log.config.tiering || clock.expiryMs === undefined ? expiryMs(clock) : 0)
+      await checkAges(log, files.highWatermarkOf(name), timeOf())
+      deleteOldSegments(log.state, files.highWatermarkOf(name), clock.nowMs(), timeOf())
     })
   }
 
   async expireProducers(): Promise<void> {
     const { clock, settings } = this.#o
-    await this.#each(log => log.state.producers.expire(clock.nowMs(), settings.producerIdExpirationMs))
+    await this.#each(log => log.state.producers.expire(expiryMs(clock), settings.producerIdExpirationMs))
   }
 
   async #each(work: (log: Log, name: string) => Promise<void> | void): Promise<void> {

@@ -7,7 +7,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { pause } from '../files/pause.ts'
 import { Periodic } from '../files/periodic.ts'
-import type { StorageClock } from '../files/storage-clock.ts'
+import { expiryMs, type StorageClock } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
 import { partitionName } from '../log/segments/partition-name.ts'
 import { type CleanResult, cleanLog, viewOf } from './clean-log.ts'
@@ -138,7 +138,7 @@ export class Cleaner {
 
   #cleanableOf(log: Log): Cleanable {
     const recorded = this.#o.recorded.get(partitionName(log.topicPartition))
-    return cleanableOf(viewOf(log, this.#o.highWatermarkOf(log)), recorded, log.config, this.#o.clock.nowMs())
+    return cleanableOf(viewOf(log, this.#o.highWatermarkOf(log)), recorded, log.config, expiryMs(this.#o.clock))
   }
 
   async #dirtiest(): Promise<{ log: Log; range: Cleanable } | null> {
@@ -174,7 +174,7 @@ export class Cleaner {
       const result: CleanResult = await cleanLog(log, range, {
         map,
         ioBufferBytes: settings.ioBufferBytes,
-        nowMs: clock.nowMs(),
+        nowMs: expiryMs(clock),
         pace: bytes => this.#pace(bytes),
         isStopped: () => this.#isStopping || this.#paused.has(log)
       })

@@ -140,9 +140,15 @@ export function groupSegments<S extends SegmentView>(
 export interface CompactionRules {
   readonly map: OffsetMap
   readonly nowMs: TimestampMs
+  /** New delete horizons are counted from this time, if the clocks of the nodes disagree. */
+  readonly latestMs?: TimestampMs | undefined
   readonly deleteRetentionMs: number
   /** Tombstones and markers stay after their delete horizon. */
   readonly keepsTombstones?: boolean
+}
+
+function newHorizon({ nowMs, latestMs = nowMs, deleteRetentionMs }: CompactionRules): TimestampMs {
+  return latestMs + deleteRetentionMs
 }
 
 function isPastHorizon(buffer: Buffer, at: number, { nowMs, keepsTombstones }: CompactionRules): boolean {
@@ -166,7 +172,7 @@ export function compactMarker(buffer: Buffer, at: number, rules: CompactionRules
   const hasHorizon = hasDeleteHorizon(buffer, at)
   const isOver = recordCount(buffer, at) === 0 || isPastHorizon(buffer, at, rules)
   if (isOver) return keepsEmpty ? emptied(buffer, at) : null
-  const horizon = rules.nowMs + rules.deleteRetentionMs
+  const horizon = newHorizon(rules)
   if (hasHorizon || !Number.isSafeInteger(horizon)) return buffer.subarray(at, at + sizeInBytes(buffer, at))
   return rewritten(buffer, at, new RecordCursor(buffer, at), [true], horizon)
 }
@@ -188,7 +194,7 @@ export function compactBatch(buffer: Buffer, at: number, rules: CompactionRules,
     if (cursor.valueLength < 0) hasTombstone = true
   }
   if (keptCount === 0) return keepsEmpty ? emptied(buffer, at) : null
-  const horizon = rules.nowMs + rules.deleteRetentionMs
+  const horizon = newHorizon(rules)
   const setsHorizon = hasTombstone && !hasDeleteHorizon(buffer, at) && Number.isSafeInteger(horizon)
   if (keptCount === kept.length && !setsHorizon) return original
   return rewritten(buffer, at, cursor, kept, setsHorizon ? horizon : undefined)

@@ -48,6 +48,8 @@ export class Log {
   readonly state: LogState
   /** The name of the partition. Cached, because building and hashing the string for each append would be slow. */
   readonly name: string
+  /** False while this broker does not lead the partition. Records then do not expire by age. */
+  isLed = true
   readonly #truncation: Truncation
   #syncedListeners: OffsetListener[] = []
   readonly #writtenListeners: OffsetListener[] = []

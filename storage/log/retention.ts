@@ -34,13 +34,13 @@ export function advanceLogStartOffset(log: LogState, to: Offset): void {
 }
 
 /** Removes the oldest segments by log start offset, size and age, and returns how many were removed. The age of a
- *  segment is used only if checkAges has verified that age. */
-export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: TimestampMs): number {
+ *  segment is used only if checkAges has verified that age. Ages are measured at `expiryMs`. */
+export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: TimestampMs, expiryMs = nowMs): number {
   if (log.isOffline || log.truncation.isRunning || log.isUnmade) return 0
   const { segments, logStartOffset, logEndOffset } = log
   log.writer.write()
   const stableOffset = lastStableOffset(log, highWatermark)
-  const view = { segments, logStartOffset, logEndOffset, stableOffset, nowMs }
+  const view = { segments, logStartOffset, logEndOffset, stableOffset, nowMs: expiryMs }
   const due = countDeletable(view, log.config)
   const count = log.config.tiering ? Math.min(due, countDispensable(log, view)) : due
   // The active segment of a tiered log is closed even if it has to stay, so that a quiet topic reaches the store.

@@ -2,6 +2,7 @@
 // the state is carried from one upload to the next, and updated with each uploaded batch.
 import { batchesOf } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { expiryMs } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
 import { ProducerMemory } from '../log/producers/producer-memory.ts'
 import { joinedProducers, readProducers, splitProducers } from '../log/producers/producer-snapshots.ts'
@@ -33,7 +34,7 @@ export class UploadedProducers {
   }
 
   snapshot(): Buffer {
-    this.#states.expire(this.#clock.nowMs())
+    this.#states.expire(expiryMs(this.#clock))
     return joinedProducers(this.#states)
   }
 

@@ -7,6 +7,7 @@ import { type RestoreStep, restoreRefusal } from '../../../replication/controlle
 import { creationSteps } from '../../../replication/controller/security/acls.ts'
 import { restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
+import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
@@ -125,7 +126,7 @@ class Restore {
     for (const some of slicesOf(names, ITEMS_PER_STEP).map(each => new Set(each)))
       refuse(await this.#take({ kind: 'users', users: cluster.users.filter(each => some.has(each.name)) }))
     for (const acls of creationSteps(cluster.acls)) refuse(await this.#take({ kind: 'acls', acls }))
-    const finishedMs = Math.floor(clock.nowMs())
+    const finishedMs = Math.floor(latestMs(clock))
     refuse(await this.#take({ kind: 'finish', finishedMs }))
     await tiering.state.catchUp()
     logger.info({ from }, 'restore-finished')
@@ -183,7 +184,7 @@ class Restore {
     const target = {
       image: metadata.image,
       broker: (key: string) => config.textOf(key),
-      nowMs: dataClock.nowMs(),
+      nowMs: expiryMs(dataClock),
       keepsExpired
     }
     const plan = planRestore(cluster, found, saved.groups, target)

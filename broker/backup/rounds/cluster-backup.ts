@@ -3,6 +3,7 @@
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { isRestoring, restoredOf } from '../../../replication/metadata/store-state.ts'
+import { expiryMs } from '../../../storage/files/storage-clock.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
@@ -78,7 +79,7 @@ export class ClusterBackup {
   #oldOffsets(versions: Versions): string[] {
     const { metadata, clock, config } = this.#o
     const restoredMs = restoredOf(metadata.image)?.finishedMs ?? Number.NEGATIVE_INFINITY
-    if (clock.nowMs() - restoredMs < OLD_OFFSETS_INTERVALS * config.get('moldau.remote.backup.interval.ms')) return []
+    if (expiryMs(clock) - restoredMs < OLD_OFFSETS_INTERVALS * config.get('moldau.remote.backup.interval.ms')) return []
     const current = metadata.image.topicsByName.get(CONSUMER_OFFSETS)?.topicId
     return [...versions].flatMap(([series, all]) => {
       const topicId = offsetsTopicIdOf(series)

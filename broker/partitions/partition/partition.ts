@@ -97,6 +97,7 @@ export class Partition {
     this.topicPartition = options.log.topicPartition
     this.topicId = options.topicId
     this.log = options.log
+    this.log.isLed = false
     this.#o = options
     this.consumers = new PacedWaiters(options.clock)
     this.#highWatermark = this.#withinLog(options.highWatermark)
@@ -268,6 +269,7 @@ export class Partition {
     // The log start offset of an earlier leader has passed only committed records.
     this.#highWatermark = this.#withinLog(Math.max(this.#highWatermark, this.remote.startOffset))
     this.log.confirmLogStart()
+    this.log.isLed = true
     this.#leader = lead({
       nodeId: this.#o.nodeId,
       minInsyncReplicas: Math.min(this.log.config.minInsyncReplicas, role.minIsrMax),
@@ -325,6 +327,7 @@ export class Partition {
   #endRole(leaderEpoch: LeaderEpoch, leaderId: BrokerId): void {
     this.#highWatermark = this.highWatermark
     this.#leader = null
+    this.log.isLed = false
     if (this.#following) {
       this.#settled = this.#following.settled
       this.#following.end()

@@ -4,6 +4,7 @@
 import { type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
 import { isBug, isFailure } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { expiryMs } from '../../../storage/files/storage-clock.ts'
 import { LocalPart } from '../../../storage/remote/local-part.ts'
 import { nextUploadEnd, type RetainedRange, retainedStart } from '../../../storage/remote/rules.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
@@ -100,7 +101,7 @@ export class PartitionUploads {
     const remote = this.remote.current
     const ranges = [...withFirstSegments(remote, listed), ...this.#local.from(this.#pendingOffset(remote))]
     const { logStartOffset, lastStableOffset: stableOffset } = partition
-    const view = { ranges, logStartOffset, stableOffset, nowMs: this.#o.dataClock.nowMs() }
+    const view = { ranges, logStartOffset, stableOffset, nowMs: expiryMs(this.#o.dataClock) }
     const start = retainedStart(view, partition.log.config)
     if (start > logStartOffset) partition.deleteRecordsBefore(start)
   }
