@@ -22,6 +22,7 @@ import type { RequestContext } from '../net/request-context.ts'
 import { type Answer, DeferredRequest, type Response } from '../net/slot.ts'
 import { isExempt } from '../quotas/exemptions.ts'
 import { MeteredRequest } from '../quotas/metered-request.ts'
+import type { ErrorCounts } from '../runtime/error-counts.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import type { Handler } from './base/handler.ts'
@@ -36,6 +37,7 @@ export class Dispatch {
   readonly #handlers = new Map<number, Handler>()
   /** Indexed by API key. */
   readonly #times: RequestTimes[] = []
+  readonly #errors: ErrorCounts[] = []
   readonly #controllerListeners: ReadonlySet<string>
 
   constructor(services: Services, handlers: readonly Handler[]) {
@@ -46,6 +48,7 @@ export class Dispatch {
     for (const each of handlers) {
       this.#handlers.set(each.api.key, each)
       this.#times[each.api.key] = services.measures.timesOf(each.api.name)
+      this.#errors[each.api.key] = services.measures.errorsOf(each.api)
     }
   }
 
@@ -68,7 +71,9 @@ export class Dispatch {
     try {
       request = readRequest(found.api, header.apiVersion, body)
     } catch (error) {
-      return refuseUndecoded(found, header, error, limits)
+      const refusal = refuseUndecoded(found, header, error, limits)
+      this.#errors[header.apiKey]!.add(errorCodeOf(error))
+      return refusal
     }
     const elements = elementsMax - body.elementsLeft
     const answer = this.#answer(found, header, request, frame, connection, listener, meteredSinceMs)
@@ -170,14 +175,17 @@ export class Dispatch {
     frame: Buffer,
     metered: MeteredRequest | null
   ): Promise<Response> {
-    const here = async () =>
-      this.#encode(found.api, header, await found.handle(request, context, this.#services), null) ?? []
+    const here = async () => {
+      const body = await found.handle(request, context, this.#services)
+      return body === null ? [] : encodeWithinLimit(found.api, header, body, this.#services.limits)
+    }
     try {
       const response = await this.#services.channel.forward(frame, context, here)
-      if (metered === null) return response
-      // Decode the controller's response, because this broker has to read and update the response's throttle time.
+      // Decode the controller's response, because this broker counts its errors, and has to update its throttle time.
       const { body } = decodeResponse(found.api, header.apiVersion, Buffer.concat(response).subarray(4))
-      return this.#encode(found.api, header, body, metered)
+      if (metered !== null) return this.#encode(found.api, header, body, metered)
+      this.#errors[header.apiKey]!.count(header.apiVersion, body)
+      return response
     } catch (error) {
       if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
       return this.#encode(found.api, header, this.#failed(found, header, request, context, error), metered)
@@ -187,6 +195,7 @@ export class Dispatch {
   #encode(api: Api, header: RequestHeader, body: object | null, metered: MeteredRequest | null): Response {
     if (body === null) return null
     const buffers = encodeWithinLimit(api, header, metered?.withThrottleTime(body) ?? body, this.#services.limits)
+    this.#errors[api.key]!.count(header.apiVersion, body)
     metered?.chargeTime()
     return buffers
   }
@@ -196,6 +205,7 @@ export class Dispatch {
       throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${api.name} version ${header.apiVersion} is not supported`)
     }
     const [minVersion, maxVersion] = api.versions
+    this.#errors[api.key]!.add(ErrorCode.UNSUPPORTED_VERSION)
     return encodeResponse(api, 0, header.correlationId, {
       errorCode: ErrorCode.UNSUPPORTED_VERSION,
       apiKeys: [{ apiKey: API_VERSIONS, minVersion, maxVersion }]

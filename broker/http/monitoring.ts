@@ -97,6 +97,9 @@ export class Monitoring {
       get connections() {
         return outside.connectionCount
       },
+      get readiness() {
+        return outside.readiness
+      },
       get replicas() {
         return outside.assembled
       }

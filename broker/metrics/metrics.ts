@@ -9,6 +9,7 @@ import { type LoopTurns, TURN_BUCKETS_MS } from '../runtime/loop-turns.ts'
 import type { Measures } from '../runtime/measures.ts'
 import { inSlices } from '../runtime/slices.ts'
 import type { Logins } from '../security/http/logins.ts'
+import type { Readiness } from '../startup/progress.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './groups.ts'
 import { type LimitSources, limitLines } from './limits.ts'
@@ -26,6 +27,7 @@ export interface Measured {
   readonly turns: LoopTurns
   readonly memory: MemoryBudget
   readonly connections: number
+  readonly readiness?: Readiness
   /** Missing on a broker without security. */
   readonly httpLogins?: Logins['counts']
   /** Null before the log directory is open. */
@@ -84,6 +86,7 @@ export class Metrics {
     yield textOf([...turnLines(turns), ...this.#loopLines(lagMs), ...connectionLines(connections)])
     if (replicas !== null) {
       const { measures } = replicas
+      if (replicas.config.isBroker) yield textOf(stateLines(this.#measured.readiness))
       const found = new Replicas(replicas)
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
@@ -126,6 +129,16 @@ export class Metrics {
 }
 
 const textOf = (lines: readonly string[]): string => (lines.length === 0 ? '' : `${lines.join('\n')}\n`)
+
+/** The numbers of Kafka's BrokerState. As there, a broker that is fenced after its start counts as running. */
+function stateLines(readiness: Readiness | undefined): string[] {
+  const state = readiness === 'starting' ? 1 : readiness === 'stopping' ? 6 : 3
+  return gauge(
+    'kafka_server_kafkaserver_brokerstate',
+    '1 while this broker starts, 3 while it runs, 6 while it stops.',
+    state
+  )
+}
 
 function connectionLines(connections: number): string[] {
   return [

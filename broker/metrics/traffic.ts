@@ -1,5 +1,6 @@
 // Metrics of requests and of the traffic of topics, from the counters in broker/runtime/measures.ts. The names and
 // labels follow the common rules of the JMX exporter for Kafka's RequestMetrics and BrokerTopicMetrics.
+import { errorName } from '../../protocol/errors.ts'
 import { type Measures, REQUEST_BUCKETS_MS, RequestTimes, Times, type TopicCounts } from '../runtime/measures.ts'
 import { counter, headOf, histogramLines, metricOf } from './exposition.ts'
 import { quantile, Recent } from './recent.ts'
@@ -95,6 +96,7 @@ export class RequestMetrics {
     }
     yield `${lines.join('\n')}\n`
     yield* callPieces(measures)
+    yield* errorPieces(measures)
     const all = withAllFetches(requests)
     yield* metricOf(
       { name: 'kafka_network_requestmetrics_requests_total', type: 'counter', help: 'Requests by API.' },
@@ -138,6 +140,22 @@ export class RequestMetrics {
       ([api, { count }]) => `{request="${api}"} ${count}\n`
     )
   }
+}
+
+/** Strimzi's rules for the JMX exporter give the first name, Confluent's the second. */
+function* errorPieces({ errors }: Measures): Generator<string> {
+  const counts = new Map<string, number>()
+  for (const [api, { all }] of errors) {
+    for (const [errorCode, count] of all) {
+      // All codes that only a newer controller knows have one name.
+      const labels = `{request="${api}",error="${errorName(errorCode)}"}`
+      counts.set(labels, (counts.get(labels) ?? 0) + count)
+    }
+  }
+  const help = 'Error codes in responses, once for each partition or other element that has one.'
+  const lineOf = ([labels, count]: readonly [string, number]): string => `${labels} ${count}\n`
+  yield* metricOf({ name: 'kafka_network_requestmetrics_errors_total', type: 'counter', help }, [...counts], lineOf)
+  yield* metricOf({ name: 'kafka_network_requestmetrics_errorspersec', type: 'gauge', help }, [...counts], lineOf)
 }
 
 function* callPieces({ calls }: Measures): Generator<string> {

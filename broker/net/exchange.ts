@@ -9,7 +9,16 @@ import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import { FrameReader } from './frames.ts'
 import { type ByteStream, type Login, type Send, systemCode } from './network.ts'
 
+/** What has passed over some connections. */
+export class LinkCounts {
+  requests = 0
+  responses = 0
+  bytesOut = 0
+  bytesIn = 0
+}
+
 export interface ExchangeOptions {
+  readonly counts?: LinkCounts | undefined
   readonly clientId: string | null
   /** The maximum size of a response. */
   readonly maxResponseBytes: number
@@ -161,6 +170,11 @@ export class Exchange {
 
   #write(bytes: Buffer | readonly Buffer[]): void {
     if (this.#failure) return
+    const { counts } = this.#o
+    if (counts !== undefined) {
+      counts.requests++
+      for (const each of [bytes].flat()) counts.bytesOut += each.length
+    }
     if (Buffer.isBuffer(bytes)) {
       this.#stream.write(bytes)
       return
@@ -207,6 +221,7 @@ export class Exchange {
 
   #receive(chunk: Buffer): void {
     this.#receivedBytes += chunk.length
+    if (this.#o.counts !== undefined) this.#o.counts.bytesIn += chunk.length
     try {
       this.#reader.push(chunk)
       for (let frame = this.#reader.next(); frame !== null; frame = this.#reader.next()) this.#answer(frame)
@@ -222,6 +237,7 @@ export class Exchange {
       throw new MoldauError('ERR_MALFORMED', 'a response has no matching request')
     }
     this.#waitingFrom++
+    if (this.#o.counts !== undefined) this.#o.counts.responses++
     if (this.#waitingFrom === this.#waiting.length) {
       this.#waiting = []
       this.#waitingFrom = 0

@@ -11,7 +11,7 @@ import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import { type Deadline, Deadlines } from '../runtime/deadlines.ts'
-import { type Asker, Exchange, failureOf } from './exchange.ts'
+import { type Asker, Exchange, failureOf, type LinkCounts } from './exchange.ts'
 import { OLD_ADDRESS } from './host-names.ts'
 import { type Address, type Network, systemCode } from './network.ts'
 
@@ -32,6 +32,7 @@ export interface PeerLinkOptions {
   /** If true, a connection that has been idle must answer ApiVersions before it gets a request. If a new connection
    *  answers sooner, it takes the place of the old one after `onDown`. */
   readonly checksIdle?: boolean
+  readonly counts?: LinkCounts
 }
 
 /** Larger than any response that a broker asks for. */
@@ -231,6 +232,7 @@ export class PeerLink {
     const exchange = new Exchange(stream, {
       clientId: this.#o.clientId,
       maxResponseBytes: MAX_RESPONSE_BYTES,
+      counts: this.#o.counts,
       login: this.#o.network.loginAt?.(address),
       onEnd: failure => this.#ended(exchange, failure)
     })

@@ -16,6 +16,7 @@ import { others } from '../../replication/quorum/roles.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import type { ReplicaKey, Voter } from '../../replication/quorum/voters.ts'
 import { addressText } from '../config/endpoints.ts'
+import { LinkCounts } from '../net/exchange.ts'
 import { type Address, type Network, systemCode } from '../net/network.ts'
 import { PeerLink, probe } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -89,6 +90,7 @@ export class QuorumPeers {
   readonly #refusals = new Map<BrokerId, string>()
   readonly #troubles = new Map<BrokerId, string>()
   readonly levels = new VoterLevels()
+  readonly traffic = new LinkCounts()
   #isClosed = false
 
   constructor(o: QuorumPeersOptions) {
@@ -130,7 +132,8 @@ export class QuorumPeers {
       address: () => address,
       timeoutMs,
       mayBeOlder: () => true,
-      checksIdle: true
+      checksIdle: true,
+      counts: this.traffic
     })
     if (this.#isClosed) link.close()
     return link

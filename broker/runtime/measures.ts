@@ -1,7 +1,9 @@
 // The counters for /metrics that a broker updates while it works: requests and their times by API, records and bytes by
 // topic, changes of in-sync sets. All other metrics are computed when /metrics is read. These counters are updated for
 // every request, so an update takes only tens of nanoseconds and allocates almost no memory.
+import type { Api } from '../../protocol/schema.ts'
 import type { OpenConnection } from './client-counts.ts'
+import { ErrorCounts } from './error-counts.ts'
 import { LagHistory } from './lag-history.ts'
 import { TrafficHistory } from './traffic-history.ts'
 
@@ -86,6 +88,8 @@ export class TopicCounts {
 export class Measures {
   /** Times of requests by API name. Fetch requests count as FetchConsumer or FetchFollower. */
   readonly requests = new Map<string, RequestTimes>()
+  /** The error codes in responses, by API name. */
+  readonly errors = new Map<string, ErrorCounts>()
   /** Times of moldau's own calls, by name. Their requests also count as DescribeCluster. */
   readonly calls = new Map<string, Times>()
   readonly #topics = new Map<string, TopicCounts>()
@@ -111,6 +115,12 @@ export class Measures {
       this.requests.set(api, times)
     }
     return times
+  }
+
+  errorsOf(api: Api): ErrorCounts {
+    const errors = this.errors.get(api.name) ?? new ErrorCounts(api)
+    this.errors.set(api.name, errors)
+    return errors
   }
 
   timesOfCall(name: string): Times {

@@ -11,6 +11,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
@@ -30,6 +31,35 @@ async function metricsOf({ broker: { services, memory } }: TestBroker): Promise<
       .map(line => [line.slice(0, line.lastIndexOf(' ')), Number(line.slice(line.lastIndexOf(' ') + 1))])
   )
 }
+
+test('responses are counted by error code, for each partition, and once if they are forwarded', async t => {
+  const world = await worldOf(t)
+  await world.create('orders')
+  await world.create('orders')
+  await world.produce('orders', [{ value: 'one' }])
+  await world.produce('invented', [{ value: 'one' }])
+  const client = await world.client()
+  const partitions = [99, 0, 0].map((fetchOffset, partition) => ({ partition, fetchOffset, partitionMaxBytes: 1000 }))
+  await client.send(fetch, 12, { topics: [{ topic: 'orders', partitions }] })
+  // Version 4 has no code for the whole response.
+  await client.send(findCoordinator, 4, { keyType: 9, coordinatorKeys: ['a', 'b'] })
+  const metrics = await metricsOf(world)
+  const counted = [...metrics].flatMap(([name, count]) => {
+    const [, api, error] = /_errors_total\{request="(\w+)",error="(\w+)"/.exec(name) ?? []
+    return api === undefined ? [] : [`${api} ${error} ${count}`]
+  })
+  t.strictSame(counted.sort(), [
+    'CreateTopics NONE 1',
+    'CreateTopics TOPIC_ALREADY_EXISTS 1',
+    'Fetch NONE 1',
+    'Fetch OFFSET_OUT_OF_RANGE 1',
+    'Fetch UNKNOWN_TOPIC_OR_PARTITION 2',
+    'FindCoordinator INVALID_REQUEST 2',
+    'Produce NONE 1',
+    'Produce UNKNOWN_TOPIC_OR_PARTITION 1'
+  ])
+  t.equal(metrics.get('kafka_server_kafkaserver_brokerstate'), 3)
+})
 
 test('metrics count records, bytes and requests by topic and API', async t => {
   const world = await worldOf(t)
