@@ -20,6 +20,7 @@ import type { Services } from './handlers/base/services.ts'
 import { Dispatch } from './handlers/dispatch.ts'
 import { HANDLERS } from './handlers/index.ts'
 import { answerBroker } from './handlers/kafkajs/between-brokers.ts'
+import { ClusterClock } from './health/cluster-clock.ts'
 import { type Limits, limitsOf } from './limits/limits.ts'
 import { brokerNetwork } from './net/broker-network.ts'
 import type { Listeners } from './net/listener.ts'
@@ -108,10 +109,8 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const network = brokerNetwork(systemClock, options.logger)
   const system = { clock: systemClock, random: systemRandom, files, network }
   const unobserved = { onAssembled: () => {}, onListening: () => {} }
-  const dataClock = options.clock ?? system.clock
   const given = {
     ...system,
-    dataClock,
     hostGateway: null,
     store: null,
     listLimits: undefined,
@@ -120,7 +119,8 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     handlers: HANDLERS,
     openKeyStore: openLevelStore,
     ...unobserved,
-    ...options
+    ...options,
+    ...clocksOf(options)
   }
   const security = new Security(given)
   const firstUsers = await parseFirstUsers([given.config.get('moldau.first.users') ?? ''], 'moldau.first.users')
@@ -169,7 +169,16 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   }
 }
 
+/** All parts get the time on which most brokers agree. The nodes of a test that share a data clock cannot disagree. */
+function clocksOf({ clock: ownClock = systemClock, dataClock, logger }: BrokerOptions) {
+  const clusterClock = new ClusterClock(ownClock, logger)
+  const clock = dataClock ? ownClock : clusterClock.corrected(ownClock)
+  return { ownClock, clusterClock, clock, dataClock: dataClock ?? clock }
+}
+
 type Parts = Required<BrokerOptions> & {
+  readonly ownClock: Clock
+  readonly clusterClock: ClusterClock
   readonly plainFiles: Files
   readonly security: Security
   readonly limits: Limits
@@ -278,7 +287,7 @@ async function enter(
   }
   progress.stage = 'logs'
   await catalog.shareClusterId()
-  await partitions.openLogs()
+  await Promise.all([partitions.openLogs(), running.services.health.readClocks()])
   progress.stage = 'registration'
   if (!(await isDone(registration.register()))) return
   // The ports open before the broker is unfenced, because a controller takes an unfenced broker whose port is closed

@@ -91,7 +91,7 @@ export interface RegistrationOptions {
   /** Where the logs end that the controller has asked about. Absent: the controller has to ask with ListOffsets. */
   readonly logEndsOf?: (asked: AskedLogEnds) => LogEnds
   /** Absent: the controller does not compare this broker with the others. */
-  readonly health?: Pick<Health, 'report' | 'verdict' | 'heard'>
+  readonly health?: Pick<Health, 'report' | 'verdict' | 'heard' | 'clusterClock'>
   /** The offset after the last metadata record that this broker has read. */
   readonly metadataEndOffset: () => Offset
   /** The broker epoch that an earlier process stored, or -1 if synced records may be missing (KIP-966). */
@@ -355,7 +355,11 @@ export class Registration {
       unreadableReplicas: [...unreadableReplicas]
     }
     const request = { brokerId: nodeId, brokerEpoch: this.#brokerEpoch, currentMetadataOffset: metadataEndOffset() - 1 }
-    return channel.heartbeat({ ...request, ...state }, limitMs, health && (() => ({ health: [health.report()] })))
+    return channel.heartbeat(
+      { ...request, ...state },
+      limitMs,
+      health && (() => ({ health: [health.report()], clockMs: health.clusterClock.ownNow() }))
+    )
   }
 
   #schedule(ms: number): void {

@@ -12,8 +12,9 @@ import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Stalls } from '../runtime/stalls.ts'
-import { ClusterClock } from './cluster-clock.ts'
+import type { ClusterClock, Peers } from './cluster-clock.ts'
 import { DiskProbe } from './disk-probe.ts'
+import { readFirstClocks } from './first-clocks.ts'
 import { Pinger, type PingerOptions } from './pinger.ts'
 import { Peak, wholeMs } from './timings.ts'
 
@@ -36,6 +37,7 @@ export interface HealthOptions {
   readonly config: BrokerConfig
   readonly metadata: MetadataCache
   readonly clock: Clock
+  readonly clusterClock: ClusterClock
   readonly stalls: Stalls
   readonly logger: Logger
   readonly files: Files
@@ -66,7 +68,17 @@ export class Health {
 
   constructor(o: HealthOptions) {
     this.#o = o
-    this.clusterClock = new ClusterClock(o.clock, () => this.#peers().length > 0)
+    this.clusterClock = o.clusterClock
+    o.clusterClock.peers = () => this.#clockPeers()
+    o.metadata.onChange((_, { brokers }) => {
+      if (brokers.size > 0 && this.#timer !== null) void this.readClocks(brokers)
+    })
+  }
+
+  /** Resolves when the live brokers whose clocks are not known have answered, or after a short time. */
+  readClocks(among?: ReadonlySet<BrokerId>): Promise<void> {
+    const ids = this.#peers().map(each => each.brokerId)
+    return readFirstClocks(this.#o, among ? ids.filter(id => among.has(id)) : ids)
   }
 
   start(): void {
@@ -113,9 +125,8 @@ export class Health {
   }
 
   answer({ brokerId, nextInMs }: RequestOf<typeof ping>): ResponseDraft<typeof ping> {
-    const { config, clock } = this.#o
     this.#pingers.get(brokerId)?.pinged(nextInMs)
-    return { brokerId: config.nodeId, clockMs: Math.round(clock.nowMs()), padding: PADDING }
+    return { brokerId: this.#o.config.nodeId, clockMs: this.clusterClock.ownNow(), padding: PADDING }
   }
 
   get disks(): (Timing & { readonly directory: string })[] {
@@ -163,6 +174,13 @@ export class Health {
     const { config, metadata } = this.#o
     const others = [...metadata.image.brokers.values()].filter(each => each.brokerId !== config.nodeId)
     return others.filter(each => !each.fenced && !each.inControlledShutdown && hasMark(each, KNOWS_HEALTH))
+  }
+
+  #clockPeers(): Peers {
+    const { config, metadata } = this.#o
+    if (this.#peers().length > 0) return 'live'
+    const isPeer = (each: Broker): boolean => each.brokerId !== config.nodeId && hasMark(each, KNOWS_HEALTH)
+    return [...metadata.image.brokers.values()].some(isPeer) ? 'stopped' : 'none'
   }
 
   *#livePingers(): Generator<[BrokerId, Pinger]> {
@@ -218,7 +236,6 @@ export class Health {
       if (isSameProcess && peers.some(each => each.brokerId === brokerId)) continue
       pinger.pause()
       this.#warned.delete(pinger)
-      this.clusterClock.forget(brokerId)
       if (!isSameProcess) this.#pingers.delete(brokerId)
     }
     for (const { brokerId, brokerEpoch } of peers) {

@@ -24,6 +24,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { coordinateGroups } from '../groups/setup.ts'
 import type { Services } from '../handlers/base/services.ts'
 import { HANDLERS } from '../handlers/index.ts'
+import type { ClusterClock } from '../health/cluster-clock.ts'
 import { Health } from '../health/health.ts'
 import type { Surroundings } from '../kafkajs/clients/surroundings.ts'
 import { Kafkajs } from '../kafkajs/kafkajs.ts'
@@ -55,6 +56,9 @@ import { setUpTransactions, type Transactions } from '../transactions/writes/set
 export interface AssemblyOptions extends Pick<TieringOptions, 'store' | 'listLimits'> {
   readonly config: BrokerConfig
   readonly clock: Clock
+  /** The clock of this machine, even if the other brokers' clocks disagree. */
+  readonly ownClock: Clock
+  readonly clusterClock: ClusterClock
   /** The clock that sets the timestamps of records and the timeouts of group members. */
   readonly dataClock: Clock
   readonly random: Random
@@ -113,7 +117,8 @@ export async function assemble(
     toBrokers,
     nodeId,
     config,
-    clock,
+    // Nothing expires by the times of the metadata log, and DescribeQuorum shows them to those who check this clock.
+    clock: o.ownClock,
     stalls,
     random,
     logger,
@@ -168,7 +173,7 @@ export async function assemble(
 }
 
 function healthOf(
-  { config, clock, logger, plainFiles, security }: AssemblyOptions,
+  { config, clock, clusterClock, logger, plainFiles, security }: AssemblyOptions,
   { catalog, controller, stalls }: Pick<Running, 'catalog' | 'controller' | 'stalls'>
 ): Health {
   const { metadata, metadataLog } = controller
@@ -177,6 +182,7 @@ function healthOf(
     config,
     metadata,
     clock,
+    clusterClock,
     stalls,
     logger,
     files: plainFiles,
@@ -306,6 +312,7 @@ function servicesOf(
     security,
     address: () => ownAddress(config, bound),
     clusterId: () => catalog.clusterId ?? '',
+    clockOffsetMs: () => parts.health.clusterClock.offsetMs,
     replicationFactor: () => internalReplicationFactor(controller, config)
   })
   return {

@@ -37,7 +37,9 @@ export const brokerHeartbeat = api({
     logEnds: array({ topicId: uuid, partitionId: i32, lastEpoch: i32, endOffset: i64 })
       .orNull()
       .tag(1020, 0)
-      .default(null)
+      .default(null),
+    /** The broker's own wall clock, for a controller-only node, which sends no pings. 0 if it is not told. */
+    clockMs: i64.tag(1021, 0)
   },
   response: {
     throttleTimeMs: i32,

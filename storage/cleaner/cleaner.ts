@@ -110,7 +110,7 @@ export class Cleaner {
 
   /** Compacts logs until none needs it. Never rejects. */
   async cleanAll(): Promise<void> {
-    while (!this.#isStopping && this.#o.settings.isEnabled) {
+    while (!this.#isStopping && this.#o.settings.isEnabled && expiryMs(this.#o.clock) !== 0) {
       const chosen = await this.#dirtiest()
       if (chosen === null) return
       if (this.#paused.has(chosen.log) || isHeld(chosen.log)) continue

@@ -12,7 +12,7 @@ import { type StoreNeeds, storeStatusOf } from './store-status.ts'
 
 type StatusNeeds = Pick<
   Services,
-  'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console'
+  'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console' | 'health'
 > &
   StoreNeeds
 
@@ -33,6 +33,7 @@ export function statusOf(services: StatusNeeds): Promise<Status> {
 
 async function readStatus(services: StatusNeeds) {
   const { nodeId, controller, metadata, security, catalog, console } = services
+  const { clusterClock } = services.health
   const { names } = security.networkFor(services.config.controllerListener)
   const [controllers, isChecked, cutRecords] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
@@ -56,6 +57,7 @@ async function readStatus(services: StatusNeeds) {
     consoleUrl: console.url,
     nameTroubles: names?.troubles ?? [],
     cutRecords,
+    clock: [{ clockMs: clusterClock.ownNow(), offsetMs: clusterClock.offsetMs, doubtMs: clusterClock.doubtMs }],
     store: await storeStatusOf(services, !isChecked)
   }
 }

@@ -25,6 +25,9 @@ export const onBrokerRegistration = handler({
   }
 })
 
+/** How long a heartbeat may have been on its way. */
+const HEARTBEAT_AGE_MS = 4000
+
 /** BrokerHeartbeat, versions 0-2: keeps a broker's session alive. In this request, a broker can also ask to be
  *  unfenced or to stop (KIP-631). When the connection of a broker ends, the controller checks whether the broker is
  *  still running. */
@@ -32,7 +35,10 @@ export const onBrokerHeartbeat = handler({
   api: brokerHeartbeat,
   rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
-  handle: async (request, context, { controller }) => {
+  handle: async (request, context, { controller, config, health }) => {
+    const { brokerId, brokerEpoch, clockMs } = request
+    const isRegistered = controller.metadata.image.brokers.get(brokerId)?.brokerEpoch === brokerEpoch
+    if (!config.isBroker && isRegistered && clockMs > 0) health.clusterClock.heard(brokerId, clockMs, HEARTBEAT_AGE_MS)
     const response = await controller.heartbeat(request, context)
     const { errorCode, isCaughtUp, isFenced, shouldShutDown, degraded, controllerEpoch, askedLogEnds } = response
     return { errorCode, isCaughtUp, isFenced, shouldShutDown, degraded, controllerEpoch, askedLogEnds }

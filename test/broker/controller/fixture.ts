@@ -227,6 +227,7 @@ export function signOfLife(
     load: 0,
     metadataBytesMax: 0,
     logEnds: [],
+    clockMs: 0,
     health: [],
     degraded: [],
     controllerEpoch: 0,

@@ -122,6 +122,7 @@ test('a replica in a failed log directory never leads, and a replica on a new di
           load: 0,
           metadataBytesMax: 0,
           logEnds: null,
+          clockMs: 0,
           fullLogDirs: [],
           unreadableReplicas: []
         },
@@ -197,6 +198,7 @@ test("a new controller allows a broker to shut down only after determining the b
     load: 0,
     metadataBytesMax: 0,
     logEnds: null,
+    clockMs: 0,
     fullLogDirs: [],
     unreadableReplicas: []
   }

@@ -142,6 +142,7 @@ export function heartbeat(
     load: 0,
     metadataBytesMax: 0,
     logEnds: null,
+    clockMs: 0,
     fullLogDirs: o.isFull ? [directoryOf(brokerId)] : [],
     unreadableReplicas: (o.unreadable ?? []).map(topicId => ({ topicId, partitions: [0] }))
   }

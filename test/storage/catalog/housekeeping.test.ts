@@ -205,3 +205,25 @@ test('the high watermark does not go back while its checkpoint file is written',
   t.equal(catalog.highWatermarkOf(topicPartition), logEndOffset)
   t.notOk(catalog.parts.checkpoints.hasNewHighWatermarks)
 })
+
+test('with a clock that can be in doubt, only a leader deletes by age, and only by the time for deleting', async t => {
+  const life = new Life()
+  const laterMs = life.clock.nowMs() + 2 * config.retentionMs
+  let expiryMs = 0
+  const catalog = await life.begin({
+    clock: Object.assign(life.clock, { nowMs: () => laterMs, expiryMs: () => expiryMs })
+  })
+  const log = await catalog.getOrCreate(orders(0), topicId(1), config)
+  catalog.recordHighWatermark('orders-0', await append(log))
+  const startAfterCheck = async (): Promise<number> => {
+    await catalog.deleteOldSegments()
+    return log.logStartOffset
+  }
+  t.equal(await startAfterCheck(), 0, 'the time is unknown')
+  expiryMs = laterMs
+  log.isLed = false
+  t.equal(await startAfterCheck(), 0, 'a follower')
+  log.isLed = true
+  t.equal(await startAfterCheck(), 1)
+  await catalog.close({ brokerEpoch: 1 })
+})
