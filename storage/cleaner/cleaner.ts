@@ -7,7 +7,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { pause } from '../files/pause.ts'
 import { Periodic } from '../files/periodic.ts'
-import { expiryMs, type StorageClock } from '../files/storage-clock.ts'
+import { expiryMs, latestMs, type StorageClock } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
 import { partitionName } from '../log/segments/partition-name.ts'
 import { type CleanResult, cleanLog, viewOf } from './clean-log.ts'
@@ -66,6 +66,8 @@ interface Trouble {
 
 /** Longest delay before a failed compaction is retried. */
 const LONGEST_REST_MS = 600_000
+/** Two readings of the same clock differ by less. */
+const DOUBT_MS = 500
 /** The number of logs to examine before yielding to the event loop. */
 const SLICE = 256
 
@@ -110,7 +112,7 @@ export class Cleaner {
 
   /** Compacts logs until none needs it. Never rejects. */
   async cleanAll(): Promise<void> {
-    while (!this.#isStopping && this.#o.settings.isEnabled && expiryMs(this.#o.clock) !== 0) {
+    while (!this.#isStopping && this.#o.settings.isEnabled) {
       const chosen = await this.#dirtiest()
       if (chosen === null) return
       if (this.#paused.has(chosen.log) || isHeld(chosen.log)) continue
@@ -174,7 +176,7 @@ export class Cleaner {
       const result: CleanResult = await cleanLog(log, range, {
         map,
         ioBufferBytes: settings.ioBufferBytes,
-        nowMs: expiryMs(clock),
+        nowMs: horizonTime(clock),
         pace: bytes => this.#pace(bytes),
         isStopped: () => this.#isStopping || this.#paused.has(log)
       })
@@ -222,6 +224,12 @@ export class Cleaner {
     if (waitMs < 1) return this.#turn()
     return pause(this.#o.clock, waitMs)
   }
+}
+
+/** A delete horizon from a clock that is behind would remove a tombstone early as soon as that clock is corrected. */
+function horizonTime(clock: StorageClock): TimestampMs {
+  const nowMs = expiryMs(clock)
+  return latestMs(clock) - nowMs > DOUBT_MS ? Number.NEGATIVE_INFINITY : nowMs
 }
 
 /** The metadata log is never compacted, whatever its cleanup.policy: snapshots replace its old records (KIP-630). */

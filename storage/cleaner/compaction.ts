@@ -139,16 +139,11 @@ export function groupSegments<S extends SegmentView>(
 
 export interface CompactionRules {
   readonly map: OffsetMap
+  /** -Infinity while the time is in doubt. No delete horizon is then set, and none has passed. */
   readonly nowMs: TimestampMs
-  /** New delete horizons are counted from this time, if the clocks of the nodes disagree. */
-  readonly latestMs?: TimestampMs | undefined
   readonly deleteRetentionMs: number
   /** Tombstones and markers stay after their delete horizon. */
   readonly keepsTombstones?: boolean
-}
-
-function newHorizon({ nowMs, latestMs = nowMs, deleteRetentionMs }: CompactionRules): TimestampMs {
-  return latestMs + deleteRetentionMs
 }
 
 function isPastHorizon(buffer: Buffer, at: number, { nowMs, keepsTombstones }: CompactionRules): boolean {
@@ -172,7 +167,7 @@ export function compactMarker(buffer: Buffer, at: number, rules: CompactionRules
   const hasHorizon = hasDeleteHorizon(buffer, at)
   const isOver = recordCount(buffer, at) === 0 || isPastHorizon(buffer, at, rules)
   if (isOver) return keepsEmpty ? emptied(buffer, at) : null
-  const horizon = newHorizon(rules)
+  const horizon = rules.nowMs + rules.deleteRetentionMs
   if (hasHorizon || !Number.isSafeInteger(horizon)) return buffer.subarray(at, at + sizeInBytes(buffer, at))
   return rewritten(buffer, at, new RecordCursor(buffer, at), [true], horizon)
 }
@@ -194,7 +189,7 @@ export function compactBatch(buffer: Buffer, at: number, rules: CompactionRules,
     if (cursor.valueLength < 0) hasTombstone = true
   }
   if (keptCount === 0) return keepsEmpty ? emptied(buffer, at) : null
-  const horizon = newHorizon(rules)
+  const horizon = rules.nowMs + rules.deleteRetentionMs
   const setsHorizon = hasTombstone && !hasDeleteHorizon(buffer, at) && Number.isSafeInteger(horizon)
   if (keptCount === kept.length && !setsHorizon) return original
   return rewritten(buffer, at, cursor, kept, setsHorizon ? horizon : undefined)

@@ -43,6 +43,8 @@ function story(arena: Partial<Arena> = {}): Story {
     wipe: node => note(`wipe ${node}`),
     flipBit: () => true,
     jumpClock: () => {},
+    survivesWrongClock: true,
+    setClockError: () => {},
     uncleanPair: () => null,
     failStore: () => () => {},
     ...arena

@@ -24,6 +24,11 @@ export function checkAck(ledger: Ledger, send: Send, offset: Offset): void {
  *  predecessors are all acknowledged. There is one exception, as in Kafka: a former leader may return this error before
  *  it learns of the new leader, because it lacks the batches that the new leader has acknowledged. */
 export function checkRefusal(ledger: Ledger, send: Send, errorCode: number, nodeId: number): void {
+  demand(
+    errorCode !== ErrorCode.INVALID_TIMESTAMP,
+    'timestamps',
+    () => `${ledger.name}: node ${nodeId} has refused the timestamps of ${send.writer}, whose clock is right`
+  )
   const isLost =
     errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER ||
     errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER ||

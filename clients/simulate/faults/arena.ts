@@ -45,6 +45,10 @@ export interface Arena {
   /** Changes one bit on the disk. Returns false if no suitable bit was found. */
   flipBit(node: number): boolean
   jumpClock(node: number, ms: number): void
+  /** Whether there are enough brokers to outvote one clock. */
+  readonly survivesWrongClock: boolean
+  /** Sets by how much the node's clock is wrong, beside its jumps. */
+  setClockError(node: number, ms: number): void
   /** The nodes of a partition with two replicas that allows unclean elections. Null if none has a leader. */
   uncleanPair(): { readonly leader: number; readonly follower: number } | null
   /** The returned function ends this fault. */

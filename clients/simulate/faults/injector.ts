@@ -19,6 +19,7 @@ const HOPELESS_AFTER = 12
 const SHOCK_MS = 3000
 const GRACEFUL_MS = 30_000
 const EXCUSED_MS = 60_000
+const CLOCK_ERROR_HOURS = [2, 8, 30, 8 * 24, 55 * 24]
 
 export class Injector {
   readonly struck: Struck[] = []
@@ -39,6 +40,7 @@ export class Injector {
   readonly #excused = new Map<number, number>()
   /** Nodes with a flipped bit on their disk. */
   readonly #bent = new Set<number>()
+  #withWrongClock: number | undefined
   #damaged = -1
   #active = 0
   /** Number of active faults that may damage a disk. */
@@ -242,6 +244,7 @@ export class Injector {
       case 'unreadable-disk':
         return this.#state(key, isOn => arena.setDiskUnreadable(node, isOn))
       case 'clock-jump': {
+        if (arena.survivesWrongClock && dice % 3 !== 0) return this.#wrongClock(node, dice)
         const jumpMs = (dice % 2 === 0 ? 1 : -1) * (1000 + (dice % 600_000))
         return { begin: () => arena.jumpClock(node, jumpMs), end: () => arena.jumpClock(node, -jumpMs) }
       }
@@ -250,6 +253,18 @@ export class Injector {
         const links = this.#linksOf(kind, node, other)
         return { begin: () => this.#close(links, way), end: () => this.#open(links, way) }
       }
+    }
+  }
+
+  /** Only one node of a run ever has such a clock, because the others remember it for a while. */
+  #wrongClock(wanted: number, dice: number): { begin: () => void; end: () => void } {
+    this.#withWrongClock ??= wanted
+    const node = this.#withWrongClock
+    const errorMs = (dice % 2 === 0 ? 1 : -1) * CLOCK_ERROR_HOURS[dice % CLOCK_ERROR_HOURS.length]! * 3_600_000
+    const isForGood = dice % 3 === 1
+    return {
+      begin: () => this.#arena.setClockError(node, errorMs),
+      end: () => this.#arena.setClockError(node, isForGood ? errorMs : 0)
     }
   }
 

@@ -3,7 +3,7 @@ import type { Fault as DiskFault } from '../../../storage/files/disk-faults.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { checkFailedAlone } from '../checkers/replicas/directories.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
-import type { StoreFault } from '../world/fault-kinds.ts'
+import { LEAST_FOR_LOSS, type StoreFault } from '../world/fault-kinds.ts'
 import { BROKER_PORT, DATA_DIRECTORY } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
@@ -232,6 +232,14 @@ export class WorldArena implements Arena {
 
   jumpClock(index: number, ms: number): void {
     this.#node(index).jumpClock(ms)
+  }
+
+  get survivesWrongClock(): boolean {
+    return this.#world.layout.replicationFactor >= LEAST_FOR_LOSS
+  }
+
+  setClockError(index: number, ms: number): void {
+    this.#node(index).setClockError(ms)
   }
 
   uncleanPair(): { leader: number; follower: number } | null {

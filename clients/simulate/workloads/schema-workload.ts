@@ -196,7 +196,7 @@ export class SchemaWorkload {
 
   #registryOf(node: SimNode, process: SimProcess): Registry {
     const { world, onFailed } = this.#o
-    const { config, security, clusterId } = node.services as NonNullable<SimNode['services']>
+    const { config, clock, security, clusterId } = node.services as NonNullable<SimNode['services']>
     const network = security.networkFor(config.interBrokerListener)
     const registry =
       this.#registries.get(process) ??
@@ -209,7 +209,7 @@ export class SchemaWorkload {
         ignoredGroups: [],
         bytesMax: Number.POSITIVE_INFINITY,
         network: () => network,
-        clock: process.clock,
+        clock,
         random: process.random,
         loadFormat: () => Promise.resolve(avro),
         replicationFactor: () => world.layout.replicationFactor,

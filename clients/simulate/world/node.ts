@@ -13,7 +13,7 @@ import type { Agenda } from './agenda.ts'
 import { SimDisk } from './disk.ts'
 import { DATA_DIRECTORY, hostOf, type Layout, type NodePlan, placeOf } from './layout.ts'
 import type { SimNetwork } from './network.ts'
-import { SimProcess } from './process.ts'
+import { EPOCH_MS, SimProcess } from './process.ts'
 import type { Dice } from './random.ts'
 import type { Trace } from './trace.ts'
 
@@ -55,6 +55,8 @@ export interface NodeParts {
 
 /** Time limit for the clean stop of a failing broker. */
 const GIVE_UP_MS = 5000
+/** A broker with a wrong clock takes the time from the others, and misses it by up to half of a ping's round trip. */
+const READING_ERROR_MS = 2500
 
 export class SimNode {
   readonly id: number
@@ -73,11 +75,15 @@ export class SimNode {
   lives = 0
   #jumpedMs = 0
   #lastJumpUs = -1
+  #clockErrorMs = 0
+  /** The most that the clock has been ahead, without the errors that the other brokers must outvote. */
+  mostAheadMs: number
 
   constructor(parts: NodeParts) {
     this.#o = parts
     this.plan = parts.plan
     this.id = parts.plan.id
+    this.mostAheadMs = parts.skewMs
     this.host = hostOf(this.id)
     const { agenda, trace, dice } = parts
     const directories = [path.dirname(DATA_DIRECTORY), tmpdir()]
@@ -117,7 +123,7 @@ export class SimNode {
   start(): Promise<NodeStatus> {
     if (this.#process !== null) throw new Error(`node ${this.id} runs already`)
     const { agenda, trace, dice, network, onEvent } = this.#o
-    const skewMs = (): number => this.#o.skewMs + this.#jumpedMs
+    const skewMs = (): number => this.#o.skewMs + this.#jumpedMs + this.#clockErrorMs
     const life = ++this.lives
     const process = new SimProcess({ agenda, trace, skewMs, id: this.id * 4096 + life, dice: dice.of(`life ${life}`) })
     process.onEvent = () => onEvent(this)
@@ -247,11 +253,24 @@ export class SimNode {
   jumpClock(ms: number): void {
     this.#jumpedMs += ms
     this.#lastJumpUs = this.#o.agenda.nowUs
+    this.mostAheadMs = Math.max(this.mostAheadMs, this.#o.skewMs + this.#jumpedMs)
+  }
+
+  /** Makes the wall clock wrong by so much that nothing may go by it. */
+  setClockError(ms: number): void {
+    this.#clockErrorMs = ms
+    this.#lastJumpUs = this.#o.agenda.nowUs
+    this.mostAheadMs = Math.max(this.mostAheadMs, READING_ERROR_MS)
+  }
+
+  /** The time of the simulation as a wall clock. */
+  get rightTimeMs(): number {
+    return EPOCH_MS + Math.floor(this.#o.agenda.nowUs / 1000)
   }
 
   /** True if a jump has made the wall clock wrong at any moment since the simulated time `atMs`. */
   hadWrongClockSince(atMs: number): boolean {
-    return this.#jumpedMs !== 0 || this.#lastJumpUs >= Math.max(0, atMs * 1000)
+    return this.#jumpedMs !== 0 || this.#clockErrorMs !== 0 || this.#lastJumpUs >= Math.max(0, atMs * 1000)
   }
 
   /** Replaces the disk by an empty one. The process must have ended. */

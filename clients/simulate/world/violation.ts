@@ -52,7 +52,7 @@ export const INVARIANTS = {
   operations: 'acknowledged admin requests take effect, and failed requests return a specific error',
   'healthy-broker': 'a broker ends only because of an injected fault, and its log shows no bug',
   available: 'with one faulty node, the others still accept and return records and finish reassignments',
-  timestamps: 'retention never deletes a record too early, and a lookup by timestamp finds the record',
+  timestamps: 'no record is deleted too early or refused for a right timestamp, and a lookup by timestamp finds it',
   compaction: 'consumers of a compacted topic get the newest record of each key, and reach the end',
   'copy-whole': "a remote log names only objects that have its leader's batches, and only these batches leave a disk",
   'one-history': 'only committed batches are uploaded, and the remote log is a prefix of the log of every later leader',

@@ -14,6 +14,7 @@ import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
+import { CLOCK_PLANTS } from './planted-clocks.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
 import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
 import { MIRROR_PLANTS } from './planted-mirror.ts'
@@ -31,7 +32,8 @@ export const ALL_PLANTS: readonly Plant[] = [
   ...CHANGE_PLANTS,
   ...TIERING_PLANTS,
   ...MIRROR_PLANTS,
-  ...KAFKAJS_PLANTS
+  ...KAFKAJS_PLANTS,
+  ...CLOCK_PLANTS
 ]
 
 export interface Caught {

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { hasDeleteHorizon } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
@@ -225,5 +226,28 @@ test('with a clock that can be in doubt, only a leader deletes by age, and only 
   t.equal(await startAfterCheck(), 0, 'a follower')
   log.isLed = true
   t.equal(await startAfterCheck(), 1)
+  await catalog.close({ brokerEpoch: 1 })
+})
+
+test('while the clocks disagree, compaction goes on, but gives no tombstone a delete horizon', async t => {
+  const life = new Life()
+  let behindMs = 3_600_000
+  const clock = Object.assign(life.clock, { expiryMs: () => life.clock.nowMs() - behindMs })
+  const catalog = await life.begin({ clock })
+  const compacted = { ...config, deletes: false, compacts: true, segmentBytes: 100, minCleanableDirtyRatio: 0 }
+  const log = await catalog.getOrCreate(orders(0), topicId(1), compacted)
+  const hasHorizonAfter = async (keys: readonly string[]): Promise<boolean> => {
+    for (const key of keys) {
+      const batch = buildBatch({ records: [{ key: Buffer.from(key), value: null, timestamp: clock.nowMs() }] })
+      log.appendAsLeader(batch, { leaderEpoch: 0, origin: 'client', nowMs: clock.nowMs() })
+    }
+    catalog.recordHighWatermark('orders-0', await log.flush())
+    await catalog.cleaner.cleanAll()
+    return hasDeleteHorizon(readFileSync(log.state.segments.first.file.path), 0)
+  }
+  t.equal(await hasHorizonAfter(['a', 'b']), false)
+  t.ok(life.eventNames().includes('log-cleaned'))
+  behindMs = 0
+  t.equal(await hasHorizonAfter(['c']), true)
   await catalog.close({ brokerEpoch: 1 })
 })

@@ -1,6 +1,6 @@
 // Examines all partitions that are or were tiered after every event, and the whole store at the end of a run.
 import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
-import type { TimestampMs, Uuid } from '../../../../protocol/types.ts'
+import type { Uuid } from '../../../../protocol/types.ts'
 import { partitionFolder, TOPICS_FOLDER } from '../../../../storage/remote/keys.ts'
 import type { MemoryStore } from '../../../../storage/store/memory-store.ts'
 import type { SimNode } from '../../world/node.ts'
@@ -15,7 +15,6 @@ export class Tiers {
   /** By the folder in the store. */
   readonly #all = new Map<string, TieredPartition>()
   readonly #of = new WeakMap<Partition, { readonly tiered: TieredPartition; seen: number[] }>()
-  #latestMs: TimestampMs = 0
 
   constructor(bucket: MemoryStore, nodes: readonly SimNode[]) {
     this.#bucket = bucket
@@ -37,10 +36,10 @@ export class Tiers {
   look(node: SimNode): void {
     const { services, id, disk } = node
     if (services === null) return
-    this.#latestMs = Math.max(this.#latestMs, services.clock.nowMs())
+    const latestMs = node.rightTimeMs + this.#nodes.reduce((most, each) => Math.max(most, each.mostAheadMs), 0)
     for (const partition of services.partitions.all()) {
       const tiered = this.#ifChanged(partition)
-      tiered?.seeReplica(partition, id, (path, buffer, at) => disk.readAt(path, buffer, at), this.#latestMs)
+      tiered?.seeReplica(partition, id, (path, buffer, at) => disk.readAt(path, buffer, at), latestMs)
     }
   }
 
