@@ -240,8 +240,9 @@ test('while the clocks disagree, compaction goes on, but gives no tombstone a de
     for (const key of keys) {
       const batch = buildBatch({ records: [{ key: Buffer.from(key), value: null, timestamp: clock.nowMs() }] })
       log.appendAsLeader(batch, { leaderEpoch: 0, origin: 'client', nowMs: clock.nowMs() })
+      catalog.recordHighWatermark('orders-0', await log.flush())
     }
-    catalog.recordHighWatermark('orders-0', await log.flush())
+    await catalog.parts.housekeeping.checkpoint()
     await catalog.cleaner.cleanAll()
     return hasDeleteHorizon(readFileSync(log.state.segments.first.file.path), 0)
   }
