@@ -93,7 +93,7 @@ const layers: Rule = tree =>
 
 /** The parts of each folder, lowest first. A part may import only itself and the parts before it. */
 const ORDERS: Record<string, readonly string[]> = {
-  storage: ['files', 'store', 'journal', 'log', 'remote', 'cleaner', 'catalog'],
+  storage: ['files', 'store', 'journal', 'log', 'remote', 'cleaner', 'repair', 'catalog'],
   broker: [
     'version.ts',
     'runtime',
@@ -103,9 +103,11 @@ const ORDERS: Record<string, readonly string[]> = {
     'security',
     'quotas',
     'quorum',
+    'health',
     'partitions',
     'controller',
     'tiering',
+    'repair',
     'coordination',
     'fetch',
     'shares',

@@ -110,6 +110,9 @@ function catalogSettings(config: BrokerConfig): CatalogSettings {
     get diskReserveBytes() {
       return config.get('moldau.disk.reserve.bytes')
     },
+    get checksReads() {
+      return config.get('moldau.log.check.reads')
+    },
     cleaner: cleanerSettings(config)
   }
 }

@@ -21,6 +21,8 @@ const SHORTEST_LEGACY = 14
 const MAGIC_AT = 16
 const CRC_AT = 17
 const ATTRIBUTES_AT = 21
+/** The checksum covers the bytes from this position to the end of the batch. */
+export const CHECKED_FROM = ATTRIBUTES_AT
 const MAX_TIMESTAMP_AT = 35
 const TWO_32 = 2 ** 32
 const SEQUENCES = 2 ** 31
@@ -146,6 +148,10 @@ export function setCrc(buffer: Buffer, position: number): void {
   buffer.writeUInt32BE(computeCrc(buffer, position), position + CRC_AT)
 }
 
+export function hasRightCrc(buffer: Buffer, position: number): boolean {
+  return computeCrc(buffer, position) === crc(buffer, position)
+}
+
 function computeCrc(buffer: Buffer, position: number): number {
   return crc32c(buffer.subarray(position + ATTRIBUTES_AT, position + sizeInBytes(buffer, position)))
 }
@@ -192,7 +198,18 @@ export function checkBatch(buffer: Buffer, position: number): void {
   const size = sizeInBytes(buffer, position)
   if (size < BATCH_HEADER_BYTES) throw corrupt(`a batch of ${size} bytes is shorter than its header`)
   if (size > available) throw corrupt(`a batch has ${size} bytes, only ${available} are left`)
-  if (computeCrc(buffer, position) !== crc(buffer, position)) throw corrupt('the checksum is wrong')
+  if (!hasRightCrc(buffer, position)) throw corrupt('the checksum is wrong')
+}
+
+/** The size of the whole batches with valid checksums with which `buffer` begins. */
+export function soundBytes(buffer: Buffer): number {
+  let end = 0
+  while (buffer.length - end >= BATCH_HEADER_BYTES && magic(buffer, end) === MAGIC) {
+    const size = sizeInBytes(buffer, end)
+    if (size < BATCH_HEADER_BYTES || size > buffer.length - end || !hasRightCrc(buffer, end)) break
+    end += size
+  }
+  return end
 }
 
 /** Returns the position after the batch, or -1 if the buffer ends within the batch. Callers ignore an incomplete batch.

@@ -34,6 +34,8 @@ export interface CatalogSettings {
   readonly fileDeleteDelayMs: number
   /** moldau.disk.reserve.bytes; -1: the default. */
   readonly diskReserveBytes: number
+  /** moldau.log.check.reads; absent: true. */
+  readonly checksReads?: boolean
   readonly cleaner: CleanerSettings
 }
 
@@ -53,6 +55,7 @@ export type CatalogEvent =
   | 'checkpoint-postponed'
   | 'log-corrupt'
   | 'log-read-failed'
+  | 'log-damaged'
   | 'log-deleted'
   | 'log-delete-failed'
   | 'log-set-aside'

@@ -1,13 +1,14 @@
 // Creates and connects the components of one log directory. catalog.ts and future-log.ts use these components.
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
-import type { Uuid } from '../../protocol/types.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { DiskSpace } from '../files/disk-space.ts'
 import type { Files } from '../files/files.ts'
 import type { ReserveFile } from '../files/reserve-file.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import { Journal } from '../journal/journal.ts'
 import type { Log } from '../log/log.ts'
+import type { DamagedRange } from '../log/state/damage.ts'
 import { type CatalogOptions, cachesOf } from './catalog-options.ts'
 import { CutRecords } from './cut-records.ts'
 import { Deletions } from './deletions.ts'
@@ -73,12 +74,16 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
   const cutRecords = new CutRecords({ ...o, openFiles: caches.openFiles, directory, diskSpace, names })
   const opener = new LogOpener({
     ...loaded,
-    storage: { files, ...caches, clock, random, policy, diskSpace, journal },
+    storage: { files, ...caches, clock, random, policy, settings, diskSpace, journal },
     producerIdExpirationMs: () => settings.producerIdExpirationMs,
     onFailure: (topicPartition, cause) => failure.ofLog(topicPartition, cause),
     onReadFailure: (name, error) => {
       unreadable.note(name, error)
       reports.readFailed(path.join(directory, name), error)
+    },
+    onDamage: (topicPartition, range) => {
+      reports.damaged(topicPartition, range)
+      unreadable.onDamage(topicPartition)
     },
     onRecoveryPoint: () => housekeeping.recordSoon(),
     onSetAside: data => o.onEvent('warn', 'records-set-aside', data),
@@ -136,7 +141,7 @@ const READ_FAILURE_PAUSE_MS = 60_000
 export class LogReports {
   readonly #clock: StorageClock
   readonly #onEvent: CatalogOptions['onEvent']
-  /** Time of the last logged read failure of each log. */
+  /** Time of the last logged failure, by the path of the log or the segment. */
   readonly #readFailures = new Map<string, number>()
   readonly #deleted: TopicCounts
   readonly #notDeleted: TopicCounts
@@ -152,10 +157,23 @@ export class LogReports {
 
   /** Logged at most once a minute for each partition. */
   readFailed(directory: string, error: MoldauError): void {
+    if (this.#isDue(directory)) this.#onEvent('error', 'log-read-failed', { directory, err: error })
+  }
+
+  /** Logged at most once a minute for each segment. */
+  damaged(topicPartition: TopicPartition, { segment, start, endPosition, endOffset }: DamagedRange): void {
+    const file = segment.file.path
+    if (!this.#isDue(file)) return
+    const { position, offset: firstOffset } = start
+    const where = { firstOffset, lastOffset: endOffset - 1, file, position, bytes: endPosition - position }
+    this.#onEvent('error', 'log-damaged', { ...topicPartition, ...where })
+  }
+
+  #isDue(place: string): boolean {
     const nowMs = this.#clock.monotonicMs()
-    if (nowMs - (this.#readFailures.get(directory) ?? Number.NEGATIVE_INFINITY) < READ_FAILURE_PAUSE_MS) return
-    this.#readFailures.set(directory, nowMs)
-    this.#onEvent('error', 'log-read-failed', { directory, err: error })
+    if (nowMs - (this.#readFailures.get(place) ?? Number.NEGATIVE_INFINITY) < READ_FAILURE_PAUSE_MS) return false
+    this.#readFailures.set(place, nowMs)
+    return true
   }
 
   /** Called when the files of a partition were deleted, or could not be deleted. */

@@ -6,8 +6,10 @@
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
+import { pause } from '../files/pause.ts'
 import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
+import { damageFailure, damageOf } from '../log/state/damage.ts'
 import { SET_ASIDE_SUFFIX } from '../log/state/set-aside.ts'
 import type { Catalog } from './catalog.ts'
 import { partitionName } from './directory/partition-names.ts'
@@ -19,6 +21,8 @@ const CAUGHT_UP_BYTES = 4 * 1024 * 1024
 /** Under heavy load, rounds may never get as small as CAUGHT_UP_BYTES. Once the rounds stop shrinking, a round of at
  *  most this size also counts as caught up. */
 const STEADY_BYTES = 64 * 1024 * 1024
+const REPAIR_POLL_MS = 100
+const REPAIR_MS = 600_000
 
 export class FutureLog {
   readonly copy: LogCopy
@@ -78,11 +82,27 @@ export class FutureLog {
       if (diskSpace.isLow) throw new MoldauError('ERR_NO_SPACE', `log directory ${directory} has too little free space`)
     }
     for (let previous = Number.POSITIVE_INFINITY; ; ) {
-      const bytes = await this.#onTarget(() => this.copy.round(checked))
+      await this.#repaired(checked)
+      const bytes = await this.#onTarget(() => this.copy.round(checked)).catch(error => {
+        if (damageOf(error) === null) throw error
+        return null
+      })
+      if (bytes === null) continue
       if (bytes <= (bytes < previous ? CAUGHT_UP_BYTES : STEADY_BYTES)) break
       previous = bytes
     }
     await checked(0)
+  }
+
+  /** Waits for the repair of damaged ranges, and throws if it has failed. */
+  async #repaired(pace: Pace): Promise<void> {
+    const { damage, options } = this.#log.state
+    for (let waitedMs = 0; damage.ranges.length > 0; waitedMs += REPAIR_POLL_MS) {
+      const lasting = damage.ranges.find(range => range.whyUnrepaired !== null || waitedMs >= REPAIR_MS)
+      if (lasting) throw damageFailure(lasting)
+      await pause(options.clock, REPAIR_POLL_MS)
+      await pace(0)
+    }
   }
 
   /** Tries to switch the log to the copy. Returns false if the caller has to try again, for example because a
@@ -97,6 +117,7 @@ export class FutureLog {
     log.writer.write()
     this.#checkOnline()
     if (log.checkpoint.running !== null || this.copy.isOutdated || log.segments.first !== first) return false
+    if (log.damage.ranges.length > 0) return false
     const { options } = log
     let switched = Promise.resolve()
     const held = log.writer.hold(() => {

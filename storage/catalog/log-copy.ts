@@ -1,10 +1,14 @@
-// Copies the files of a running log to another directory, byte for byte. Each round copies what was appended since the
+// Copies the files of a running log to another directory, byte for byte, and checks the batches on the way. Each round copies what was appended since the
 // previous round. The copy is complete only after `finish`, during which the files of the log must not change.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
+import { checkedSlices } from '../log/read/checked-scan.ts'
+import { boundaryAt, rulesOf } from '../log/read/checked-slices.ts'
+import { BatchCheck, type Boundary } from '../log/segments/batch-check.ts'
 import { EPOCHS_FILE, fileName, parseFileName } from '../log/segments/file-names.ts'
+import type { Slice } from '../log/segments/scan.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import type { LogState } from '../log/state/state.ts'
 import { PARTITION_METADATA } from './directory/checkpoints.ts'
@@ -26,13 +30,17 @@ export class LogCopy {
   readonly #directory: string
   /** The number of copied bytes of each file. */
   readonly #copied = new Map<string, number>()
+  /** Where the copy of each segment ends. */
+  readonly #ends = new WeakMap<Segment, Boundary>()
   #truncations: number
+  #rewrites: number
 
   constructor(log: LogState, directory: string) {
     this.#log = log
     this.#files = log.options.files
     this.#directory = directory
     this.#truncations = log.truncation.count
+    this.#rewrites = log.damage.rewrites
   }
 
   get sizeInBytes(): number {
@@ -51,10 +59,10 @@ export class LogCopy {
     return logEndOffset
   }
 
-  /** True if a truncation may have removed copied bytes. The next round then copies everything again. */
+  /** True if a truncation or a repair may have removed copied bytes. The next round then copies everything again. */
   get isOutdated(): boolean {
     const { isRunning, count } = this.#log.truncation
-    return isRunning || count !== this.#truncations
+    return isRunning || count !== this.#truncations || this.#log.damage.rewrites !== this.#rewrites
   }
 
   /** Copies what was appended since the previous round. Returns the number of segment bytes copied. */
@@ -63,6 +71,7 @@ export class LogCopy {
     await log.truncation.last
     if (this.isOutdated) this.#copied.clear()
     this.#truncations = log.truncation.count
+    this.#rewrites = log.damage.rewrites
     const bytes = await this.#copySegments(pace)
     // The indexes of segments below the recovery point no longer change, so they can be copied now.
     const finalBelow = log.segments.at(log.segments.floorIndex(log.recoveryPoint))?.baseOffset ?? 0
@@ -99,37 +108,39 @@ export class LogCopy {
       if (this.#copied.get(nameOf(segment)) === segment.writtenBytes) continue
       bytes += segment.writtenBytes - this.#copiedOf(segment)
       try {
-        await this.#extend(nameOf(segment), segment.writtenBytes, pace)
+        await this.#extend(segment, pace)
       } catch (error) {
         // Ignore the read error if retention or a truncation has removed the bytes meanwhile. No bytes can be removed
         // while the move has paused the log's writes (`isUnmade`).
         const isRemoved = this.isOutdated || segment.baseOffset < this.#log.segments.first.baseOffset
-        if (!isFailure(error, 'ERR_LOG_CORRUPT') || !isRemoved || this.#log.isUnmade) throw error
+        const isOfSource = isFailure(error, 'ERR_LOG_CORRUPT') || isFailure(error, 'ERR_CLOSED')
+        if (!isOfSource || !isRemoved || this.#log.isUnmade) throw error
       }
     }
     return bytes
   }
 
-  /** Extends the copy of a file up to position `end`, and syncs the copy. */
-  async #extend(name: string, end: number, pace: Pace): Promise<void> {
+  /** Extends the copy of a segment to the end of its file, and syncs the copy. */
+  async #extend(segment: Segment, pace: Pace): Promise<void> {
+    const log = this.#log
     const files = this.#files
-    let position = Math.min(this.#copied.get(name) ?? 0, end)
-    let synced = position
-    const buffer = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, end - position))
+    const name = nameOf(segment)
+    const known = this.#ends.get(segment)
+    const isContinued = known?.position === this.#copiedOf(segment) && known.position <= segment.writtenBytes
+    const check = new BatchCheck(isContinued ? known : boundaryAt(segment, 0), rulesOf(log, segment, log.checksReads))
+    let synced = check.position
     const target = files.open(path.join(this.#directory, name), 'create')
     try {
-      files.ftruncate(target, position)
-      this.#copied.set(name, position)
-      while (position < end) {
-        const chunk = buffer.subarray(0, end - position)
-        await pace(chunk.length)
-        await this.#read(name, chunk, position).catch(unreadable)
-        files.writev(target, [chunk], position)
-        position += chunk.length
-        this.#copied.set(name, position)
-        if (position - synced < SYNC_BYTES) continue
+      files.ftruncate(target, check.position)
+      this.#copied.set(name, check.position)
+      for await (const { buffer, position } of this.#chunks(segment, check)) {
+        await pace(buffer.length)
+        files.writev(target, [buffer], position)
+        this.#copied.set(name, check.position)
+        this.#ends.set(segment, check.boundary)
+        if (check.position - synced < SYNC_BYTES) continue
         await files.fdatasync(target)
-        synced = position
+        synced = check.position
       }
       await files.fdatasync(target)
     } finally {
@@ -137,14 +148,23 @@ export class LogCopy {
     }
   }
 
-  async #read(name: string, chunk: Buffer, position: number): Promise<void> {
-    const file = path.join(this.#log.directory, name)
-    const source = this.#files.open(file, 'read')
+  /** Each chunk is valid until the next one is asked for. */
+  async *#chunks(segment: Segment, check: BatchCheck): AsyncGenerator<Slice, void, undefined> {
+    const memory = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, check.leftBytes))
+    while (check.leftBytes > 0) {
+      // The file is not kept open while the copy is throttled, so that retention can free its space.
+      yield await this.#chunk(segment, check, memory).catch(unreadable)
+    }
+  }
+
+  async #chunk(segment: Segment, check: BatchCheck, memory: Buffer): Promise<Slice> {
+    const log = this.#log
+    const fd = this.#files.open(path.join(log.directory, nameOf(segment)), 'read')
     try {
-      const count = await this.#files.read(source, chunk, position)
-      if (count < chunk.length) throw new MoldauError('ERR_LOG_CORRUPT', `${file} ends at byte ${position + count}`)
+      const slices = checkedSlices({ log, segment, fd }, check, { sliceBytes: CHUNK_BYTES, memory })
+      return (await slices.next()).value as Slice
     } finally {
-      this.#files.close(source)
+      this.#files.close(fd)
     }
   }
 

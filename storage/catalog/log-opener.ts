@@ -11,6 +11,7 @@ import { Limiter } from '../files/limiter.ts'
 import { Log, type LogFailure, type SharedStorage } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
 import { fileName } from '../log/segments/file-names.ts'
+import type { DamagedRange } from '../log/state/damage.ts'
 import type { LogOptions } from '../log/state/options.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
 import { writeTopicId } from './directory/checkpoints.ts'
@@ -33,6 +34,7 @@ export interface LogOpenerOptions {
   readonly producerIdExpirationMs: () => number
   readonly onFailure: (topicPartition: TopicPartition, failure: LogFailure) => void
   readonly onReadFailure: (name: string, error: MoldauError) => void
+  readonly onDamage: (topicPartition: TopicPartition, range: DamagedRange) => void
   readonly onRecoveryPoint: () => void
   readonly onTornTail: (data: object) => void
   readonly onSetAside: (data: object) => void
@@ -100,6 +102,7 @@ export class LogOpener {
       openFiles,
       tailCache,
       producerMemory: storage.producerMemory,
+      settings: storage.settings,
       // Snapshots bound the metadata log, which can delete only whole segments.
       segmentLimit: isMetadata ? undefined : storage.segmentLimit,
       clock,
@@ -119,6 +122,7 @@ export class LogOpener {
       syncsLater: !isMetadata,
       onFailure: failure => o.onFailure(topicPartition, failure),
       onReadFailure: error => o.onReadFailure(name, error),
+      onDamage: range => o.onDamage(topicPartition, range),
       onRecoveryPoint: () => o.onRecoveryPoint(),
       recordLogStart: o.recordLogStart,
       keepCut: o.keepCut,

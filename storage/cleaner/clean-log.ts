@@ -2,20 +2,16 @@
 // segment without the superseded records, and replaces the segment by the copy. It yields to the event loop between
 // batches, about every 128 KiB or 1,000 records. Every batch is checked before it is used. A damaged batch ends the
 // compaction of this log.
-import { MoldauError } from '../../protocol/failure.ts'
-import {
-  baseOffset,
-  checkBatch,
-  isControl,
-  lastOffset,
-  recordCount,
-  sizeInBytes
-} from '../../protocol/records/batch.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import { baseOffset, isControl, lastOffset, recordCount, sizeInBytes } from '../../protocol/records/batch.ts'
 import { RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Log } from '../log/log.ts'
+import { checkedSlices, trustedStartFor } from '../log/read/checked-scan.ts'
+import { rulesOf } from '../log/read/checked-slices.ts'
 import { AbortFinder, abortedBetween, lastStableOffset } from '../log/read/committed-read.ts'
-import { positionsIn, slicesOf } from '../log/segments/scan.ts'
+import { BatchCheck } from '../log/segments/batch-check.ts'
+import { positionsIn } from '../log/segments/scan.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import type { LogState } from '../log/state/state.ts'
 import { abandoned, CleanedSegment, isCutSince } from './cleaned-segment.ts'
@@ -125,8 +121,7 @@ class Round {
     for (const [index, segment] of segments.entries()) {
       const end = segments[index + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
       if (end <= firstDirtyOffset || segment.baseOffset >= firstUncleanableOffset) continue
-      const from = firstDirtyOffset > segment.baseOffset ? segment.offsetIndex.positionBefore(firstDirtyOffset) : 0
-      for await (const { buffer, at, aborted } of this.#batchesOf(segment, from)) {
+      for await (const { buffer, at, aborted } of this.#batchesOf(segment, firstDirtyOffset)) {
         if (lastOffset(buffer, at) < firstDirtyOffset) continue
         if (baseOffset(buffer, at) >= firstUncleanableOffset) break
         if (aborted === null && !this.#putKeys(buffer, at, firstDirtyOffset)) return
@@ -205,7 +200,7 @@ class Round {
       if (kept !== null) cleaned.add(kept)
     }
     for (const segment of group) {
-      for await (const batch of this.#batchesOf(segment, 0)) {
+      for await (const batch of this.#batchesOf(segment, segment.baseOffset)) {
         if (last !== undefined) take(last, false)
         last = batch
       }
@@ -214,33 +209,30 @@ class Round {
     return isChanged
   }
 
-  /** Yields the verified batches of a segment from a position on. Other work can run between two batches. */
-  async *#batchesOf(segment: Segment, from: number): AsyncGenerator<FoundBatch, void, undefined> {
-    const { files, openFiles } = this.#log.options
+  /** Yields the verified batches of a segment from `from` or an earlier offset on. Other work can run between two
+   *  batches. */
+  async *#batchesOf(segment: Segment, from: Offset): AsyncGenerator<FoundBatch, void, undefined> {
+    const { openFiles } = this.#log.options
     // A deleted segment must not be opened, because opening would create the segment's file again.
     if (this.#isOvertaken || this.#log.segments.indexOf(segment) < 0) throw abandoned()
     const { segments, logEndOffset } = this.#log
     const end = segments.at(segments.indexOf(segment) + 1)?.baseOffset ?? logEndOffset
     const aborts = new AbortFinder(abortedBetween(this.#log, segment.baseOffset, end))
-    const size = segment.sizeInBytes
-    const fd = openFiles.pin(segment.file)
-    let position = from
+    const source = { log: this.#log, segment, fd: openFiles.pin(segment.file) }
     try {
-      for await (const { buffer } of slicesOf(files, fd, from, size, this.#o.ioBufferBytes)) {
+      const check = new BatchCheck(await trustedStartFor(source, from), rulesOf(this.#log, segment, true))
+      for await (const { buffer } of checkedSlices(source, check, { sliceBytes: this.#o.ioBufferBytes })) {
         for (const at of positionsIn(buffer)) {
           if (this.#o.isStopped() || this.#isOvertaken) throw abandoned()
-          checkBatch(buffer, at)
           yield { buffer, at, aborted: aborts.of(buffer, at) }
           await this.#pace(sizeInBytes(buffer, at), recordCount(buffer, at))
         }
-        position += buffer.length
       }
+    } catch (error) {
+      throw this.#isOvertaken && isFailure(error) ? abandoned() : error
     } finally {
       openFiles.unpin(segment.file)
     }
-    if (position === size) return
-    if (this.#isOvertaken) throw abandoned()
-    throw new MoldauError('ERR_CORRUPT_BATCH', `no whole batch at position ${position} of ${segment.file.path}`)
   }
 
   /** True if the log was closed or truncated during this compaction, so the data read so far may be stale. */

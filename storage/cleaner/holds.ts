@@ -10,9 +10,11 @@ const READ_BYTES = 1024 * 1024
 const held = new WeakSet<Log>()
 /** The logs that a cleaner is working on. */
 export const beingCompacted = new WeakSet<Log>()
+/** The logs in which a repair is replacing a segment. It uses the same file names as a compaction. */
+export const beingRewritten = new WeakSet<Log>()
 
 export function isHeld(log: Log): boolean {
-  return held.has(log)
+  return held.has(log) || beingRewritten.has(log)
 }
 
 /** A log has one copy in progress at most. */

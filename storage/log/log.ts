@@ -21,6 +21,7 @@ import type { LogConfig } from './segments/config.ts'
 import type { EpochEntry, LeaderEpochs } from './segments/epochs.ts'
 import { partitionName } from './segments/partition-name.ts'
 import { readForConsumer } from './state/consumer-read.ts'
+import type { DamagedRange } from './state/damage.ts'
 import type { LogFailure, LogOptions } from './state/options.ts'
 import type { ReadOptions, ReadResult } from './state/read-result.ts'
 import { nothingYet, type Recovered, recover } from './state/recovery.ts'
@@ -33,6 +34,7 @@ export { AbortFinder, inOrderOfRecords } from './read/committed-read.ts'
 export type { SpanRead } from './read/span-read.ts'
 export type { TimestampOffset } from './read/times.ts'
 export type { AbortedTransaction } from './segments/aborted-index.ts'
+export { type DamagedRange, damageOf } from './state/damage.ts'
 export type { LogFailure, LogOptions, SharedStorage } from './state/options.ts'
 export type { ReadOptions, ReadResult } from './state/read-result.ts'
 export type { RemoteEnd } from './tiers.ts'
@@ -194,6 +196,12 @@ export class Log {
     return this.state.isOffline
   }
 
+  /** The damaged ranges with records that a reader may ask for, in the order of their offsets. */
+  get damagedRanges(): readonly DamagedRange[] {
+    const { ranges } = this.state.damage
+    return ranges.length === 0 ? ranges : ranges.filter(range => range.endOffset > this.localStartOffset)
+  }
+
   /** True while the free space of the log's directory is below the reserve. */
   get isDiskSpaceLow(): boolean {
     return this.state.options.diskSpace.isLow
@@ -247,7 +255,7 @@ export class Log {
   }
 
   /** Returns whole batches, beginning with the batch that contains `from`. Throws ERR_LOG_OFFLINE, or
-   *  ERR_OUT_OF_RANGE, also below the local start offset. */
+   *  ERR_OUT_OF_RANGE, also below the local start offset, or ERR_LOG_CORRUPT if that batch is damaged (`damageOf`). */
   read(from: Offset, o: ReadOptions): ReadResult | Promise<ReadResult> {
     return read(this.state, from, o)
   }

@@ -193,6 +193,7 @@ export async function performCut(log: LogState, cut: Cut, keeper?: CutKeeper): P
   }
   const { active } = segments
   active.truncate(cut.end, cut.position)
+  log.damage.cut(active, cut.position)
   active.abortedIndex?.truncateTo(cut.end)
   active.isAgeDoubtful = true
   if (cut.newest.timestamp >= 0) active.noteTimestamp(cut.newest.last, cut.newest.timestamp)

@@ -22,6 +22,26 @@ export const ownSettings = {
     true,
     'Whether a node with one directory syncs its journal without a thread while the syncs take less than a millisecond. This saves processor time, but if the disk hangs in such a sync, the node answers nothing until the sync has ended.'
   ),
+  'moldau.log.check.reads': boolean(
+    true,
+    'Whether the batches that are read from the disk are checked before they are sent. Without this check, reads of old records need less processor time, but damaged records reach clients that compare no checksums, such as kafkajs.',
+    { update: 'cluster-wide' }
+  ),
+  'moldau.log.scrub.bytes.per.second': long(
+    4194304,
+    'How fast a broker reads all its logs in the background to find damage. 0 turns this scrub off.',
+    { min: 65536, or: 0, update: 'cluster-wide' }
+  ),
+  'moldau.log.scrub.interval.ms': long(
+    604800000,
+    'The longest time between the beginnings of two rounds of the scrub, if its rate allows. Small logs are read more often: the scrub works for a hundredth of the time, and rests for a minute at least.',
+    { min: 1000, update: 'cluster-wide' }
+  ),
+  'moldau.log.give.up.damaged': list(
+    '',
+    'Damaged ranges whose records are given up if no good copy is found, each as TOPIC:PARTITION@FIRST_OFFSET. Readers then skip these offsets.',
+    { update: 'cluster-wide' }
+  ),
   'moldau.mirror.refresh.interval.ms': int(
     2000,
     'How often a mirror asks its source for topics, settings, ACLs and the offsets of groups. A large source is asked less often.',

@@ -3,6 +3,7 @@
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Segment } from '../segments/segment.ts'
+import { damageOf } from '../state/damage.ts'
 import type { DiskRead } from '../state/read-places.ts'
 import type { ReadOptions, ReadResult } from '../state/read-result.ts'
 import type { LogState } from '../state/state.ts'
@@ -123,7 +124,7 @@ async function undisturbed<T>(
       if (generation !== places.generation) continue
       // The log stays online, because other parts of the log may be readable.
       const isUnreadable = isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_LOG_CORRUPT')
-      if (isUnreadable) log.options.onReadFailure?.(error)
+      if (isUnreadable && damageOf(error) === null) log.options.onReadFailure?.(error)
       throw error
     }
   }

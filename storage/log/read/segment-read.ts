@@ -1,16 +1,21 @@
 // Reads whole batches from the segment files if the tail cache does not have them. The memory is reused after the
 // response is sent. If a read continues where an earlier one ended, it needs no index lookup. If the log was truncated
-// during a read, the caller repeats the read (reader.ts).
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+// during a read, the caller repeats the read (reader.ts). A result ends before a damaged batch, and a read that begins
+// at one fails.
+import { isFailure } from '../../../protocol/failure.ts'
 import { memoryPool } from '../../../protocol/memory-pool.ts'
 import { BATCH_HEADER_BYTES, lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import { BatchCheck, type Boundary } from '../segments/batch-check.ts'
 import type { Segment } from '../segments/segment.ts'
-import { bearsOut, entryBefore } from '../segments/trusted-position.ts'
+import { bearsOut } from '../segments/trusted-position.ts'
 import type { DiskRead, Place } from '../state/read-places.ts'
 import { allowsOversize, type ReadOptions, type ReadResult } from '../state/read-result.ts'
 import type { LogState } from '../state/state.ts'
 import { isInPageCache } from './cached-ranges.ts'
+import { doubtEntry, REREADS_MAX, type Start, startFor, unreadable } from './checked-scan.ts'
+import { isLengthPossible, type OpenSegment, rulesOf } from './checked-slices.ts'
+import { examine } from './examination.ts'
 
 /** Limit on a single disk read, whatever the client requests. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
@@ -26,8 +31,9 @@ export function readFromPageCache(log: LogState, from: Offset, o: ReadOptions): 
   const known = o.mayReadSync ? log.places.get(from) : undefined
   if (known === undefined || log.isUnmade || log.truncation.isRunning) return null
   const { segment, position } = known
-  const size = Math.min(o.maxBytes, segment.writtenBytes - position)
-  if (size < BATCH_HEADER_BYTES || size > SYNC_READ_BYTES_MAX) return null
+  const wanted = Math.min(o.maxBytes, segment.writtenBytes - position)
+  if (wanted < BATCH_HEADER_BYTES || wanted > SYNC_READ_BYTES_MAX || log.damage.of(segment).length > 0) return null
+  const size = Math.min(wanted + nextHeaderBytes(log), segment.writtenBytes - position)
   // Compaction may have replaced the segment since the earlier read.
   if (segment !== log.segments.at(log.segments.floorIndex(from))) return null
   const { files, openFiles } = log.options
@@ -35,9 +41,10 @@ export function readFromPageCache(log: LogState, from: Offset, o: ReadOptions): 
   try {
     if (!isInPageCache(log, segment, position, size)) return null
     buffer = memoryFor(size, o)
-    const found = pick(buffer.subarray(0, files.readSync(openFiles.use(segment.file), buffer, position)), from, o)
+    const bytes = buffer.subarray(0, files.readSync(openFiles.use(segment.file), buffer, position))
+    const found = pick(bytes, new BatchCheck(known, rulesOf(log, segment, log.checksReads)), from, o)
     if (found.kind !== 'batches') return null
-    const read = given(found, segment, position, o)
+    const read = given(found, segment, o)
     log.places.note(from, read)
     return read.result
   } catch (error) {
@@ -61,8 +68,7 @@ export async function readFromDisk(
     const segment = log.segments.at(index)
     if (!segment) return nothing(from)
     const next = log.segments.at(index + 1)?.baseOffset
-    const start = known?.segment === segment ? known.position : null
-    const read = await readSegment(log, segment, from, { limit: () => next ?? log.logEndOffset, start }, o)
+    const read = await readSegment(log, segment, from, known?.segment === segment ? known : null, o)
     if (read) return read
     if (next === undefined) return nothing(from)
     // The next segment may no longer exist, because compaction may have merged it into this one during the read.
@@ -71,59 +77,77 @@ export async function readFromDisk(
 }
 
 function nothing(from: Offset): DiskRead {
-  return { result: { records: [], sizeInBytes: 0, endOffset: from }, next: null }
+  return { result: { records: [], sizeInBytes: 0, endOffset: from }, places: null }
 }
 
-/** Reads from one segment. Returns null if the segment ends before `from`, which is possible after compaction. `limit`
- *  returns the base offset of the next segment, or the log end offset. A batch that goes beyond this offset is
- *  damaged. */
+/** A batch after a gap is judged by the header of the next one too. Compacted logs have many gaps. */
+function nextHeaderBytes(log: LogState): number {
+  return log.config.compacts && log.checksReads ? BATCH_HEADER_BYTES : 0
+}
+
+/** Reads from one segment. Returns null if the segment ends before `from`, which is possible after compaction. */
 async function readSegment(
   log: LogState,
   segment: Segment,
   from: Offset,
-  { limit, start }: { limit: () => Offset; start: number | null },
+  place: Place | null,
   o: ReadOptions
 ): Promise<DiskRead | null> {
   if (segment.sizeInBytes === 0) return null
-  const { files, openFiles } = log.options
-  const fd = openFiles.pin(segment.file)
+  const { openFiles } = log.options
+  const source = { log, segment, fd: openFiles.pin(segment.file) }
   try {
     segment.loadIndexes()
-    let entry = start === null ? entryBefore(segment, from) : null
-    let position = start ?? entry?.position ?? 0
-    // The read begins at an index entry, so the buffer also needs space for the bytes between that entry and the
-    // requested batch.
-    const wanted = Math.min(o.maxBytes, READ_BYTES_MAX) + (start === null ? log.config.indexIntervalBytes : 0)
-    let size = Math.max(wanted, BATCH_HEADER_BYTES)
-    while (position < segment.writtenBytes) {
-      const buffer = memoryFor(Math.min(size, segment.writtenBytes - position), o)
-      try {
-        const bytes = buffer.subarray(0, await files.read(fd, buffer, position))
-        if (entry !== null && !bearsOut(bytes, segment, entry)) {
-          segment.offsetIndex.distrust(entry)
-          entry = entryBefore(segment, from)
-          position = entry?.position ?? 0
-          continue
-        }
-        entry = null
-        const found = pick(bytes, from, o)
-        if (found.kind === 'batches') return given(found, segment, position, o)
-        if (found.kind === 'end') {
-          if (found.last >= limit()) throw unreadable(segment, position)
-          return nothing(from)
-        }
-        position += found.skipped
-        if (found.needed > segment.writtenBytes - position) throw unreadable(segment, position)
-        size = Math.max(wanted, found.needed)
-        if (bytes.length < buffer.length && found.skipped === 0) throw unreadable(segment, position)
-      } finally {
-        if (o.holds) memoryPool.letGo(buffer)
+    let known = log.damage.of(segment).length === 0 ? place : null
+    for (let rereads = 0; ; known = null) {
+      const start = known ? { boundary: known, entry: null } : startFor(log, segment, from)
+      const found = await readFrom(source, start, from, o)
+      if (found === 'wrong-entry') await doubtEntry(source, start.entry!)
+      else if (typeof found !== 'number') return found
+      else {
+        const before = log.damage.of(segment)
+        const range = await examine(source, found)
+        const isNews = range !== null && !before.includes(range)
+        if (!isNews && rereads++ === REREADS_MAX) throw unreadable(source, found)
       }
     }
-    return null
   } finally {
     openFiles.unpin(segment.file)
   }
+}
+
+/** Returns the position of a damaged batch if it comes before any that could be returned. */
+async function readFrom(
+  source: OpenSegment,
+  { boundary, entry }: Start,
+  from: Offset,
+  o: ReadOptions
+): Promise<DiskRead | null | number | 'wrong-entry'> {
+  const { log, segment, fd } = source
+  const check = new BatchCheck(boundary, rulesOf(log, segment, log.checksReads))
+  // Unless the read begins at the requested batch, the buffer also needs space for the bytes before that batch.
+  const before = 'segment' in boundary ? 0 : log.config.indexIntervalBytes
+  const wanted = Math.min(o.maxBytes, READ_BYTES_MAX) + before + nextHeaderBytes(log)
+  let size = Math.max(wanted, BATCH_HEADER_BYTES)
+  while (check.leftBytes > 0) {
+    const { position } = check
+    const buffer = memoryFor(Math.min(size, check.leftBytes), o)
+    try {
+      const bytes = buffer.subarray(0, await log.options.files.read(fd, buffer, position))
+      if (position === entry?.position && !bearsOut(bytes, segment, entry)) return 'wrong-entry'
+      const found = pick(bytes, check, from, o)
+      if (found.kind === 'batches') return given(found, segment, o)
+      if (found.kind === 'end') return nothing(from)
+      if (found.kind === 'damaged' || (bytes.length < buffer.length && check.position === position))
+        return check.position
+      if (!(await isLengthPossible(source, check, found.size))) return check.position
+      if (found.isWanted && isTooLarge(found.size, o)) return nothing(from)
+      size = Math.max(wanted, check.neededBytes)
+    } finally {
+      if (o.holds) memoryPool.letGo(buffer)
+    }
+  }
+  return null
 }
 
 /** Allocates the buffer for a read. Uses the pool only if the caller passes `holds`, and thus releases the memory
@@ -132,47 +156,47 @@ function memoryFor(size: number, o: ReadOptions): Buffer {
   return o.holds && size >= POOLED_BYTES_MIN ? memoryPool.takeUnshared(size) : Buffer.allocUnsafeSlow(size)
 }
 
-function given(found: Found & { kind: 'batches' }, segment: Segment, position: number, o: ReadOptions): DiskRead {
-  if (o.holds) memoryPool.hold(found.result.records[0]!, o.holds)
-  return { result: found.result, next: { segment, position: position + found.end } }
+function given({ result, first, next }: Found & { kind: 'batches' }, segment: Segment, o: ReadOptions): DiskRead {
+  if (o.holds) memoryPool.hold(result.records[0]!, o.holds)
+  return { result, places: { first: { segment, ...first }, next: { segment, ...next } } }
 }
 
 type Found =
-  /** `end`: position after the last returned batch, relative to the bytes that were read. */
-  | { kind: 'batches'; result: ReadResult; end: number }
+  | { kind: 'batches'; result: ReadResult; first: Boundary; next: Boundary }
   /** No batch may be returned, because the batch at `from` is beyond `upto` or too large. */
-  | { kind: 'end'; last: Offset }
-  /** The bytes that were read contain no complete batch that reaches `from`. Continue `skipped` bytes later and read at
-   *  least `needed` bytes. */
-  | { kind: 'more'; skipped: number; needed: number }
+  | { kind: 'end' }
+  /** The batch at which the check stands is damaged. */
+  | { kind: 'damaged' }
+  /** The bytes end within the batch at which the check stands. `size` is 0 if they end within its header. `isWanted` is
+   *  true if it is the first batch to return. */
+  | { kind: 'more'; size: number; isWanted: boolean }
 
-function pick(bytes: Buffer, from: Offset, o: ReadOptions): Found {
-  let at = 0
-  while (bytes.length - at >= BATCH_HEADER_BYTES && lastOffset(bytes, at) < from) {
-    const size = sizeInBytes(bytes, at)
-    if (size < BATCH_HEADER_BYTES) return { kind: 'more', skipped: at, needed: Number.POSITIVE_INFINITY }
-    if (size > bytes.length - at) return { kind: 'more', skipped: at + size, needed: 0 }
-    at += size
-  }
-  if (bytes.length - at < BATCH_HEADER_BYTES) return { kind: 'more', skipped: at, needed: BATCH_HEADER_BYTES }
-  const first = sizeInBytes(bytes, at)
-  if (first < BATCH_HEADER_BYTES) return { kind: 'more', skipped: at, needed: Number.POSITIVE_INFINITY }
-  const reaches = lastOffset(bytes, at)
-  if (reaches >= o.upto || (first > o.maxBytes && !allowsOversize(o, first))) return { kind: 'end', last: reaches }
-  if (first > bytes.length - at) return { kind: 'more', skipped: at, needed: first }
-  let end = at
-  let endOffset = from
-  while (bytes.length - end >= BATCH_HEADER_BYTES) {
-    const size = sizeInBytes(bytes, end)
-    if (size < BATCH_HEADER_BYTES || size > bytes.length - end) break
-    const last = lastOffset(bytes, end)
-    if (last >= o.upto || (end + size - at > o.maxBytes && end > at)) break
-    end += size
-    endOffset = last + 1
-  }
-  return { kind: 'batches', result: { records: [bytes.subarray(at, end)], sizeInBytes: end - at, endOffset }, end }
+function isTooLarge(size: number, o: ReadOptions): boolean {
+  return size > o.maxBytes && !allowsOversize(o, size)
 }
 
-function unreadable(segment: Segment, position: number): MoldauError {
-  return new MoldauError('ERR_LOG_CORRUPT', `no whole batch at position ${position} of ${segment.file.path}`)
+/** The skipped batches are checked too, because a damaged offset could make the requested batch look like one of them. */
+function pick(bytes: Buffer, check: BatchCheck, from: Offset, o: ReadOptions): Found {
+  let at = 0
+  for (; ; at += check.pass(bytes, at)) {
+    if (check.leftBytes === 0) return { kind: 'more', size: 0, isWanted: false }
+    const verdict = check.judge(bytes, at)
+    if (verdict === 'damaged') return { kind: 'damaged' }
+    if (bytes.length - at < BATCH_HEADER_BYTES) return { kind: 'more', size: 0, isWanted: false }
+    const isWanted = lastOffset(bytes, at) >= from
+    if (verdict === 'short') return { kind: 'more', size: sizeInBytes(bytes, at), isWanted }
+    if (isWanted) break
+  }
+  // Without the checks, only this shows a batch whose offset is far too high.
+  if (lastOffset(bytes, at) >= check.rules.endOffset) return { kind: 'damaged' }
+  if (lastOffset(bytes, at) >= o.upto || isTooLarge(sizeInBytes(bytes, at), o)) return { kind: 'end' }
+  const first = check.boundary
+  let end = at + check.pass(bytes, at)
+  while (bytes.length - end >= BATCH_HEADER_BYTES) {
+    if (lastOffset(bytes, end) >= o.upto || end + sizeInBytes(bytes, end) - at > o.maxBytes) break
+    if (check.judge(bytes, end) !== 'sound') break
+    end += check.pass(bytes, end)
+  }
+  const result = { records: [bytes.subarray(at, end)], sizeInBytes: end - at, endOffset: check.offset }
+  return { kind: 'batches', result, first, next: check.boundary }
 }

@@ -3,11 +3,14 @@
 import { lastOffset, maxTimestamp, partitionLeaderEpoch, sizeInBytes } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
-import { positionsIn, slicesOf } from '../segments/scan.ts'
+import { BatchCheck } from '../segments/batch-check.ts'
+import { positionsIn, type Slice, slicesOf } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 import { trustedPosition } from '../segments/trusted-position.ts'
 import { isNewestTrusted, trustedStart } from '../segments/trusted-time-entry.ts'
 import type { LogState } from '../state/state.ts'
+import { checkedSlices, trustedStartFor } from './checked-scan.ts'
+import { type OpenSegment, rulesOf } from './checked-slices.ts'
 
 export interface TimestampOffset {
   readonly timestamp: TimestampMs
@@ -79,10 +82,10 @@ async function newestIn(
   known: TimestampOffset | null
 ): Promise<TimestampOffset | null> {
   let newest = known
-  const { files, openFiles } = log.options
+  const { openFiles } = log.options
   const fd = openFiles.pin(segment.file)
   try {
-    for await (const { buffer } of slicesOf(files, fd, 0, segment.writtenBytes, SEARCH_SLICE_BYTES)) {
+    for await (const { buffer } of slicesFrom({ log, segment, fd }, from)) {
       for (const at of positionsIn(buffer)) {
         if (lastOffset(buffer, at) < from || maxTimestamp(buffer, at) <= (newest?.timestamp ?? -1)) continue
         const leaderEpoch = partitionLeaderEpoch(buffer, at)
@@ -109,8 +112,7 @@ async function findInSegment(
     segment.loadIndexes()
     if (segment.maxTimestamp < timestamp && (await isNewestTrusted(files, fd, segment))) return null
     const start = Math.max(await trustedStart(files, fd, segment, timestamp), from)
-    const position = await trustedPosition(files, fd, segment, start)
-    for await (const { buffer } of slicesOf(files, fd, position, segment.writtenBytes, SEARCH_SLICE_BYTES)) {
+    for await (const { buffer } of slicesFrom({ log, segment, fd }, start)) {
       for (const at of positionsIn(buffer)) {
         if (lastOffset(buffer, at) < start || maxTimestamp(buffer, at) < timestamp) continue
         const found = findInBatch(buffer.subarray(at, at + sizeInBytes(buffer, at)), timestamp, from)
@@ -121,6 +123,13 @@ async function findInSegment(
   } finally {
     openFiles.unpin(segment.file)
   }
+}
+
+/** The slices may begin with batches before `from`. */
+async function* slicesFrom(source: OpenSegment, from: Offset): AsyncGenerator<Slice, void, undefined> {
+  const { log, segment } = source
+  const check = new BatchCheck(await trustedStartFor(source, from), rulesOf(log, segment, log.checksReads))
+  yield* checkedSlices(source, check, { sliceBytes: SEARCH_SLICE_BYTES })
 }
 
 function findInBatch(batch: Buffer, timestamp: TimestampMs, from: Offset): TimestampOffset | null {

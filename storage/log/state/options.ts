@@ -11,6 +11,7 @@ import type { ProducerMemory } from '../producers/producer-memory.ts'
 import type { LogConfig } from '../segments/config.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { FailedOperation, FlushPolicy } from '../write/writer.ts'
+import type { DamagedRange } from './damage.ts'
 import type { TailCache } from './tail-cache.ts'
 
 /** Components shared by all logs of a broker. */
@@ -24,6 +25,8 @@ export interface SharedStorage {
   readonly clock: StorageClock
   readonly random: { below(limit: number): number }
   readonly policy: FlushPolicy
+  /** Read at every use. Absent: reads are checked. */
+  readonly settings?: { readonly checksReads?: boolean } | undefined
   /** Makes small appends durable for all logs of the directory together. Without it, each log syncs its segments. */
   readonly journal?: Journal | undefined
   /** `isLow` is true while free space is below the reserve. Records from clients are then refused. */
@@ -93,7 +96,9 @@ export interface LogOptions extends SharedStorage {
    *  Called before the first batch is written, so a log without appends uses no disk space. */
   readonly make?: () => Promise<void>
   readonly onFailure: (failure: LogFailure) => void
-  /** Called when a read has failed. The log stays online. */
+  /** Called once for each damaged range that is found. */
+  readonly onDamage?: (range: DamagedRange) => void
+  /** Called when a read has failed for another reason than a damaged range. The log stays online. */
   readonly onReadFailure?: (error: MoldauError) => void
   /** Called when the recovery point has advanced outside of a periodic checkpoint. The listener should soon write the
    *  new value to the checkpoint file. */

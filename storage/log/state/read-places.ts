@@ -1,6 +1,7 @@
 // Caches the file positions at which recent disk reads of a log began and ended. A fetch that continues from one of
 // these positions needs no index lookup.
 import type { Offset } from '../../../protocol/types.ts'
+import type { Boundary } from '../segments/batch-check.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { ReadResult } from './read-result.ts'
 
@@ -8,15 +9,14 @@ import type { ReadResult } from './read-result.ts'
 const PLACES_MAX = 32
 
 /** The position of a batch in a segment file. */
-export interface Place {
+export interface Place extends Boundary {
   readonly segment: Segment
-  readonly position: number
 }
 
 export interface DiskRead {
   readonly result: ReadResult
-  /** Position of the next batch after the result; null if nothing was read. */
-  readonly next: Place | null
+  /** The places of the first batch of the result, and of the next one after the result; null if nothing was read. */
+  readonly places: { readonly first: Place; readonly next: Place } | null
 }
 
 export class ReadPlaces {
@@ -37,12 +37,11 @@ export class ReadPlaces {
 
   /** Stores where the read ended and where it began. The beginning is needed too: a fetch that has found too few bytes
    *  waits, and then reads the same range again. */
-  note(from: Offset, { result, next }: DiskRead): void {
-    if (next === null) return
+  note(from: Offset, { result, places }: DiskRead): void {
+    if (places === null) return
     this.#places ??= new Map()
-    const { segment, position } = next
-    this.#note(this.#places, from, { segment, position: position - result.sizeInBytes })
-    this.#note(this.#places, result.endOffset, next)
+    this.#note(this.#places, from, places.first)
+    this.#note(this.#places, result.endOffset, places.next)
   }
 
   #note(places: Map<Offset, Place>, offset: Offset, place: Place): void {

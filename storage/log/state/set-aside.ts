@@ -86,7 +86,7 @@ async function hasValidBatch({ files, openFiles }: Place, segment: Segment, from
 }
 
 /** The positions with the format version of a batch, and with an offset that the segment could hold. */
-function* possibleBatches(slice: Buffer, segmentBase: Offset): Generator<number, void, undefined> {
+export function* possibleBatches(slice: Buffer, segmentBase: Offset): Generator<number, void, undefined> {
   for (let magic = slice.indexOf(MAGIC, MAGIC_AT); magic >= 0; magic = slice.indexOf(MAGIC, magic + 1)) {
     const at = magic - MAGIC_AT
     if (at + BATCH_HEADER_BYTES > slice.length) return

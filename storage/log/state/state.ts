@@ -9,6 +9,7 @@ import type { LeaderEpochs } from '../segments/epochs.ts'
 import { partitionName } from '../segments/partition-name.ts'
 import { Segments } from '../segments/segments.ts'
 import { LogWriter, type WriterOptions } from '../write/writer.ts'
+import { Damage } from './damage.ts'
 import type { LogOptions } from './options.ts'
 import { ReadPlaces } from './read-places.ts'
 import type { Recovered } from './recovery.ts'
@@ -65,6 +66,7 @@ export class LogState {
   recoveryPoint: Offset
   keepsTombstones = false
   readonly segments: Segments
+  readonly damage: Damage
   readonly epochs: LeaderEpochs
   readonly producers: ProducerStates
   readonly snapshots: ProducerSnapshots
@@ -92,6 +94,7 @@ export class LogState {
     this.logEndOffset = recovered.endOffset
     this.recoveryPoint = recovered.recoveryPoint
     this.segments = new Segments(recovered.segments, o.segmentLimit)
+    this.damage = new Damage(this.segments)
     this.epochs = recovered.epochs
     this.producers = recovered.producers
     this.snapshots = recovered.snapshots
@@ -132,6 +135,11 @@ export class LogState {
   /** Everything below this offset is synced, whatever the flush policy is. */
   get durableEndOffset(): Offset {
     return this.writer.durableEnd
+  }
+
+  /** Whether the batches that are read from the files are checked. */
+  get checksReads(): boolean {
+    return this.options.settings?.checksReads ?? true
   }
 
   get isOffline(): boolean {

@@ -59,7 +59,7 @@ test('a log that cannot be compacted is reported, and the other logs are still c
   t.equal(recorded.get('accounts-0'), undefined)
   t.equal(recorded.get('others-3'), healthy.state.segments.active.baseOffset)
   const [bad, good] = [...cleaner.status()]
-  shows(t, bad, { name: 'accounts-0', state: 'failed', lastError: { code: 'ERR_CORRUPT_BATCH' }, lastCleanedMs: null })
+  shows(t, bad, { name: 'accounts-0', state: 'failed', lastError: { code: 'ERR_LOG_CORRUPT' }, lastCleanedMs: null })
   shows(t, good, { name: 'others-3', state: 'idle', lastError: null, lastCleanedMs: START })
   t.strictSame(
     (await files.readdir(DIRECTORY)).filter(name => /cleaned|swap/.test(name)),

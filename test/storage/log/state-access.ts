@@ -16,3 +16,16 @@ export async function takeCheckpoint(log: Log): Promise<void> {
 export function refuseSpans(log: Log): void {
   Object.defineProperty(log.state.options.openFiles, 'hasPinsToSpare', { value: false })
 }
+
+/** Makes the next reads use the files. */
+export function clearTail(log: Log | undefined): void {
+  log?.state.tail.clear()
+}
+
+export function onReadFailure(log: Log, listener: () => void): void {
+  log.state.options = { ...log.state.options, onReadFailure: listener }
+}
+
+export function forgetProducers(log: Log): void {
+  log.state.producers.clear()
+}
