@@ -1,7 +1,7 @@
 // The position of a group in each partition: committed offset, end, and the time of the next record to read.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
-import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
+import { batchesOf, isControl, lastOffset, soundBytes } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
@@ -153,5 +153,5 @@ async function readBatch(remote: Remote, { topic, partition }: TopicPartition, o
   // The lag of all groups must not wait for an object store that is down.
   if (code === ErrorCode.KAFKA_STORAGE_ERROR) return Buffer.alloc(0)
   if (code !== ErrorCode.NONE) throw new ResponseError(code, where)
-  return fetched?.records ?? Buffer.alloc(0)
+  return fetched?.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
 }

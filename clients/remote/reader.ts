@@ -1,11 +1,13 @@
 // Reads ranges of partitions from their leaders, without a consumer group. `consume` and `replay` use this file,
 // because they need exact offsets, binary headers and every codec. Each leader has at most one fetch in flight, and at
 // most one response per leader is buffered for the caller. So memory does not grow if the caller is slow.
+import { waysPast } from '../../protocol/damage-advice.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
-import { isFailure } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import {
+  BATCH_HEADER_BYTES,
   baseOffset,
   batchesOf,
   type Codec,
@@ -13,7 +15,9 @@ import {
   isControl,
   isTransactional,
   lastOffset,
-  producerId
+  producerId,
+  sizeInBytes,
+  soundBytes
 } from '../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
@@ -225,25 +229,50 @@ async function fetchFrom(
   return response.responses.flatMap(({ topic, partitions }) =>
     partitions.flatMap(fetched => {
       const progress = asked.find(each => each.topic === topic && each.partition === fetched.partitionIndex)
-      return progress === undefined ? [] : [partitionOf(progress, fetched)]
+      return progress === undefined ? [] : [partitionOf(progress, fetched, leader)]
     })
   )
 }
 
-function partitionOf(progress: Progress, fetched: Fetched): ReadPartition {
+function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId): ReadPartition {
   const { topic, partition } = progress
+  const sound = fetched.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
+  const damage = sound.length > 0 ? null : damageIn(progress, fetched, leader)
+  if (damage !== null) return { progress, result: null, error: damage }
   if (fetched.errorCode !== ErrorCode.NONE) {
     const why = fetched.errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? UNREADABLE : null
     const error = new ResponseError(fetched.errorCode, `topic ${topic}, partition ${partition}`, why, 'READ')
     return { progress, result: null, error }
   }
-  return { progress, result: { topic, partition, ...recordsOf(progress, fetched) }, error: null }
+  return { progress, result: { topic, partition, ...recordsOf(progress, fetched, sound) }, error: null }
 }
 
-/** Returns the records of a response, beginning at `offset`. Leaves out control records and records of aborted
- *  transactions. */
-function recordsOf({ offset, to }: Progress, fetched: Fetched): Omit<ReadRecords, keyof TopicPartition> {
-  const buffer = fetched.records ?? Buffer.alloc(0)
+/** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with
+ *  a wrong checksum. Apache Kafka checks none. */
+function damageIn({ topic, partition, offset }: Progress, fetched: Fetched, leader: BrokerId): MoldauError | null {
+  const where = `topic ${topic}, partition ${partition}`
+  const { damageStartOffset: firstOffset, damageEndOffset, records } = fetched
+  if (damageEndOffset >= 0) {
+    const range = { topic, partition, firstOffset, lastOffset: damageEndOffset - 1 }
+    const what = `offsets ${firstOffset} to ${range.lastOffset} are damaged on broker ${leader}, which has found no good copy`
+    return new MoldauError('ERR_CORRUPT_BATCH', `${where}: ${what}. ${waysPast(leader, range)}`)
+  }
+  // Apache Kafka may cut off even the first batch of a partition.
+  if (!records || records.length < BATCH_HEADER_BYTES || sizeInBytes(records, 0) > records.length) return null
+  const last = Math.max(offset, lastOffset(records, 0))
+  return new MoldauError(
+    'ERR_CORRUPT_BATCH',
+    `${where}: broker ${leader} has sent a damaged batch for offset ${offset}. If its header is right, a reader can go on at offset ${last + 1}`
+  )
+}
+
+/** Returns the records of the sound batches of a response, beginning at `offset`. Leaves out control records
+ *  and records of aborted transactions. */
+function recordsOf(
+  { offset, to }: Progress,
+  fetched: Fetched,
+  buffer: Buffer
+): Omit<ReadRecords, keyof TopicPartition> {
   const records: LogRecord[] = []
   const aborts = [...(fetched.abortedTransactions ?? [])].sort((a, b) => a.firstOffset - b.firstOffset)
   const abortedProducers = new Set<number>()
@@ -291,6 +320,7 @@ async function recover(remote: Remote, progress: Progress, error: Error, options
     progress.offset = start.offset
     return
   }
+  if (isFailure(error, 'ERR_CORRUPT_BATCH')) throw error
   if (error instanceof ResponseError && !isRetriable(error.errorCode)) throw error
   await pause(PAUSE_MS)
 }

@@ -79,7 +79,10 @@ export const fetch = api({
           firstOffset: i64
         }).orNull(),
         preferredReadReplica: i32.since(11).default(-1),
-        records: records
+        records: records,
+        /** moldau's own. With KAFKA_STORAGE_ERROR: the records from the first offset to before the second are damaged. */
+        damageStartOffset: i64.tag(1000, 12).default(-1),
+        damageEndOffset: i64.tag(1001, 12).default(-1)
       })
     }),
     nodeEndpoints: array({

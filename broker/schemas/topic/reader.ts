@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
-import { batchesOf, isControl, lastOffset, partitionLeaderEpoch } from '../../../protocol/records/batch.ts'
+import { batchesOf, checkBatch, isControl, lastOffset, partitionLeaderEpoch } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -154,6 +154,7 @@ export class TopicReader {
   #apply(bytes: Buffer, reading: Reading): void {
     const { removals } = reading
     for (const position of batchesOf(bytes)) {
+      checkBatch(bytes, position)
       const records = isControl(bytes, position)
         ? []
         : [...decodeRecords(bytes, position, { fromOffset: reading.offset })]
