@@ -148,12 +148,12 @@ export function setCrc(buffer: Buffer, position: number): void {
   buffer.writeUInt32BE(computeCrc(buffer, position), position + CRC_AT)
 }
 
-export function hasRightCrc(buffer: Buffer, position: number): boolean {
-  return computeCrc(buffer, position) === crc(buffer, position)
+export function hasRightCrc(buffer: Buffer, position: number, checksum?: (bytes: Buffer) => number): boolean {
+  return computeCrc(buffer, position, checksum) === crc(buffer, position)
 }
 
-function computeCrc(buffer: Buffer, position: number): number {
-  return crc32c(buffer.subarray(position + ATTRIBUTES_AT, position + sizeInBytes(buffer, position)))
+function computeCrc(buffer: Buffer, position: number, checksum: (bytes: Buffer) => number = crc32c): number {
+  return checksum(buffer.subarray(position + ATTRIBUTES_AT, position + sizeInBytes(buffer, position)))
 }
 
 export interface BatchHeader {

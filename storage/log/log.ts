@@ -196,10 +196,9 @@ export class Log {
     return this.state.isOffline
   }
 
-  /** The damaged ranges with records that a reader may ask for, in the order of their offsets. */
+  /** The ranges that are known to be damaged, in the order of their offsets. */
   get damagedRanges(): readonly DamagedRange[] {
-    const { ranges } = this.state.damage
-    return ranges.length === 0 ? ranges : ranges.filter(range => range.endOffset > this.localStartOffset)
+    return this.state.damage.ranges
   }
 
   /** True while the free space of the log's directory is below the reserve. */

@@ -8,12 +8,13 @@ import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { checkpointsIdle } from './checkpoint.ts'
 import { readProducers, splitProducers } from './producers/producer-snapshots.ts'
+import { slicesAndRanges } from './read/checked-scan.ts'
 import { locate } from './read/times.ts'
 import { EPOCHS_FILE } from './segments/file-names.ts'
-import { positionsIn, slicesOf } from './segments/scan.ts'
+import { positionsIn } from './segments/scan.ts'
 import { Segment } from './segments/segment.ts'
 import { deleteSegmentFiles } from './segments/segment-files.ts'
-import { trustedPosition } from './segments/trusted-position.ts'
+import { damageFailure } from './state/damage.ts'
 import type { CutKeeper } from './state/options.ts'
 import type { LogState } from './state/state.ts'
 import { firstDifference, type RemoteEnd, startWith } from './tiers.ts'
@@ -243,15 +244,20 @@ export async function replaceAll(log: LogState, offset: Offset, keeper?: CutKeep
 /** Rebuilds the state of the producers from the newest readable snapshot and the batches after it. */
 export async function rebuildProducers(log: LogState, end: Offset): Promise<void> {
   const from = await loadSnapshot(log, end)
-  const { files, openFiles } = log.options
+  const { openFiles } = log.options
   for (const segment of log.segments) {
     const next = log.segments.at(log.segments.indexOf(segment) + 1)
     if (next && next.baseOffset <= from) continue
     const fd = openFiles.pin(segment.file)
     try {
       segment.loadIndexes()
-      const position = await trustedPosition(files, fd, segment, from)
-      for await (const { buffer } of slicesOf(files, fd, position, segment.writtenBytes)) {
+      for await (const slice of slicesAndRanges({ log, segment, fd }, from)) {
+        if ('endOffset' in slice) {
+          // A repair of the range would not bring back what the producers' state lacks. Only a new copy of the log does.
+          if (slice.endOffset > from) log.options.onReadFailure?.(damageFailure(slice))
+          continue
+        }
+        const { buffer } = slice
         for (const at of positionsIn(buffer)) {
           if (lastOffset(buffer, at) < from) continue
           log.producers.update(buffer.subarray(at, at + sizeInBytes(buffer, at)), 0)

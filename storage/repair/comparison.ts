@@ -20,21 +20,22 @@ export interface Comparison {
   /** Below the last stable offset. */
   readonly upto: Offset
   readonly mapBytes: number
+  readonly isStopped: () => boolean
 }
 
 /** different: not shown to be the same, and the source can be read in whole. unknown: a later attempt may tell. */
 export async function compare(o: Comparison): Promise<'same' | 'different' | 'unknown'> {
   const { log, source, copies } = o
   const ranges = [...copies.keys()]
-  const from = log.localStartOffset
   const first = await source.read(ranges[0]!.start.offset)
   if (first.kind !== 'batches') return 'unknown'
+  const from = Math.max(log.localStartOffset, first.startOffset ?? 0)
   const upto = Math.min(o.upto, first.readableEnd)
   if (upto < ranges.at(-1)!.endOffset) return 'unknown'
   const isWatched = (offset: Offset) => ranges.some(range => range.start.offset <= offset && offset < range.endOffset)
   const own = logSource(log, upto)
   const aborts = log.abortFinder(from, upto)
-  const span = { log, from, upto }
+  const span = { ...o, from, upto }
   const summarise = async (main: Source, other: Source, isAborted?: (batch: Buffer) => boolean) => {
     const map = new OffsetMap(o.mapBytes, LOAD_FACTOR)
     const live = new LiveRecords({ map, isWatched, ...(isAborted && { isAborted }) })
@@ -64,7 +65,7 @@ function withCopies(source: Source, copies: Comparison['copies'], readableEnd: O
 }
 
 async function readAll(
-  { log, from, upto }: { readonly log: Log; readonly from: Offset; readonly upto: Offset },
+  { log, from, upto, isStopped }: Comparison & { readonly from: Offset },
   main: Source,
   other: Source,
   live: LiveRecords
@@ -83,7 +84,7 @@ async function readAll(
       if (copy.kind === 'copy') end = copy.endOffset
       outcome = 'borrowed'
     }
-    if (batches === null) return 'failed'
+    if (batches === null || isStopped()) return 'failed'
     for (const batch of batches) {
       if (lastOffset(batch, 0) < upto) live.add(batch)
       work += batch.length

@@ -11,7 +11,7 @@ export const READ_BYTES = 1024 * 1024
 
 export type Piece =
   /** Empty if the source has no batch from that offset up to `readableEnd`. The last batch may be cut off. */
-  | { readonly kind: 'batches'; readonly bytes: Buffer; readonly readableEnd: Offset }
+  | { readonly kind: 'batches'; readonly bytes: Buffer; readonly startOffset?: Offset; readonly readableEnd: Offset }
   /** `endOffset` is the first offset that the source can read again. */
   | { readonly kind: 'damaged'; readonly endOffset: Offset }
   /** The source has answered that it does not have the offset. */

@@ -112,6 +112,11 @@ async function fill(
   try {
     for (const [range, bytes] of copies) {
       for await (const { buffer } of checkedSlices(source, check, { upto: range.start.position })) add(buffer)
+      if (check.position !== range.start.position || check.offset > range.start.offset) {
+        // Further damage had falsified the bounds of the range. The next read finds the right ones.
+        log.damage.remove(range)
+        throw abandoned()
+      }
       add(bytes)
       add(filling(log, range, bytes))
       check = new BatchCheck(boundaryAfter(range), rules)

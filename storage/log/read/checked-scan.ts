@@ -3,15 +3,15 @@
 import { MoldauError } from '../../../protocol/failure.ts'
 import { BATCH_HEADER_BYTES } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import type { BatchCheck, Boundary } from '../segments/batch-check.ts'
+import { BatchCheck, type Boundary, type CheckRules } from '../segments/batch-check.ts'
 import type { IndexedPosition } from '../segments/offset-index.ts'
 import type { Slice } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 import { bearsOut, entryBefore } from '../segments/trusted-position.ts'
-import { damageFailure } from '../state/damage.ts'
+import { type DamagedRange, damageFailure } from '../state/damage.ts'
 import type { LogState } from '../state/state.ts'
-import { boundaryAt, type OpenSegment, type SliceOptions, soundSlices } from './checked-slices.ts'
-import { boundaryAfter, examine } from './examination.ts'
+import { boundaryAt, endOfSound, type OpenSegment, rulesOf, type SliceOptions, soundSlices } from './checked-slices.ts'
+import { boundaryAfter, examine, rangeAt } from './examination.ts'
 
 /** How often bytes are read again that fail the check although the examination finds them sound. */
 export const REREADS_MAX = 3
@@ -30,6 +30,35 @@ export async function* checkedSlices(
     if (range !== null) throw damageFailure(range)
     if (rereads === REREADS_MAX) throw unreadable(source, check.position)
   }
+}
+
+/** Yields the sound batches and the damaged ranges from the batch before the offset `from`, or an earlier one, to the end
+ *  of the segment. */
+export async function* slicesAndRanges(
+  source: OpenSegment,
+  from: Offset
+): AsyncGenerator<Slice | DamagedRange, void, undefined> {
+  const { log, segment } = source
+  const rules = rulesOf(log, segment, true)
+  let start = await soundStart(source, rules, from)
+  while (start.position < rules.endPosition) {
+    const check = new BatchCheck(start, rules)
+    yield* soundSlices(source, check)
+    if (check.leftBytes === 0) return
+    const range = await rangeAt(source, rules, check.boundary)
+    yield range
+    start = boundaryAfter(range)
+  }
+}
+
+async function soundStart(source: OpenSegment, rules: CheckRules, from: Offset): Promise<Boundary> {
+  const { segment } = source
+  for (let entry = entryBefore(segment, from - 1); entry !== null; entry = entryBefore(segment, entry.offset - 1)) {
+    const start = boundaryAt(segment, entry.position)
+    const end = await endOfSound(source, start, rules, start.position + 1)
+    if (end.position > start.position && end.offset <= from) return start
+  }
+  return boundaryAt(segment, 0)
 }
 
 export interface Start {

@@ -17,6 +17,9 @@ import type { DamagedRange } from '../state/damage.ts'
 import { possibleBatches } from '../state/set-aside.ts'
 import { boundaryAt, endOfSound, type OpenSegment, rulesOf, SLICE_BYTES } from './checked-slices.ts'
 
+/** After this many damaged batches in a row, the next sound one is searched for byte by byte. */
+const BY_LENGTH_MAX = 8
+
 interface End {
   readonly endPosition: number
   readonly endOffset: Offset
@@ -50,6 +53,12 @@ export async function examine(source: OpenSegment, position: number): Promise<Da
   return range
 }
 
+/** For a truncation, which must not wait for a repair. The range is not added to the list. */
+export async function rangeAt(source: OpenSegment, rules: CheckRules, start: Boundary): Promise<DamagedRange> {
+  const { endPosition, endOffset } = await endOfDamage(source, rules, start)
+  return { segment: source.segment, start, endPosition, endOffset, whyUnrepaired: null }
+}
+
 /** Begins at a sound batch before `position`, which tells the first offset of the damage. Ends one batch after `position`,
  *  because a batch is also suspected for an overlap with the next one. */
 async function firstDamaged(source: OpenSegment, rules: CheckRules, position: number): Promise<Boundary | null> {
@@ -65,7 +74,9 @@ async function firstDamaged(source: OpenSegment, rules: CheckRules, position: nu
       return next.position === end.position && end.position < rules.endPosition ? end : null
     }
     if (end.position >= rules.endPosition) return null
-    if (end.position > indexed || isAfterDamage || indexed === 0) return end
+    if (isAfterDamage || indexed === 0) return end
+    // Nothing has confirmed the offset of the first batch.
+    if (end.position > (await endOfSound(source, start, rules, indexed + 1)).position) return end
     before = indexed
   }
 }
@@ -83,29 +94,57 @@ async function endOfDamage(source: OpenSegment, rules: CheckRules, start: Bounda
       if (end.endOffset <= start.offset || end.endOffset >= rules.endOffset) continue
       // A record may contain whole batches, but these do not lead to the next batch that the index knows.
       const upto = Math.min(rules.endPosition, indexedAfter(segment, end.endPosition))
-      if (end.endPosition < upto && (await endOfSound(source, boundaryAfter(end), rules, upto)).position === upto)
-        return end
+      if (end.endPosition >= upto || !(await isSoundUpTo(source, rules, end, start, upto))) continue
+      if (log.config.compacts || (await isContinued(source, rules, end.endPosition))) return end
     }
   }
   return rules
 }
 
-/** Trusts the length of the damaged batch, if it leads to a sound batch that follows from it. */
+/** Trusts the lengths of the damaged batches, if they lead to a sound batch whose offset fits one of its neighbours. */
 async function endByLength(source: OpenSegment, rules: CheckRules, start: Boundary): Promise<End | null> {
-  const header = await headerAt(source, start.position)
-  const position = start.position + sizeInBytes(header, 0)
-  if (position < start.position + BATCH_HEADER_BYTES || position > rules.endPosition) return null
-  if (position === rules.endPosition) return rules
-  const next = await headerAt(source, position)
-  const endOffset = baseOffset(next, 0)
-  if (magic(next, 0) !== MAGIC || endOffset <= start.offset) return null
-  const isAdjacent = endOffset === start.offset + lastOffsetDelta(header, 0) + 1
-  const isOverlap = endOffset <= baseOffset(header, 0) + lastOffsetDelta(header, 0)
-  const end = { endPosition: position, endOffset }
-  // After a gap, either of two batches that overlap may have the wrong offset.
-  if (isOverlap && !isAdjacent && baseOffset(header, 0) > start.offset)
-    return await endByLength(source, rules, boundaryAfter(end))
-  return (await endOfSound(source, boundaryAfter(end), rules, position + 1)).position > position ? end : null
+  let header = await headerAt(source, start.position)
+  let position = start.position
+  let expected = start.offset
+  for (let count = 0; count < BY_LENGTH_MAX && sizeInBytes(header, 0) >= BATCH_HEADER_BYTES; count++) {
+    position += sizeInBytes(header, 0)
+    if (position >= rules.endPosition) return position === rules.endPosition ? rules : null
+    const next = await headerAt(source, position)
+    const end = { endPosition: position, endOffset: baseOffset(next, 0) }
+    expected += lastOffsetDelta(header, 0) + 1
+    const isAfter = end.endOffset > baseOffset(header, 0) + lastOffsetDelta(header, 0)
+    const fits =
+      end.endOffset === expected ||
+      (isAfter && source.log.config.compacts) ||
+      (await isContinued(source, rules, position))
+    if (fits && end.endOffset > start.offset && (await isSoundUpTo(source, rules, end, start))) return end
+    if (magic(next, 0) !== MAGIC) return null
+    header = next
+  }
+  return null
+}
+
+/** Whether the batches from `end` on are sound, up to exactly the position `upto`. By default that is just one batch. */
+async function isSoundUpTo(
+  source: OpenSegment,
+  rules: CheckRules,
+  end: End,
+  start: Boundary,
+  upto?: number
+): Promise<boolean> {
+  // With the first offset of the damage, the first batch is compared with the one after it.
+  const first = { ...boundaryAfter(end), offset: start.offset }
+  const { position } = await endOfSound(source, first, rules, upto ?? end.endPosition + 1)
+  return upto === undefined ? position > end.endPosition : position === upto
+}
+
+/** Whether no gap follows the batch at `position`. Otherwise its own offset may be too low. */
+async function isContinued(source: OpenSegment, rules: CheckRules, position: number): Promise<boolean> {
+  const header = await headerAt(source, position)
+  const next = position + sizeInBytes(header, 0)
+  if (next <= position || next > rules.endPosition) return false
+  const offset = next === rules.endPosition ? rules.endOffset : baseOffset(await headerAt(source, next), 0)
+  return offset === baseOffset(header, 0) + lastOffsetDelta(header, 0) + 1
 }
 
 async function headerAt({ log, fd }: OpenSegment, position: number): Promise<Buffer> {

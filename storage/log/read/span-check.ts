@@ -3,6 +3,7 @@
 // nobody writes to the file.
 import { BATCH_HEADER_BYTES, CHECKED_FROM, crc, sizeInBytes } from '../../../protocol/records/batch.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
+import { type FoldingBuffer, foldingBuffer } from '../../../protocol/records/folded-crc32c.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { BatchCheck, type Boundary } from '../segments/batch-check.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -16,7 +17,7 @@ const FRESH_MS = 1000
 const REMEMBERED_MS = 10_000
 const RANGES_MAX = 64
 
-let piece: Buffer | undefined
+let piece: FoldingBuffer | undefined
 
 interface Checked {
   readonly untilMs: number
@@ -33,11 +34,11 @@ export function forgetChecks(segment: Segment): void {
 /** Checks the batches from `start` to the position `upto`. Returns the boundary there, or null if one is not sound. */
 export function checkSpan(source: OpenSegment, start: Boundary, upto: number): Boundary | null {
   const { log, segment, fd } = source
-  const check = new BatchCheck(start, rulesOf(log, segment, true))
-  piece ??= Buffer.allocUnsafeSlow(PIECE_BYTES)
+  piece ??= foldingBuffer(PIECE_BYTES)
+  const check = new BatchCheck(start, { checksum: piece.checksum, ...rulesOf(log, segment, true) })
   while (check.position < upto) {
     const { position } = check
-    const buffer = piece.subarray(0, Math.min(upto - position + BATCH_HEADER_BYTES, check.leftBytes))
+    const buffer = piece.buffer.subarray(0, Math.min(upto - position + BATCH_HEADER_BYTES, check.leftBytes))
     const bytes = buffer.subarray(0, log.options.files.readSync(fd, buffer, position))
     if (check.passAll(bytes, upto) === 'damaged') return null
     if (check.position === position && !passLargeBatch(source, check, bytes)) return null

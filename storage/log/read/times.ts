@@ -4,12 +4,11 @@ import { lastOffset, maxTimestamp, partitionLeaderEpoch, sizeInBytes } from '../
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 import { BatchCheck } from '../segments/batch-check.ts'
-import { positionsIn, type Slice, slicesOf } from '../segments/scan.ts'
+import { positionsIn, type Slice } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
-import { trustedPosition } from '../segments/trusted-position.ts'
 import { isNewestTrusted, trustedStart } from '../segments/trusted-time-entry.ts'
 import type { LogState } from '../state/state.ts'
-import { checkedSlices, trustedStartFor } from './checked-scan.ts'
+import { checkedSlices, slicesAndRanges, trustedStartFor } from './checked-scan.ts'
 import { type OpenSegment, rulesOf } from './checked-slices.ts'
 
 export interface TimestampOffset {
@@ -150,12 +149,17 @@ export async function locate(
 ): Promise<{ position: number; newest: { timestamp: TimestampMs; last: Offset }; endOffset: Offset }> {
   const newest = { timestamp: -1, last: segment.baseOffset }
   let endOffset = segment.baseOffset
-  const { files, openFiles } = log.options
+  const { openFiles } = log.options
   const fd = openFiles.pin(segment.file)
   let position = 0
   try {
-    position = await trustedPosition(files, fd, segment, offset - 1)
-    for await (const slice of slicesOf(files, fd, position, segment.writtenBytes)) {
+    for await (const slice of slicesAndRanges({ log, segment, fd }, offset)) {
+      if ('endOffset' in slice) {
+        if (slice.endOffset > offset) return { position, newest, endOffset }
+        position = slice.endPosition
+        endOffset = slice.endOffset
+        continue
+      }
       for (const at of positionsIn(slice.buffer)) {
         const last = lastOffset(slice.buffer, at)
         if (last >= offset) return { position, newest, endOffset }

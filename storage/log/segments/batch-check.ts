@@ -34,6 +34,8 @@ export interface CheckRules {
   readonly endOffset: Offset
   /** False: only the lengths are checked, without which no batch can be found. */
   readonly isThorough: boolean
+  /** A faster CRC-32C for the memory that the batches are in. */
+  readonly checksum?: (bytes: Buffer) => number
 }
 
 /** short: the bytes end too early for a verdict. */
@@ -77,7 +79,7 @@ export class BatchCheck implements Boundary {
     const needed = needsNext ? size + BATCH_HEADER_BYTES : size
     if (available < needed) return this.#short(needed)
     if (!isExpected && !this.fitsNeighbours(bytes, at, needsNext ? bytes.subarray(at + size) : null)) return 'damaged'
-    return hasRightCrc(bytes, at) ? 'sound' : 'damaged'
+    return hasRightCrc(bytes, at, this.rules.checksum) ? 'sound' : 'damaged'
   }
 
   /** Moves past a batch that was judged sound. Returns its size. */

@@ -20,3 +20,32 @@ test('the reader finishes even if compaction has removed the last offsets of the
   } as unknown as Remote
   shows(t, await readSpans(remote, [{ topic: 'orders', partition: 0, from: 3, to: 4 }]).next(), { done: true })
 })
+
+for (const [what, damage, message] of [
+  ['a wrong checksum', {}, /orders, partition 0: broker 1 has sent a damaged batch for offset 1\..* at offset 2$/],
+  [
+    'damage that the broker reports',
+    { errorCode: 56, records: null, damageStartOffset: 1, damageEndOffset: 2 },
+    /offsets 1 to 1 are damaged on broker 1.*give\.up\.damaged=orders:0@1$/
+  ]
+] as const) {
+  test(`the reader yields the records before ${what}, and then names the offsets`, async t => {
+    const batches = [0, 1].map(baseOffset =>
+      buildBatch({ baseOffset, records: [{ timestamp: 0, key: null, value: Buffer.from('pay 100') }] })
+    )
+    batches[1]!.write('9', batches[1]!.indexOf('100'))
+    const partition = { partitionIndex: 0, leaderId: 1, errorCode: 0 }
+    const answers = [
+      { ...partition, records: Buffer.concat(batches) },
+      { ...partition, records: batches[1], ...damage }
+    ]
+    const remote = {
+      persist: (operation: () => unknown) => operation(),
+      metadata: () => ({ topics: [{ name: 'orders', errorCode: 0, partitions: [partition] }] }),
+      to: () => ({ errorCode: 0, responses: [{ topic: 'orders', partitions: [answers.shift()] }] })
+    } as unknown as Remote
+    const reading = readSpans(remote, [{ topic: 'orders', partition: 0, from: 0, to: 2 }])
+    shows(t, (await reading.next()).value, { nextOffset: 1 })
+    await t.rejects(reading.next(), message)
+  })
+}

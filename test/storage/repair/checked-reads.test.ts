@@ -132,3 +132,50 @@ test('the scrub finds all ranges in one pass, and a later pass goes on at an off
     [40, 41]
   ])
 })
+
+test('a truncation just after a damaged batch removes no more than it should', async t => {
+  for (const byte of [6, 7, 10, 11, 26]) {
+    const one = await replica()
+    const stored = storedIn(one)
+    one.files.flipBit(stored[18]!.file, (stored[18]!.position + byte) * 8 + 2)
+    t.equal(await one.log.truncateTo(40), 40)
+    t.strictSame(await readAround(one.log), {
+      bytes: joined(stored.slice(0, 20).toSpliced(18, 1)),
+      damaged: [[36, 37]]
+    })
+  }
+})
+
+test('a wrong offset is noticed also beside a batch with a wrong checksum', async t => {
+  const wrong: string[] = []
+  for (const compacts of [false, true]) {
+    const one = await replica()
+    const { log, files } = one
+    log.config = { ...log.config, compacts }
+    const stored = storedIn(one)
+    for (const [index, other] of [
+      [5, 4],
+      [5, 6],
+      [11, 10],
+      [3, 2],
+      [3, 4]
+    ] as const) {
+      for (const [bit, otherBit] of [56, 57, 58, 59, 60, 61].flatMap(each =>
+        [209, 210, 560].map(next => [each, next] as const)
+      )) {
+        const flip = (): void => {
+          files.flipBit(stored[index]!.file, stored[index]!.position * 8 + bit)
+          files.flipBit(stored[other]!.file, stored[other]!.position * 8 + otherBit)
+        }
+        flip()
+        const { bytes, damaged } = await readAround(log)
+        const isRight = bytes.equals(joined(stored.filter((_, each) => each !== index && each !== other)))
+        if (!isRight) wrong.push(`${compacts} ${index} ${other} ${bit} ${otherBit}: ${damaged}`)
+        flip()
+        for (const range of log.state.damage.ranges) log.state.damage.remove(range)
+        log.state.places.invalidate()
+      }
+    }
+  }
+  t.strictSame(wrong, [])
+})
