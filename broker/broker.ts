@@ -302,6 +302,7 @@ async function enter(
   running.services.tiering.start()
   running.services.backup.start()
   running.services.mirrors.start()
+  running.services.repairs.scrub.start()
   progress.stage = 'entered'
   logger.info(node, 'broker-started')
 }
@@ -314,7 +315,10 @@ async function stopParts(running: Running): Promise<void> {
   await stopBackgroundWork(running)
   await closeSchemas(running)
   services.kafkajs.close()
+  // A repair may be waiting for the store, until that is closed.
+  const repaired = services.repairs.stop()
   services.tiering.close()
+  await repaired
   partitions.directories.stop()
   channel.close()
   controller.stop()

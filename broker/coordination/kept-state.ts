@@ -8,6 +8,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { batchesOf, lastOffset, partitionLeaderEpoch } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../protocol/types.ts'
+import { damageOf } from '../../storage/log/log.ts'
 import type { CoordinatorClock, CoordinatorLog, CoordinatorLogger, Snapshots, StoredState } from './ports.ts'
 import { readSnapshot, type SnapshotPlace, writeSnapshot } from './snapshot.ts'
 
@@ -91,6 +92,7 @@ interface Waiting {
  *  entries is the minimum instead. So writing a snapshot costs no more than writing the records since the previous
  *  snapshot, and a start reads at most twice the size of the state. A clean stop always writes a snapshot. */
 const RECORDS_PER_SNAPSHOT_MIN = 1_000
+const REPAIR_WAIT_MS = 250
 const NOWHERE: Position = { offset: -1, leaderEpoch: -1 }
 
 export class KeptState {
@@ -121,6 +123,7 @@ export class KeptState {
   #reading: Reading = { snapshotOffset: -1, records: 0, unknown: 0 }
   #recordsSinceSnapshot = 0
   #snapshotRunning: Promise<unknown> | null = null
+  #repairWait: { cancel(): void } | null = null
 
   constructor(state: StoredState, parts: KeptStateParts) {
     this.#parts = parts
@@ -205,6 +208,7 @@ export class KeptState {
   close(): void {
     this.resign()
     this.#isClosed = true
+    this.#repairWait?.cancel()
     this.#history++
   }
 
@@ -310,6 +314,12 @@ export class KeptState {
    */
   #failed(error: unknown): boolean {
     if (this.#isClosed) return false
+    if (damageOf(error) !== null) {
+      // What was applied stays valid, and the read goes on after the repair.
+      this.#repairWait?.cancel()
+      this.#repairWait = this.#parts.clock.after(REPAIR_WAIT_MS, () => this.keepUp())
+      return false
+    }
     const cause = error instanceof Error ? error : new Error(String(error))
     this.#forget()
     const waiting = this.#waiting.splice(0)

@@ -2,6 +2,7 @@
 // has more to read. A follower's fetch is retried after every append. A consumer's fetch is retried when the high
 // watermark (or, with read_committed, the last stable offset) has advanced, or when records have arrived from the object store.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { CONSUMER } from '../partitions/local-replica.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
 import { Later } from '../runtime/later.ts'
 import { type PacedWaiters, type Waiters, type Waiting, waitersFor } from '../runtime/waiters.ts'
@@ -154,6 +155,8 @@ function isEnough(pass: Pass): boolean {
   if (targets.length === 0 || pass.isUrgent) return true
   for (let index = 0; index < results.length; index++) {
     const result = results[index]!
+    // A consumer would ask again at once, and get the same error.
+    if (result.damage && replicaId === CONSUMER) continue
     if (result.errorCode !== ErrorCode.NONE || result.divergingEpoch !== null) return true
     if (replicaId < 0) continue
     const target = targets[index]!

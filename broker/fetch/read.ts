@@ -10,7 +10,14 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { isAwaited, isStaleBrokerEpoch } from '../../replication/leader.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { inOrderOfRecords, type Log, type ReadResult, type SpanRead } from '../../storage/log/log.ts'
+import {
+  type DamagedRange,
+  damageOf,
+  inOrderOfRecords,
+  type Log,
+  type ReadResult,
+  type SpanRead
+} from '../../storage/log/log.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { type ResponseMemory, SMALL_ANSWER_BYTES, SPAN_BYTES_PER_BYTE } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -97,7 +104,7 @@ const REPLICAS_SINCE = 11
 /** A read up to this size is copied into one buffer that several fetches share. For so few bytes, one copy is cheaper
  *  than sending the pieces separately. */
 const SHARED_BYTES_MAX = 64 * 1024
-/** Older clients are not told about trouble with the object store, and just get no records. One of them is kafkajs, which
+/** Older clients are not told about trouble with the object store or about damaged records, and just get no records. One of them is kafkajs, which
  *  drops the whole response if one partition has an error, and ends its consumer after five such responses. */
 const STORE_ERRORS_SINCE = 12
 
@@ -369,7 +376,8 @@ function readRecords(
   }
   const refused = (error: unknown): Result => {
     responseMemory.settle(first.reservedBytes, 0)
-    return unreadable(error, leaderId, leaderEpoch)
+    const damage = damageOf(error)
+    return damage === null ? unreadable(error, leaderId, leaderEpoch) : damaged(plan, partition, upto, damage)
   }
   try {
     const read = readShared(plan, partition, fetchOffset, upto, maxBytes, minOneMessage ? first : null)
@@ -387,6 +395,14 @@ function readRecords(
   } catch (error) {
     return refused(error)
   }
+}
+
+/** A consumer waits for the repair as it would for new records. It gets an error only after an attempt has failed. */
+function damaged({ replicaId, context }: FetchPlan, partition: Partition, upto: Offset, damage: DamagedRange): Result {
+  // Pretend that the read has reached the end, so that the unread records do not count towards fetch.min.bytes.
+  const result = resultOf(partition, partition.leaderId, upto, nothingFrom(upto), null)
+  const isTold = replicaId !== CONSUMER || (damage.whyUnrepaired !== null && context.apiVersion >= STORE_ERRORS_SINCE)
+  return isTold ? { ...result, errorCode: ErrorCode.KAFKA_STORAGE_ERROR, damage } : result
 }
 
 function withAborted(
@@ -437,7 +453,8 @@ function readShared(
     mayReadSync: sendsFiles && minOneMessage
   }
   // A follower cannot use the shared read: followers need every batch, but reads for consumers skip empty batches.
-  if (replicaId >= 0) return partition.log.read(from, o)
+  // Debugging consumers compare and repair replicas, and need every batch too.
+  if (replicaId >= 0 || replicaId === DEBUGGING_CONSUMER) return partition.log.read(from, o)
   if (!wokenFetches.isShared) return partition.log.readForConsumer(from, o)
   const { shared } = wokenFetches
   if (shared?.partition === partition && shared.from === from && shared.upto === upto && shared.maxBytes === maxBytes) {

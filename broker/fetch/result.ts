@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { AbortedTransaction, ReadResult } from '../../storage/log/log.ts'
+import type { AbortedTransaction, DamagedRange, ReadResult } from '../../storage/log/log.ts'
 import type { FileSpan } from '../../storage/log/read/file-span.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
@@ -30,6 +30,8 @@ export interface Result extends FetchedPartition {
   readonly leaderId: number
   readonly leaderEpoch: number
   readonly divergingEpoch: { epoch: number; endOffset: number } | null
+  /** Set if the error is that the records at the fetch offset are damaged. */
+  readonly damage?: DamagedRange
 }
 
 export function resultOf(

@@ -4,7 +4,14 @@ import { isFailure } from '../../protocol/failure.ts'
 import { lastOffset } from '../../protocol/records/batch.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
-import { type AbortedTransaction, AbortFinder, type ReadOptions, type ReadResult } from '../../storage/log/log.ts'
+import {
+  type AbortedTransaction,
+  AbortFinder,
+  type DamagedRange,
+  damageOf,
+  type ReadOptions,
+  type ReadResult
+} from '../../storage/log/log.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import { WITHOUT_ACCOUNT } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -86,6 +93,8 @@ export class SharePartition implements Waiting {
   #empty: { readonly from: Offset; readonly upto: Offset } | null = null
   /** Set while the records at `from` are on their way from the object store. */
   #storeWait: { readonly from: Offset; readonly timer: Timer } | null = null
+  /** The damaged range at which the last read has failed. */
+  #damage: DamagedRange | null = null
 
   constructor(o: SharePartitionOptions) {
     const { parts, groupId, partition, logger } = o
@@ -180,6 +189,9 @@ export class SharePartition implements Waiting {
     const failed = (error: unknown): AcquireResult => {
       end(null)
       if (!isFailure(error)) throw error
+      // Members wait for the repair as they would for new records.
+      this.#damage = damageOf(error)
+      if (this.#damage !== null) return null
       return from < this.partition.logStartOffset ? null : refused(errorCodeOf(error))
     }
     this.isReading = true
@@ -303,8 +315,14 @@ export class SharePartition implements Waiting {
     this.#followLogStart(window)
     const from = nextOffset(window, this.#o.settings())
     const upto = this.readableEnd
-    if (from === this.#storeWait?.from) return NEVER
+    if (from === this.#storeWait?.from || this.#isDamaged(from)) return NEVER
     return from >= upto || (this.#empty?.from === from && this.#empty.upto === upto) ? NEVER : from
+  }
+
+  #isDamaged(offset: Offset): boolean {
+    const range = this.#damage
+    if (range === null || offset < range.start.offset || offset >= range.endOffset) return false
+    return this.partition.log.damagedRanges.includes(range)
   }
 
   #deliver(from: Offset, read: Read, demand: ReadDemand, settings: ShareSettings): Delivery | null {

@@ -38,6 +38,7 @@ import { logEndsOf } from '../partitions/log-ends.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { Quotas } from '../quotas/quotas.ts'
 import { ReplicationThrottle } from '../quotas/replication.ts'
+import { Repairs } from '../repair/repairs.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import { recentLoad } from '../runtime/load.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -204,12 +205,12 @@ function withKafkajs(others: Omit<Services, 'kafkajs'>, network: Network): Servi
   return services
 }
 
-/** The parts that copy to the object store, and from other clusters. */
+/** The parts that copy to the object store, from other clusters, and from other replicas for a repair. */
 function copiesOf(
   o: AssemblyOptions,
   parts: Omit<Running, 'services' | 'registration'> & Pick<Services, 'measures' | 'producerIds' | 'tiering'>,
   brokerEpoch: () => number
-): Pick<Services, 'backup' | 'mirrors'> {
+): Pick<Services, 'backup' | 'mirrors' | 'repairs'> {
   const { config, clock, security } = o
   const { controller, shareState } = parts
   const { metadata } = controller
@@ -217,6 +218,10 @@ function copiesOf(
   const network = security.networkFor(config.interBrokerListener)
   return {
     backup: new Backup(all),
+    repairs: new Repairs({
+      ...all,
+      openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }, 'repair')
+    }),
     mirrors: new Mirrors({
       ...all,
       openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }, 'mirror'),
@@ -296,7 +301,7 @@ function registrationOf(
 function servicesOf(
   { config, clock, random, logger, hostGateway, security, limits }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> &
-    Pick<Services, 'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors'>,
+    Pick<Services, 'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors' | 'repairs'>,
   bound: readonly BoundListener[]
 ): Omit<Services, 'kafkajs'> {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
@@ -339,6 +344,7 @@ function servicesOf(
     ),
     health: parts.health,
     tiering: parts.tiering,
+    repairs: parts.repairs,
     backup: parts.backup,
     mirrors: parts.mirrors,
     groups,

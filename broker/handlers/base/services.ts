@@ -18,6 +18,7 @@ import type { Mirrors } from '../../mirror/mirrors.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Quotas } from '../../quotas/quotas.ts'
 import type { ReplicationThrottle } from '../../quotas/replication.ts'
+import type { Repairs } from '../../repair/repairs.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
@@ -61,6 +62,7 @@ export interface Services extends TransactionServices {
   /** Limits what this broker sends to followers that are out of sync. */
   readonly leaderThrottle: ReplicationThrottle
   readonly tiering: Tiering
+  readonly repairs: Repairs
   readonly backup: Backup
   readonly mirrors: Mirrors
   readonly groups: GroupCoordinator

@@ -15,7 +15,7 @@ import { type FetchContext, type FetchTarget, newTarget } from '../../fetch/sess
 import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import { CONSUMER } from '../../partitions/local-replica.ts'
+import { CONSUMER, DEBUGGING_CONSUMER } from '../../partitions/local-replica.ts'
 import { REFUSED_JOIN } from '../../quorum/kafka-joins.ts'
 import type { MeteredContext } from '../../quotas/metered-request.ts'
 import type { Measures, TopicCounts } from '../../runtime/measures.ts'
@@ -64,6 +64,8 @@ export const onFetch = handler({
     const { listener, apiVersion } = check.context
     const hasIds = apiVersion >= TOPIC_IDS_SINCE
     if (listener === 'broker' && replicaOf(request) < 0) {
+      // A broker that repairs its log needs no more rights than one that follows.
+      if (replicaOf(request) === DEBUGGING_CONSUMER && check.has('node')) return check.pass(request)
       return check.pass(request, name =>
         hasIds ? check.refusalById('topic', name) : check.refusal('topic', name ?? '')
       )
@@ -233,6 +235,8 @@ function partitionResponse(
     // A file span can stand in for a Buffer: the encoder only reads its length and passes it on to net/outlet.ts.
     records: result.span ? [result.span as unknown as Buffer] : result.records
   }
+  if (result.damage)
+    return { ...response, damageStartOffset: result.damage.start.offset, damageEndOffset: result.damage.endOffset }
   if (!hasMoved && result.divergingEpoch === null) return response
   return {
     ...response,

@@ -33,6 +33,8 @@ interface RemoteReadOptions extends ReadOptions {
   readonly loading: Loading
   /** A consumer reads on, and is limited by remote.log.manager.fetch.max.bytes.per.second. */
   readonly isConsumer: boolean
+  /** Reads from the store also what is on the local disk. */
+  readonly ignoresDisk?: boolean
 }
 
 interface RemoteRecords extends ReadResult {
@@ -121,7 +123,7 @@ export class RemoteReads {
     this.#loader.giveRoom()
     if (sizeInBytes > 0 || isAtLimit || next >= o.upto)
       return { kind: 'records', records, sizeInBytes, endOffset, aborted }
-    if (next >= partition.log.localStartOffset) return { kind: 'local', from: next }
+    if (next >= partition.log.localStartOffset && !o.ignoresDisk) return { kind: 'local', from: next }
     return o.loading === 'none' ? NOT_ASKED : this.#loader.ask(reads, next, o.loading === 'urgent')
   }
 
@@ -153,6 +155,15 @@ export class RemoteReads {
       if (read.kind === 'records') return read
       if (read.kind === 'local') from = read.from
       else await this.#waitFor(read, deadlineMs)
+    }
+  }
+
+  /** Like `readEitherTier`, but never from the disk. `o.upto` must not be beyond the end of the remote log. */
+  async readStored(partition: TieredPartition, from: Offset, o: ReadOptions, deadlineMs: number): Promise<ReadResult> {
+    for (;;) {
+      const read = this.read(partition, from, { ...o, loading: 'urgent', isConsumer: false, ignoresDisk: true })
+      if (read.kind === 'records') return read
+      await this.#waitFor(read as Wait, deadlineMs)
     }
   }
 

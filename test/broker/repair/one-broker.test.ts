@@ -1,0 +1,51 @@
+// A single broker repairs from the object store and from memory, while a queue or a move between directories waits.
+import { readFileSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
+import { test } from 'tap'
+import { fileName } from '../../../storage/log/segments/file-names.ts'
+import { clearTail } from '../../storage/log/state-access.ts'
+import { type DiskNode, nodeWithTopics } from '../directories/disk-node.ts'
+import { GROUP, LONG, RawWorker } from '../shares/fixture.ts'
+import { TIERED, tieredOf } from '../tiering/reads/fixture.ts'
+
+test('a member of a share group gets a damaged record as the object store has it', async t => {
+  const on = await tieredOf(t, 'share.coordinator.state.topic.num.partitions=1')
+  const { world } = on
+  const { topicId } = await world.create('jobs', TIERED)
+  const { shares, repairs } = world.broker.services
+  await shares.parts.persister.initialize({ groupId: GROUP, topicId, partition: 0 }, { stateEpoch: 1, startOffset: 0 })
+  await on.add('jobs', 100)
+  await on.upload('jobs')
+  const { log } = on.partitionOf('jobs')
+  const file = path.join(log.directory, fileName(0, 'log'))
+  const written = readFileSync(file)
+  writeFileSync(file, Buffer.from(written.toString('latin1').replace('at 100', 'at 900'), 'latin1'))
+  clearTail(log)
+  t.equal(await new RawWorker(await world.connect(), 'one', topicId).take(LONG), '0-0#1')
+  t.equal(repairs.counts.repaired, 1)
+  t.strictSame(readFileSync(file), written)
+})
+
+function flipIn(node: DiskNode, topic: string): void {
+  node.files.flipBit(`/a/${topic}-0/${fileName(0, 'log')}`, 70 * 8)
+}
+
+test('a move between directories waits for the repair, and copies the right bytes', async t => {
+  const node = await nodeWithTopics(t)
+  flipIn(node, 'one')
+  await node.move('one', '/b')
+  await node.logged('replica-moved')
+  await node.stop()
+  await node.start()
+  t.strictSame([await node.layout(), await node.read('one')], [{ '/a': '', '/b': 'one,two' }, ['old']])
+})
+
+test('a move between directories fails at damage without a good copy', async t => {
+  const node = await nodeWithTopics(t, 'moldau.tail.cache.bytes=0')
+  flipIn(node, 'one')
+  clearTail(node.services.catalog.get({ topic: 'one', partition: 0 }))
+  await node.move('one', '/b')
+  await node.logged('replica-move-failed')
+  t.equal(await node.write('one', 'new'), 'NONE')
+  t.ok(node.events.includes('log-not-repaired'))
+})
