@@ -7,7 +7,7 @@ const CLUSTER_CLOCK = 'broker/health/cluster-clock.js'
 export const CLOCK_PLANTS: readonly Plant[] = [
   {
     name: "clocks: records expire by the leader's own clock",
-    expected: ['timestamps'],
+    expected: ['timestamps', 'reads-committed'],
     changes: one(CLUSTER_CLOCK, 'this.expiryNow() ?? 0', 'this.ownNow()'),
     kinds: ['clock-jump']
   },
