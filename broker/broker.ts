@@ -237,6 +237,8 @@ async function startBehind(
     const { services } = running
     parts.network.names?.follow(() => hostsOfNodes(services))
     reportFailedDirectories(running.services, running.registration, onFatal)
+    const { health, partitions } = running.services
+    health.onVerdict(() => partitions.degradedChanged(health.keptOutOfIsr))
     parts.onAssembled(running.services)
     const dispatch = new Dispatch(running.services, HANDLERS)
     controllers.open((frame, connection) => dispatch.handle(frame, connection))

@@ -151,6 +151,28 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A transaction on {{ $labels.instance }} holds back consumers. Run moldau transaction list.
+      - alert: MoldauBrokerDegraded
+        expr: max by (job, broker, cause) (moldau_degraded_broker) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Broker {{ $labels.broker }} is degraded ({{ $labels.cause }}), and the other brokers do its work. Run moldau doctor.
+      - alert: MoldauDiskHangs
+        expr: moldau_oldest_pending_sync_seconds > 10
+        labels: { severity: critical }
+        annotations:
+          summary: A sync on {{ $labels.instance }} has not ended for {{ $value | humanizeDuration }}. Check its disk.
+      - alert: MoldauSyncsSlow
+        expr: moldau_disk_probe_seconds > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A sync in {{ $labels.directory }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}. Check the disk and its limits.
+      - alert: MoldauLinkDown
+        expr: moldau_link_unanswered_seconds > 30
+        labels: { severity: warning }
+        annotations:
+          summary: The broker on {{ $labels.instance }} has not reached broker {{ $labels.peer }} for {{ $value | humanizeDuration }}. Check the network between them.
       - alert: MoldauCertificateExpires
         expr: moldau_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: { severity: warning }

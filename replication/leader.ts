@@ -121,7 +121,6 @@ export interface LeaderOptions {
   readonly replicas: readonly BrokerId[]
   readonly isr: readonly BrokerId[]
   readonly eligible: ReadonlyMap<BrokerId, number>
-  readonly degraded?: ReadonlySet<BrokerId>
   readonly minInsyncReplicas: number
   readonly replicaLagTimeMaxMs: number
   readonly logStartOffset: Offset
@@ -146,7 +145,7 @@ export function lead(options: LeaderOptions): Leader {
     proposal: null,
     followers: new Map(),
     eligible: options.eligible,
-    degraded: options.degraded ?? NOBODY,
+    degraded: NOBODY,
     minInsyncReplicas: options.minInsyncReplicas,
     replicaLagTimeMaxMs: options.replicaLagTimeMaxMs,
     logStartOffset: options.logStartOffset,

@@ -142,6 +142,24 @@ export class Health {
     return Math.max(0, ...[...this.#probes.values()].map(each => each.waitMs))
   }
 
+  get syncTimes(): Files['syncTimes'] {
+    return this.#o.files.syncTimes
+  }
+
+  /** For how long the oldest sync has been pending, of a probe or of any other file. */
+  get oldestSyncMs(): number {
+    return wholeMs(Math.max(this.diskWaitMs, this.syncTimes?.oldestPendingMs ?? 0))
+  }
+
+  /** The degraded brokers that are live. The controller also remembers those that it has fenced since. */
+  get degraded(): Degradation[] {
+    return this.#verdict.degraded.filter(each => this.#o.metadata.image.brokers.get(each.brokerId)?.fenced === false)
+  }
+
+  get keptOutOfIsr(): ReadonlySet<BrokerId> {
+    return new Set(this.#verdict.degraded.filter(each => each.leavesIsr).map(each => each.brokerId))
+  }
+
   get hasLateDisk(): boolean {
     return this.diskWaitMs >= LATE_MS
   }

@@ -12,6 +12,7 @@ import type { Logins } from '../security/http/logins.ts'
 import type { Readiness } from '../startup/progress.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './groups.ts'
+import { type HealthSources, healthLines } from './health.ts'
 import { type LimitSources, limitLines } from './limits.ts'
 import { type MirrorSources, mirrorPieces } from './mirrors.ts'
 import { PartitionMetrics } from './partitions.ts'
@@ -34,6 +35,7 @@ export interface Measured {
   readonly replicas:
     | (Figured &
         QuorumSources &
+        HealthSources &
         LimitSources &
         GroupSources &
         ShareSources &
@@ -91,6 +93,7 @@ export class Metrics {
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
       yield textOf([...quorumLines(replicas), ...electionLines(replicas), ...limitLines(replicas)])
+      yield textOf(healthLines(replicas))
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)

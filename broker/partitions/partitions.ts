@@ -126,6 +126,12 @@ export class Partitions {
     this.#roles.store = store
   }
 
+  /** Not queued behind metadata changes, which may wait for a disk. */
+  degradedChanged(degraded: ReadonlySet<number>): void {
+    this.#roles.degraded = degraded
+    for (const partition of this.all()) partition.degradedChanged(degraded)
+  }
+
   #isToLead(partition: Partition, leaderEpoch: LeaderEpoch): boolean {
     const { metadata, nodeId } = this.#options
     const { topicId, topicPartition } = partition

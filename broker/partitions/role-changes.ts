@@ -39,6 +39,8 @@ export interface RoleChangesOptions {
 
 export class RoleChanges {
   store: ReplicaStore | null = null
+  /** The brokers that the controller keeps out of in-sync sets. */
+  degraded: ReadonlySet<BrokerId> = new Set()
   readonly #o: RoleChangesOptions
   /** The key is the name of a topic. */
   readonly #listeners = new Map<string, RoleListener>()
@@ -86,6 +88,7 @@ export class RoleChanges {
       return false
     }
     partition.becomeLeader(role)
+    if (this.degraded.size > 0) partition.degradedChanged(this.degraded)
     this.store?.checkEpochs(partition)
     return true
   }

@@ -10,18 +10,21 @@ import { type Stage, waitingFor } from './waiting.ts'
 
 /** `ready` means registered, unfenced, and in contact with a controller within the session timeout. A node that is only
  *  a controller is ready while it leads the quorum or while the quorum's leader responds. `catching-up`
- *  needs moldau.ready.when.in.sync. */
+ *  needs moldau.ready.when.in.sync. `disk-hangs`: a sync has been pending for the session timeout. */
 export type Readiness =
   | 'ready'
   | 'starting'
   | 'fenced'
   | 'no-controller'
   | 'catching-up'
+  | 'degraded'
+  | 'disk-hangs'
   | 'storage-failed'
   | 'stopping'
 
 interface Assembled {
   readonly services: Pick<Services, 'nodeId' | 'config' | 'clock' | 'catalog' | 'metadata'> & {
+    readonly health: Pick<Services['health'], 'oldestSyncMs' | 'ownDegradation'>
     readonly controller: {
       readonly metadataLog: { readonly quorumFacts: QuorumFacts; readonly quorum: Pick<Quorum, 'role'> }
     }
@@ -40,8 +43,9 @@ export class Progress<T extends Assembled = Assembled> {
     if (this.stage === 'stopping') return 'stopping'
     if (this.stage !== 'entered' || this.assembled === null) return 'starting'
     const { services, registration } = this.assembled
-    const { nodeId, config, clock, catalog, metadata } = services
+    const { nodeId, config, clock, catalog, metadata, health } = services
     if (catalog.isOffline) return 'storage-failed'
+    if (health.oldestSyncMs > config.get('broker.session.timeout.ms')) return 'disk-hangs'
     if (!config.isBroker) {
       const { role } = services.controller.metadataLog.quorum
       return role.kind === 'leader' || (role.kind === 'follower' && role.lastFetchMs !== -1) ? 'ready' : 'no-controller'
@@ -51,6 +55,7 @@ export class Progress<T extends Assembled = Assembled> {
     if (self === undefined || self.fenced || self.brokerEpoch !== registration.brokerEpoch) return 'fenced'
     const silentMs = clock.monotonicMs() - registration.heardMs
     if (silentMs > config.get('broker.session.timeout.ms')) return 'no-controller'
+    if (health.ownDegradation !== undefined) return 'degraded'
     if (!config.get('moldau.ready.when.in.sync')) return 'ready'
     this.#hasBeenInSync ||= isInSync(metadata.image.topicsById.values(), nodeId)
     return this.#hasBeenInSync ? 'ready' : 'catching-up'

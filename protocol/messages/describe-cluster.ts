@@ -2,6 +2,7 @@
 // (KIP-1073). Fields with tags from 1000 on are moldau's own. Kafka skips them. Each such field of the request
 // is a call in broker/handlers/cluster/calls.ts.
 
+import { degradations } from '../health.ts'
 import { api, array, bool, bytes, i8, i16, i32, i64, text } from '../schema.ts'
 
 /** How a new connection from one node to a controller has ended. `refused`: no process listens. `rejected`: the TLS
@@ -143,6 +144,14 @@ export const describeCluster = api({
         backupFailure: text.orNull(),
         isRestoring: bool
       }).tag(1000, 0),
+      /** One element. The times are those of broker/health/. */
+      health: array({
+        oldestSyncMs: i32,
+        disks: array({ directory: text, waitMs: i32, medianMs: i32 }),
+        links: array({ brokerId: i32, waitMs: i32, medianMs: i32, trouble: text.orNull() }),
+        /** As the broker last heard from the controller. */
+        degraded: degradations
+      }).tag(1005, 0),
       /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
       nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0),
       /** For each log directory that has any, the records that were set aside after unclean elections: the number of

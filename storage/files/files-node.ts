@@ -24,6 +24,7 @@ import { Limiter } from './limiter.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
+import { SyncTimes } from './sync-times.ts'
 
 const fsync = promisify(fs.fsync)
 
@@ -44,15 +45,18 @@ const FLAGS: Record<OpenMode, number> = {
 
 interface WaitingSync {
   readonly fd: number
+  readonly pending: ReturnType<SyncTimes['begin']>
   readonly resolve: () => void
   readonly reject: (error: Error) => void
 }
 
 class MeasuredSyncs implements BlockingSyncs {
   readonly credit = new SyncCredit()
+  readonly #times: SyncTimes
   readonly #failure: (fd: number, cause: unknown) => Error
 
-  constructor(failure: (fd: number, cause: unknown) => Error) {
+  constructor(times: SyncTimes, failure: (fd: number, cause: unknown) => Error) {
+    this.#times = times
     this.#failure = failure
   }
 
@@ -67,7 +71,7 @@ class MeasuredSyncs implements BlockingSyncs {
     } catch (error) {
       throw this.#failure(fd, error)
     }
-    this.credit.blocked(performance.now() - fromMs)
+    this.credit.blocked(this.#times.add(performance.now() - fromMs))
   }
 }
 
@@ -91,7 +95,8 @@ export class NodeFiles implements Files {
   #relieve: () => boolean = () => false
   /** Number of descriptors whose close is pending in the thread pool. */
   #closing = 0
-  readonly blockingSyncs = new MeasuredSyncs((fd, error) => this.#failure('sync', fd, error))
+  readonly syncTimes = new SyncTimes()
+  readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, (fd, error) => this.#failure('sync', fd, error))
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
@@ -221,21 +226,23 @@ export class NodeFiles implements Files {
 
   fdatasync(fd: number, urgent = false): Promise<void> {
     return new Promise((resolve, reject) => {
+      const pending = this.syncTimes.begin()
       if (urgent) {
-        const fromMs = performance.now()
         fs.fdatasync(fd, error => {
+          const ms = this.syncTimes.end(pending)
           if (error) return reject(this.#failure('sync', fd, error))
-          this.blockingSyncs.credit.ranInPool(performance.now() - fromMs)
+          this.blockingSyncs.credit.ranInPool(ms)
           resolve()
         })
-      } else if (this.#syncs < this.#syncsMax) this.#startSync({ fd, resolve, reject })
-      else this.#waiting.push({ fd, resolve, reject })
+      } else if (this.#syncs < this.#syncsMax) this.#startSync({ fd, pending, resolve, reject })
+      else this.#waiting.push({ fd, pending, resolve, reject })
     })
   }
 
   #startSync(sync: WaitingSync): void {
     this.#syncs++
     fs.fdatasync(sync.fd, error => {
+      this.syncTimes.end(sync.pending)
       this.#syncs--
       this.#startWaiting()
       if (error) sync.reject(this.#failure('sync', sync.fd, error))

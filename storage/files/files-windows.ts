@@ -66,6 +66,10 @@ export class WindowsFiles implements Files {
     this.#disk.onShortage?.(relieve)
   }
 
+  get syncTimes(): Files['syncTimes'] {
+    return this.#disk.syncTimes
+  }
+
   get descriptorsMax(): number {
     return this.#disk.descriptorsMax ?? Number.POSITIVE_INFINITY
   }

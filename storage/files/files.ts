@@ -5,6 +5,7 @@
 import { dirname } from 'node:path'
 import { type FailureCode, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Sendfile } from './sendfile.ts'
+import type { SyncTimes } from './sync-times.ts'
 
 /** read: read-only, the file must exist. write: read and write, the file must exist. create: read and write, a missing
  *  file is created. */
@@ -57,6 +58,8 @@ export interface Files {
   fdatasync(fd: number, urgent?: boolean): Promise<void>
   /** Absent if no sync may block. */
   readonly blockingSyncs?: BlockingSyncs | undefined
+  /** Absent if the syncs are not measured. */
+  readonly syncTimes?: SyncTimes | undefined
 
   /** Renames atomically. The new name is durable only after `syncDirectory` of the parent directory. The same is true
    *  for created and removed entries. */

@@ -33,15 +33,16 @@ export function statusOf(services: StatusNeeds): Promise<Status> {
 
 async function readStatus(services: StatusNeeds) {
   const { nodeId, controller, metadata, security, catalog, console } = services
-  const { clusterClock } = services.health
+  const { health, clock } = services
+  const { clusterClock } = health
   const { names } = security.networkFor(services.config.controllerListener)
   const [controllers, isChecked, cutRecords] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
     services.tiering.access.refresh(STORE_AGE_MS, PROBE_MS),
     cutRecordsOf(services),
     names?.check(),
-    // A broker checks its free space only while records arrive.
-    ...catalog.online.map(each => each.diskSpace.check())
+    // A broker checks its free space only while records arrive. The disk may hang.
+    ...catalog.online.map(each => Promise.race([each.diskSpace.check(), pause(clock, PROBE_MS)]))
   ])
   return {
     nodeId,
@@ -57,6 +58,9 @@ async function readStatus(services: StatusNeeds) {
     consoleUrl: console.url,
     nameTroubles: names?.troubles ?? [],
     cutRecords,
+    health: [
+      { oldestSyncMs: health.oldestSyncMs, disks: health.disks, links: health.links, degraded: health.degraded }
+    ],
     clock: [{ clockMs: clusterClock.ownNow(), offsetMs: clusterClock.offsetMs, doubtMs: clusterClock.doubtMs }],
     store: await storeStatusOf(services, !isChecked)
   }

@@ -344,6 +344,14 @@ export class Partition {
     if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
   }
 
+  /** `degraded` are the brokers that the controller keeps out of in-sync sets. */
+  degradedChanged(degraded: ReadonlySet<BrokerId>): void {
+    if (this.#leader === null || this.#leader.degraded === degraded) return
+    this.#step({ kind: 'degraded-changed', degraded })
+    this.followers.wake()
+    if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
+  }
+
   /** Removes followers with too much lag from the in-sync set. */
   tick(): void {
     this.#step({ kind: 'ticked', nowMs: this.#o.lagMs() })

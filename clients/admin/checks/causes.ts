@@ -7,6 +7,7 @@ import { listenerProblem } from '../../remote/what-answers.ts'
 import { bytesText } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
 import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
+import { degradedCauses } from './degraded.ts'
 import { ROOM_ADVICE } from './disks.ts'
 import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } from './expiry.ts'
 import { type Finding, type NamedFinding, named } from './finding.ts'
@@ -25,11 +26,13 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
     ...expiryFindings(expired, survey.atMs),
     ...rejectedByBrokers(survey, state)
   ])
-  const disks = named('disks', fullDisks(survey))
+  const degraded = degradedCauses(survey, state)
+  const disks = named('disks', [...degraded.disks, ...fullDisks(survey)])
   const names = named('addresses', hostNameCauses(survey, state))
   const rest = [
     ...names,
     ...contact,
+    ...named('addresses', degraded.links),
     ...named('addresses', waitingCauses(state)),
     ...addressCauses(survey, state, 'other')
   ]

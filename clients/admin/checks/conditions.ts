@@ -3,6 +3,7 @@ import type { Address } from '../../../broker/net/network.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { addressText } from '../../remote/addresses.ts'
 import {
+  degradationsOf,
   FETCH_GAP_MS,
   isHeard,
   type Survey,
@@ -17,6 +18,7 @@ import {
  * - `down`: its ports refuse connections.
  * - `not responding`: nothing comes back, so it is paused or overloaded, or its machine or network has failed.
  * - `cut off`: it answers here, but has no contact with the controller that the others have.
+ * - `degraded`: it answers, but the controller keeps it from leading, because of its disk or its links.
  * - `starting`: its controller port is open, and its port for clients not yet.
  * - `fenced`: it answers and has a controller, but gets no partitions.
  * - `not reachable from here`: it runs, or nothing shows that it does not, but its advertised address fails.
@@ -26,6 +28,7 @@ export type Condition =
   | 'down'
   | 'not responding'
   | 'cut off'
+  | 'degraded'
   | 'starting'
   | 'fenced'
   | 'not reachable from here'
@@ -145,7 +148,9 @@ function ofBroker(survey: Survey, { id, reach, view }: Visit, isFenced: boolean,
   const silentMs = unheardMs(survey.quorum, id)
   if (view !== null) {
     if (!hasController) return 'running'
-    return hasLostContact(view, silentMs, isFenced) ? 'cut off' : isFenced ? 'fenced' : 'running'
+    if (hasLostContact(view, silentMs, isFenced)) return 'cut off'
+    if (isFenced) return 'fenced'
+    return degradationsOf(survey).some(each => each.brokerId === id) ? 'degraded' : 'running'
   }
   if (reach === 'rejected') return 'not reachable from here'
   const isServing = hasController && !isFenced

@@ -1,5 +1,6 @@
 // What a survey has seen of a cluster, before any conclusion is drawn.
 import type { Address } from '../../../broker/net/network.ts'
+import type { Degradation } from '../../../protocol/health.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
@@ -15,6 +16,7 @@ export interface View
 }
 
 export type Status = View['status'][number]
+export type Health = Status['health'][number]
 
 /** A new connection to the address that a broker advertises. */
 export interface Visit {
@@ -53,6 +55,21 @@ export function viewsOf({ bootstrapView, visits }: Survey): readonly View[] {
 export function statusesOf(survey: Survey): readonly Status[] {
   const all = viewsOf(survey).flatMap(each => each.status)
   return [...new Map(all.map(each => [each.nodeId, each])).values()].sort((a, b) => a.nodeId - b.nodeId)
+}
+
+export function healthOf(survey: Survey, id: BrokerId): Health | undefined {
+  return statusesOf(survey).find(each => each.nodeId === id)?.health[0]
+}
+
+/** According to the broker with the newest metadata. A broker that has no contact with the controller knows only an old
+ *  verdict. */
+export function degradationsOf(survey: Survey): readonly Degradation[] {
+  const isInContact = ({ leaderId, controllers }: Status): boolean =>
+    controllers.some(each => each.nodeId === leaderId && each.outcome === 'answered')
+  const [newest] = statusesOf(survey)
+    .filter(isInContact)
+    .toSorted((a, b) => b.metadataOffset - a.metadataOffset)
+  return newest?.health[0]?.degraded ?? []
 }
 
 /** How long ago the controller had a fetch from the node; infinite if it had none. Null if that is not known. */

@@ -95,6 +95,7 @@ function adviceFor(partitions: readonly Named[], nodes: readonly NodeState[], fu
       const condition = nodes.find(each => each.id === id)?.condition ?? 'down'
       if (condition === 'down') return [`start broker ${id}`]
       if (full.includes(id)) return [`make room on the disk of broker ${id}`]
+      if (condition === 'degraded') return [`broker ${id} catches up when it is well`]
       return condition === 'not responding' || condition === 'cut off' ? [`bring broker ${id} back into contact`] : []
     })
   if (steps.length > 0) return steps.join(', ')

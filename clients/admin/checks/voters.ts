@@ -17,7 +17,9 @@ export function voterFindings({ quorum }: Survey, { nodes, hasController }: Node
   const nowMs = Math.max(...currentVoters.map(each => each.lastFetchTimestamp))
   // A voter in another condition is among the causes.
   const running = currentVoters.filter(({ replicaId }) =>
-    nodes.some(each => each.id === replicaId && ['running', 'not reachable from here'].includes(each.condition))
+    nodes.some(
+      each => each.id === replicaId && ['running', 'degraded', 'not reachable from here'].includes(each.condition)
+    )
   )
   const silent = running.filter(each => each.lastFetchTimestamp < nowMs - SILENT_MS)
   if (silent.length === 0 && running.length === currentVoters.length)

@@ -36,6 +36,27 @@ export const BrokerList = Type.Object({ brokers: Type.Array(BrokerRow) })
 export const BrokerDetails = Type.Object({
   ...BrokerRow.properties,
   settings: nullable(Type.Array(Setting, { description: 'Null without DescribeConfigs on the cluster' })),
+  health: nullable(
+    Type.Object(
+      {
+        syncMs: nullable(
+          count('Median time of a small write with a sync on the slowest disk; null on a single broker')
+        ),
+        oldestSyncMs: count('For how long the oldest sync has been pending'),
+        clockOffsetMs: Type.Number({
+          description: 'How far its clock is ahead of the time on which most brokers agree'
+        }),
+        links: Type.Array(
+          Type.Object({
+            brokerId: count(),
+            roundTripMs: count('Median of the last pings'),
+            unansweredMs: count('For how long that broker has not answered')
+          })
+        )
+      },
+      { description: 'Null if the broker does not respond, or if its version does not report it' }
+    )
+  ),
   certificates: nullable(CertificateList.properties.certificates),
   connections: nullable(count('Null if the broker does not respond, or if its version does not report them')),
   clients: nullable(

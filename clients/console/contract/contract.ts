@@ -44,7 +44,8 @@ export const Broker = Type.Object({
   address: Type.String(),
   state: Type.String({ description: 'running, fenced, or not reachable from here' }),
   condition: Type.String({
-    description: 'running, down, not responding, cut off, starting, fenced, not reachable from here, or unknown'
+    description:
+      'running, down, not responding, cut off, degraded, starting, fenced, not reachable from here, or unknown'
   }),
   isController: Type.Boolean(),
   leaders: count('Partitions that this broker leads'),

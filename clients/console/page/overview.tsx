@@ -157,6 +157,7 @@ function Charts({ traffic }: { traffic: Overview['traffic'] }) {
 
 const STATE_CLASSES: Readonly<Record<string, string>> = {
   running: 'ok',
+  degraded: 'warning',
   starting: 'warning',
   fenced: 'warning',
   unknown: ''

@@ -45,6 +45,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     fullDirectories: [],
     cutRecords: [],
     clock: [],
+    health: [],
     nameTroubles: []
   }
   return {
@@ -105,7 +106,36 @@ const nameTrouble = (nodeId: number, hasAddress: boolean) => ({
   nameTroubles: [{ host: `kafka-${nodeId}`, nodeId, text: `the look-up of kafka-${nodeId} takes 5.0 s`, hasAddress }]
 })
 
+const WELL = { oldestSyncMs: 0, disks: [], links: [], degraded: [] }
+const HUNG = { ...WELL, oldestSyncMs: 4200, disks: [{ directory: '/data', waitMs: 4200, medianMs: 2 }] }
+const unanswered = (brokerId: number) => [{ brokerId, waitMs: 9000, medianMs: 1, trouble: 'connection timed out' }]
+const verdict = (cause: string, peers: number[] = [], returnsInMs = -1) => [
+  { brokerId: 2, brokerEpoch: 7, cause, peers, leavesIsr: cause !== 'unreachable', count: 1, returnsInMs }
+]
+const withHealth = (...each: Status['health']): Scene => ({
+  unheard: {},
+  probes: {},
+  status: Object.fromEntries(each.map((health, index) => [index + 1, { health: [health] }]))
+})
+
 const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
+  'a degraded broker is named with its hung disk': [
+    withHealth({ ...WELL, degraded: verdict('disk-hangs') }, HUNG),
+    /^problem the disk of broker 2 hangs: a sync in \/data has not ended for 4.2 s; it leads only [^\n]*$/
+  ],
+  'a hung disk is named without a verdict too': [withHealth(WELL, HUNG), /^problem the disk of broker 2 hangs[^\n]*$/],
+  'a broker that the others cannot reach is named once': [
+    withHealth({ ...WELL, links: unanswered(2), degraded: verdict('unreachable', [1, 3]) }),
+    /^warning broker 2 cannot be reached by brokers 1, 3 \(connection timed out\)[^\n]*$/
+  ],
+  'a bad link is named without a verdict too': [
+    withHealth({ ...WELL, links: unanswered(2) }),
+    /^problem broker 1 cannot reach broker 2 \(connection timed out\)[^\n]*$/
+  ],
+  'a degraded broker that is well again is named with its wait': [
+    withHealth({ ...WELL, degraded: verdict('disk-slow', [], 20_000) }),
+    /^warning broker 2 has had trouble with its disk, and is well again.* -> it returns in 20 s[^\n]*$/
+  ],
   'a healthy cluster has no cause': [{ unheard: {}, probes: {} }, /^$/],
   'a controller that has not yet noticed the loss of its majority is not believed': [
     { reach: TWO_REFUSED, unheard: { 2: 900, 3: 900 }, probes: { 2: ['refused'], 3: ['refused'] } },

@@ -44,7 +44,7 @@ export class Stage {
     const stage = new Stage(options)
     const { world } = stage
     await world.start()
-    await world.until(createOwnTopic(new Courier(stage.#room, 'admin'), TOPIC, {}, world.nodes.length), LIMIT_MS)
+    await world.until(stage.createTopic(TOPIC), LIMIT_MS)
     for (const index of world.nodes.keys()) void stage.#write(index)
     await world.run(world.dice.between(2000, 3000))
     return stage
@@ -65,6 +65,10 @@ export class Stage {
     world.afterEach = () => {
       for (const { id } of world.active.splice(0)) if (watched[id - 1]!.isThere) this.#watch.look(watched[id - 1]!)
     }
+  }
+
+  createTopic(name: string): Promise<void> {
+    return createOwnTopic(new Courier(this.#room, 'admin'), name, {}, this.world.nodes.length)
   }
 
   get controller(): SimNode {
@@ -299,6 +303,44 @@ export async function comesAndGoes(options: StageOptions): Promise<number[]> {
       seconds.push(Math.floor((world.nowMs - fromMs) / 5000) * 5)
     }
     return seconds
+  })
+}
+
+export const AS_IT_SHOULD = { isController: false, knowsLeaders: true, isFenced: false, returns: true }
+
+/** The controller's disk hangs for 20 s, and a topic is created meanwhile. */
+export async function controllerWithHungDisk(options: StageOptions): Promise<typeof AS_IT_SHOULD> {
+  return await onStage(options, async stage => {
+    const { world, controller: node } = stage
+    node.disk.stall(20_000)
+    await world.run(3000)
+    const leadersOf = (partitions: readonly Partition[]) => partitions.map(each => each.leader)
+    const leaders = leadersOf(stage.partitions(node))
+    const knowsLeaders = !leaders.includes(node.id) && `${leaders}` === `${leadersOf(stage.partitions())}`
+    await world.until(stage.createTopic('later'), LIMIT_MS)
+    await world.run(8000)
+    const isFenced = stage.controller.services?.metadata.image.brokers.get(node.id)?.fenced ?? true
+    const isController = stage.controller === node
+    return { isController, knowsLeaders, isFenced, returns: await world.waitFor(() => stage.isWhole, LIMIT_MS) }
+  })
+}
+
+/** For a minute, each controller has so much to do after its election that it pauses for 3 s. Returns by how much the
+ *  quorum's epoch has risen. */
+export async function electionsInOverload(options: StageOptions): Promise<number> {
+  return await onStage(options, async stage => {
+    const epochOf = () =>
+      Math.max(...stage.world.nodes.map(each => each.services?.controller.metadataLog.quorum.epoch ?? 0))
+    const before = epochOf()
+    const { agenda, nodes } = stage.world
+    const work = (node: SimNode): void => {
+      agenda.after(100_000, () => node.pause())
+      agenda.after(3_100_000, () => node.resume())
+    }
+    for (const node of nodes) node.services?.controller.onActivation(() => work(node))
+    work(stage.controller)
+    await stage.world.run(60_000)
+    return epochOf() - before
   })
 }
 

@@ -34,8 +34,9 @@ export async function brokerDetails(remote: Remote, nodes: Nodes, id: BrokerId):
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no broker ${id}; there are ${ids}`)
   }
   const row = await rowOf(remote, nodes, registered, topics)
-  if (row.problem !== null) return { ...row, settings: null, certificates: null, connections: null, clients: null }
-  const { details } = await remote.to(id, describeCluster, { includeDetails: true })
+  const unknown = { settings: null, health: null, certificates: null, connections: null, clients: null }
+  if (row.problem !== null) return { ...row, ...unknown }
+  const { details, status } = await remote.to(id, describeCluster, { includeDetails: true, includeStatus: true })
   const [settings] = await unlessDenied(settingsOf(remote, [{ type: 'broker', name: String(id) }]), [])
   const [own] = details
   const certificates = own?.certificates.map(each => ({
@@ -46,9 +47,25 @@ export async function brokerDetails(remote: Remote, nodes: Nodes, id: BrokerId):
   return {
     ...row,
     settings: settings ? describedSettings('broker', settings) : null,
+    health: healthIn(status[0]),
     certificates: certificates?.sort((a, b) => a.notAfterMs - b.notAfterMs) ?? null,
     connections: own?.connections ?? null,
     clients: own ? [...own.clients] : null
+  }
+}
+
+function healthIn(status: Described['status'][number] | undefined): BrokerDetails['health'] {
+  const health = status?.health[0]
+  if (health === undefined) return null
+  return {
+    syncMs: health.disks.length === 0 ? null : Math.max(...health.disks.map(each => each.medianMs)),
+    oldestSyncMs: health.oldestSyncMs,
+    clockOffsetMs: status?.clock[0]?.offsetMs ?? 0,
+    links: health.links.map(({ brokerId, medianMs, waitMs }) => ({
+      brokerId,
+      roundTripMs: medianMs,
+      unansweredMs: waitMs
+    }))
   }
 }
 

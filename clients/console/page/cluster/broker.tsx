@@ -63,6 +63,25 @@ export function BrokerPage(props: Props) {
   )
 }
 
+/** A shorter wait is that of an operation in progress. */
+const LATE_MS = 1000
+
+function healthFacts({ syncMs, oldestSyncMs, clockOffsetMs, links }: NonNullable<BrokerDetails['health']>) {
+  const short = (ms: number): string => (ms < 1 ? 'under 1 ms' : `${count(ms)} ms`)
+  const late = (text: string) => <span class="state problem">{text}</span>
+  const offset = `${duration(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
+  const ofLinks = links.map(({ brokerId, roundTripMs, unansweredMs }) => [
+    `Link to broker ${brokerId}`,
+    unansweredMs >= LATE_MS ? late(`no answer for ${duration(unansweredMs)}`) : short(roundTripMs)
+  ])
+  return {
+    ...(syncMs !== null && { 'Sync time': short(syncMs) }),
+    ...(oldestSyncMs >= LATE_MS && { 'Oldest pending sync': late(duration(oldestSyncMs)) }),
+    ...(links.length > 0 && { Clock: Math.abs(clockOffsetMs) < LATE_MS ? 'agrees' : late(offset) }),
+    ...Object.fromEntries(ofLinks)
+  }
+}
+
 function Facts({ data, isOld }: { data: BrokerDetails; isOld: boolean }) {
   const facts = {
     State: isOld ? 'unknown; the figures are old' : <BrokerState broker={data} />,
@@ -74,7 +93,8 @@ function Facts({ data, isOld }: { data: BrokerDetails; isOld: boolean }) {
       Memory: bytes(data.residentBytes),
       'Running for': duration(data.uptimeMs),
       Version: data.version ?? NONE
-    })
+    }),
+    ...(data.health !== null && healthFacts(data.health))
   }
   return (
     <>
