@@ -44,6 +44,10 @@ const DEAD_LETTER_FAILURES = 'moldau_share_dead_letter_failures_total{consumergr
 const EXHAUSTED = 'moldau_share_events_total{consumergroup="mail",topic="jobs",event="exhausted"}'
 const EXPIRY = 'moldau_certificate_expiry_timestamp_seconds{listener="SSL"}'
 const CHANGE_REFUSED = 'moldau_security_change_refused{listener="SSL"}'
+const UNCLEAN = 'kafka_controller_controllerstats_uncleanleaderelections_total'
+const DEGRADED = 'moldau_degraded_broker{broker="2",cause="disk-hangs"}'
+const PROBE = 'moldau_disk_probe_seconds{directory="/data"}'
+const UNANSWERED = 'moldau_link_unanswered_seconds{peer="2"}'
 const FAILING_UPLOADS = 'moldau_upload_failing_partitions'
 const DISK_LASTS = 'moldau_store_disk_full_seconds'
 const MIRROR_STOPPED = 'moldau_mirror_partitions{mirror="old",state="stopped"}'
@@ -59,6 +63,10 @@ const HEALTHY: Series = {
   moldau_disk_reserve_bytes: always(100),
   moldau_share_sessions_refused_total: always(4),
   moldau_store_up: always(1),
+  moldau_oldest_pending_sync_seconds: always(9),
+  [PROBE]: always(0.09),
+  [UNANSWERED]: always(29),
+  [UNCLEAN]: always(3),
   moldau_backup_age_seconds: always(179),
   moldau_backup_interval_seconds: always(60),
   [FAILING_UPLOADS]: always(0),
@@ -163,6 +171,11 @@ const SCENES: readonly Scene[] = [
     first: { [EXPIRY]: always(29 * DAY_SECONDS) },
     fires: ['MoldauCertificateExpires']
   },
+  { name: 'an unclean election', first: { [UNCLEAN]: `0x${MINUTES - 5} 1x4` }, fires: ['MoldauUncleanElection'] },
+  { name: 'a degraded broker', all: { [DEGRADED]: always(1) }, fires: ['MoldauBrokerDegraded'] },
+  { name: 'a disk that hangs', first: { moldau_oldest_pending_sync_seconds: always(11) }, fires: ['MoldauDiskHangs'] },
+  { name: 'a slow disk', first: { [PROBE]: always(0.2) }, fires: ['MoldauSyncsSlow'] },
+  { name: 'a cut link', first: { [UNANSWERED]: always(31) }, fires: ['MoldauLinkDown'] },
   { name: 'a refused certificate', first: { [CHANGE_REFUSED]: always(1) }, fires: ['MoldauSecurityChangeRefused'] },
   { name: 'a certificate that arrives before its key', first: { [CHANGE_REFUSED]: lastMinutes(1, 0, 1) }, fires: [] },
   { name: 'failing logins', first: { [FAILED_LOGINS]: perSecond(1.1) }, fires: ['MoldauLoginsFail'] },
