@@ -15,11 +15,13 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import { leaderHighWatermark, type Quorum, type QuorumTimeouts } from '../../replication/quorum/state.ts'
 import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
+import type { LinkCounts } from '../net/exchange.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { MachineLog } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import { QuorumCounts } from './counts.ts'
 import { describeReplicas, type ReplicaView } from './describe.ts'
 import type { QuorumFacts } from './facts.ts'
 import type { FetchedSnapshot } from './follower.ts'
@@ -40,6 +42,7 @@ const NO_LISTENER: QuorumListener = { lead() {}, resign() {}, committed() {} }
 export class MetadataLog implements MachineLog<MetadataRecord> {
   readonly cache: MetadataCache
   readonly kafkaJoins: KafkaJoins
+  readonly counts = new QuorumCounts()
   readonly #o: MetadataLogOptions
   readonly #log: QuorumLog
   readonly #uncommitted: UncommittedBatches
@@ -95,7 +98,10 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       follower: {
         committedEnd: () => this.#committedEnd,
         onFetched: batches => {
-          for (const batch of batches) uncommitted.push(batch)
+          for (const batch of batches) {
+            uncommitted.push(batch)
+            this.counts.fetchedRecords += batch.endOffset - batch.baseOffset
+          }
         },
         onTruncated: logEndOffset => uncommitted.truncateTo(logEndOffset),
         install: snapshot => this.#install(snapshot)
@@ -213,6 +219,11 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   onLeaderChange(listener: () => void): () => void {
     this.#leaderListeners.add(listener)
     return () => this.#leaderListeners.delete(listener)
+  }
+
+  /** What has passed over this node's connections to other controllers. */
+  get traffic(): Readonly<LinkCounts> {
+    return this.#participant.peers.traffic
   }
 
   get addresses(): QuorumAddresses {
@@ -339,6 +350,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
 
   #resigned(): void {
     this.#leadsFrom = null
+    this.counts.resigned()
     this.#known.look()
     if (!this.#isLeading) return
     this.#isLeading = false
@@ -346,19 +358,22 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   }
 
   #append(batch: Buffer, records: readonly MetadataRecord[], nowMs: TimestampMs): void {
-    const { log } = this.#o
+    const { log, clock } = this.#o
+    const baseOffset = log.logEndOffset
     const result = log.appendAsLeader(batch, { leaderEpoch: this.leaderEpoch, origin: 'quorum', nowMs })
     if (result.kind !== 'appended') {
       const why = result.kind === 'refused' ? result.errorMessage : result.kind
       throw new MoldauError('ERR_STORAGE', `the metadata log refused records: ${why}`)
     }
     const endOffset = log.logEndOffset
+    this.counts.appended(baseOffset, endOffset, clock.monotonicMs())
     this.#uncommitted.push({ endOffset, maxTimestamp: nowMs, sizeInBytes: batch.length, records })
     this.#participant.runner.take({ kind: 'appended', ...this.#log.end })
   }
 
   #commit(upto: Offset): void {
     const batches = this.#uncommitted.take(upto)
+    this.counts.committed(upto, this.#o.clock.monotonicMs())
     const records = batches.flatMap(batch => (batch.endOffset > this.cache.endOffset ? batch.records : []))
     this.#committedEnd = Math.max(this.#committedEnd, batches.at(-1)?.endOffset ?? upto)
     this.#log.voters.commit(this.#committedEnd)
