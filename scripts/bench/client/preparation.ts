@@ -40,7 +40,7 @@ export async function untilDone<T>(what: string, attempt: () => Promise<T | null
 }
 
 /** Waits until all brokers know each other and every replica is in sync. */
-export async function untilInSync({ places, watch }: Nodes): Promise<void> {
+export async function untilInSync({ places, watch }: Pick<Nodes, 'places' | 'watch'>): Promise<void> {
   const attempt = async () => {
     const views = await Promise.all(places.map(place => watch.view(place)))
     const isInSync = views.every(
