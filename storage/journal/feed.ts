@@ -104,7 +104,10 @@ export class Feed implements Source {
   /** Called when the segments are synced up to `end`. Resolves when no start will restore a batch below `end`. */
   release(end: Offset): Promise<void> {
     if (this.#entriesEnd === null) return this.#released
-    if (this.#entriesEnd <= end) this.#entriesEnd = null
+    if (this.#entriesEnd <= end) {
+      this.#entriesEnd = null
+      this.#journal.forget(this)
+    }
     this.#released = this.#journal.release(this.#name.partition, end).catch(error => {
       this.#owner.onFailed(error)
       throw new MoldauError('ERR_LOG_OFFLINE', 'the journal has failed', { cause: error })

@@ -73,7 +73,7 @@ export class Journal {
   #owner: Buffer | null = null
   #fileBytes: number
   #generation = 0
-  /** The logs with batches in the current file. */
+  /** The logs with batches in the current file that they have not released. */
   #sources = new Set<Source>()
   #waiting: Source[] = []
   #releases: Release[] = []
@@ -118,6 +118,12 @@ export class Journal {
       this.#releases.push({ name, end, resolve, reject })
       this.#schedule()
     })
+  }
+
+  /** Called when a log has no entries left. With little traffic a file lasts for weeks, and would keep the memory of
+   *  every log that is deleted meanwhile. */
+  forget(source: Source): void {
+    this.#sources.delete(source)
   }
 
   /** Waits for running work and closes the files. `isDrained`: all logs have released their entries, so the files are

@@ -1,4 +1,7 @@
 // Tests which appends go to the journal, how its files are reused, and what happens when the disk fails.
+import { setImmediate as turn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { test } from 'tap'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { Catalogs } from '../../../storage/catalog/catalogs.ts'
@@ -21,6 +24,24 @@ test('one sync makes the small appends of fifty logs durable', async t => {
   shows(t, machine.events, [{ event: 'journal-restored', data: { logs: 50 } }, { event: 'unclean-start' }])
   t.strictSame(machine.journalFiles, [], 'the start deletes the journal')
   t.strictSame(await machine.valuesAfter('drop', 7), ['first', 'second', 'third'], 'after it has synced the segments')
+})
+
+test('the journal does not keep the memory of a deleted log', async t => {
+  setFlagsFromString('--expose-gc')
+  const collect = runInNewContext('gc') as () => void
+  const deleted = async () => {
+    const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+    await machine.append([log], 'third')
+    t.strictSame(machine.synced, [JOURNAL])
+    await machine.agenda.settled(machine.catalog.remove({ topic: 't', partition: 0 }))
+    return { machine, writer: new WeakRef(log.state.writer) }
+  }
+  const { machine, writer } = await deleted()
+  machine.clock.forget()
+  await turn()
+  collect()
+  t.ok(writer.deref() === undefined)
+  t.not(machine.journalFiles.length, 0)
 })
 
 test('an append is published only after the sync of the journal', async t => {
