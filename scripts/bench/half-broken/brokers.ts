@@ -11,7 +11,7 @@ import type { Disks } from './disks.ts'
 import { IDS, type Machines } from './machines.ts'
 
 const CLIENT_PORT = 9092
-const CONTROLLER_PORT = 9093
+export const CONTROLLER_PORT = 9093
 export const BROKER_PORT = 9095
 const CLUSTER_ID = 'aGFsZi1icm9rZW4tbm9kZQ'
 /** As in Kafka's own start script. */

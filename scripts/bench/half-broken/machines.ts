@@ -1,7 +1,7 @@
 // Three machines on one bridge, each a network namespace. Clients run in the namespace of this process, at the bridge.
 import assert from 'node:assert'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isInOwnNamespace } from '../namespace.ts'
 import { ended, said } from '../subjects/launch.ts'
@@ -25,7 +25,8 @@ const DROP = 2
 const NEXT_FILTER = 0xffffffff
 /** After the header of Ethernet. */
 const SOURCE_ADDRESS_AT = 14 + 12
-const DESTINATION_PORT_AT = 14 + 20 + 2
+const SOURCE_PORT_AT = 14 + 20
+const DESTINATION_PORT_AT = SOURCE_PORT_AT + 2
 
 /** A filter that drops the packets with all of these properties. */
 function dropProgram({ from, port }: { from?: string | undefined; port?: number | undefined }): string {
@@ -39,6 +40,13 @@ function dropProgram({ from, port }: { from?: string | undefined; port?: number 
     `${JUMP_IF_EQUAL} 0 ${2 * (tests.length - index) - 1} ${value}`
   ])
   const program = [...steps, `${RETURN} 0 0 ${DROP}`, `${RETURN} 0 0 ${NEXT_FILTER}`]
+  return `${program.length},${program}`
+}
+
+/** A filter that drops the packets with any of these ports. */
+function portsProgram(at: number, ports: readonly number[]): string {
+  const tests = ports.map((port, index) => `${JUMP_IF_EQUAL} ${ports.length - index} 0 ${port}`)
+  const program = [`${LOAD_16_BITS} 0 0 ${at}`, ...tests, `${RETURN} 0 0 ${NEXT_FILTER}`, `${RETURN} 0 0 ${DROP}`]
   return `${program.length},${program}`
 }
 
@@ -95,6 +103,23 @@ export class Machines {
   /** Drops all packets to and from a machine, those of clients too. */
   isolate(id: number): () => void {
     const undo = [this.drop({ to: id }), this.#filter([], this.#cableOf(id), dropProgram({}))]
+    return () => {
+      for (const each of undo) each()
+    }
+  }
+
+  /** Drops all further packets of the connections that a machine has opened to these ports. New connections work. */
+  forget(id: number, targets: readonly number[]): () => void {
+    const tables = ['tcp', 'tcp6'].map(name => `/proc/${this.#keepers.get(id)?.pid}/net/${name}`).filter(existsSync)
+    const text = tables.map(each => readFileSync(each, 'utf8')).join('')
+    // The local port, the remote port, and the state ESTABLISHED.
+    const ports = [...text.matchAll(/:(\w{4}) \w+:(\w{4}) 01 /g)]
+      .filter(([, , remote = '']) => targets.includes(Number.parseInt(remote, 16)))
+      .map(([, local = '']) => Number.parseInt(local, 16))
+    const undo = [
+      this.#filter(this.#enter(id), 'eth0', portsProgram(DESTINATION_PORT_AT, ports)),
+      this.#filter([], this.#cableOf(id), portsProgram(SOURCE_PORT_AT, ports))
+    ]
     return () => {
       for (const each of undo) each()
     }

@@ -51,12 +51,15 @@ export async function play(scene: Scene, o: PlayOptions): Promise<Figures> {
     await brokers.startAll()
     const controller = await prepare(brokers.places, scene)
     const [leader = 0, other = 0] = IDS.filter(id => id !== controller)
-    const create = (name: string) => createTopic(brokers.places, name)
-    return await measure(
-      scene,
-      { machines, nameServers, disks, brokers, controller, leader, other, createTopic: create },
-      o
-    )
+    const notes: string[] = []
+    const stage = { machines, nameServers, disks, brokers, controller, leader, other }
+    const create = () =>
+      void createAnother(
+        brokers.places.filter(each => each.nodeId === leader),
+        notes
+      )
+    const figures = await measure(scene, { ...stage, createTopic: create }, o)
+    return { ...figures, notes: [...figures.notes, ...notes] }
   } catch (cause) {
     throw new Error([(cause as Error).message, ...brokers.deaths].join('; '), { cause })
   } finally {
@@ -74,6 +77,8 @@ async function prepare(places: readonly Place[], scene: Scene): Promise<number> 
     await untilInSync({ places, watch })
     await createTopic(places, TOPIC)
     if (scene.isLoaded) await createTopic(places, 'load', LOAD_CONFIGS)
+    // So each node has had a connection for the requests that it forwards.
+    for (const place of places) await watch.controller(place)
     await untilInSync({ places, watch })
     return await untilDone('a controller', () => watch.first(places, place => watch.controller(place)))
   } finally {
@@ -92,6 +97,15 @@ async function createTopic(places: readonly Place[], name: string, settings: obj
   const response = await link.send(createTopics, 7, { topics, timeoutMs: 30_000 }).finally(() => link.close())
   const errorCode = response.topics[0]?.errorCode ?? -1
   if (errorCode !== 0) throw new Error(`the topic ${name} was not created: ${errorName(errorCode)}`)
+}
+
+async function createAnother(places: readonly Place[], notes: string[]): Promise<void> {
+  const beganMs = performance.now()
+  const index = notes.push('the creation of another topic has not ended') - 1
+  notes[index] = await createTopic(places, 'another').then(
+    () => `another topic was created in ${((performance.now() - beganMs) / 1000).toFixed(1)} s`,
+    (error: Error) => error.message
+  )
 }
 
 async function measure(scene: Scene, stage: Stage, o: PlayOptions): Promise<Figures> {

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { pause } from '../../../clients/pause.ts'
 import { atWorst } from '../subjects/launch.ts'
-import { BROKER_PORT, type Brokers } from './brokers.ts'
+import { BROKER_PORT, type Brokers, CONTROLLER_PORT } from './brokers.ts'
 import { type Disks, SLOW_SYNC_MS } from './disks.ts'
 import { IDS, type Machines } from './machines.ts'
 import type { NameServers } from './name-servers.ts'
@@ -16,7 +16,8 @@ export interface Stage {
   /** The two nodes that are not the controller. */
   readonly leader: number
   readonly other: number
-  createTopic(name: string): Promise<void>
+  /** Asks a node that is not the controller. A note says how long that has taken. */
+  createTopic(): void
 }
 
 type Heal = () => unknown
@@ -109,6 +110,15 @@ export const SCENES: readonly Scene[] = [
   ...forBoth('vanished', 'its machine is switched off', vanish),
   ...forBoth('flapping', `its network is away for ${AWAY_MS / 1000} s and back for ${BACK_MS / 1000} s`, comeAndGo),
   {
+    name: 'forgotten',
+    what: 'a firewall forgets all connections between the nodes, and another topic is created',
+    async strike({ machines, createTopic }) {
+      const heal = all(IDS.map(id => machines.forget(id, [BROKER_PORT, CONTROLLER_PORT])))
+      createTopic()
+      return { struck: [], heal }
+    }
+  },
+  {
     name: 'slow-names',
     what: 'the first name server is silent, so look-ups take 5 s, and the controller is killed',
     async strike({ nameServers, brokers, controller }) {
@@ -127,8 +137,7 @@ export const SCENES: readonly Scene[] = [
     async strike({ nameServers, createTopic }) {
       nameServers.silentCount = 2
       await pause(1000)
-      // Only the topic that was there before is measured.
-      createTopic('another').catch(() => {})
+      createTopic()
       const heal = (): void => {
         nameServers.silentCount = 0
       }
