@@ -329,6 +329,8 @@ export class Channel implements ControllerChannel {
       const address = () => controller.metadataLog.addresses.of(leaderId)
       const clientId = `broker-${nodeId}-${lane}`
       const mayBeOlder = () => mayHaveOlderNodes(controller.metadata.image)
+      // The other lanes wait 30 s for a response, and a check costs little beside the commit that each request needs.
+      const idleMs = lane === 'session' ? undefined : 0
       link = new PeerLink({
         network,
         clock,
@@ -336,7 +338,8 @@ export class Channel implements ControllerChannel {
         address,
         timeoutMs: requestTimeoutMs,
         mayBeOlder,
-        checksIdle: true
+        checksIdle: true,
+        idleMs
       })
       this.#links.set(lane, link)
     }
@@ -350,9 +353,12 @@ export class Channel implements ControllerChannel {
   }
 
   /** Closes the connections to the previous leader. Requests still waiting for a response on these connections are sent
-   *  to the next leader at once. */
+   *  to the next leader at once. While no leader is known, the connections stay: the same leader may return, and a
+   *  request that is sent twice can fail because of its own first effect. */
   #leaderChanged(): void {
-    if (this.#o.controller.activeControllerId !== this.#linkedTo) this.#closeLinks()
+    const { activeControllerId, metadataLog } = this.#o.controller
+    const isUndecided = activeControllerId < 0 && !metadataLog.hasEnded
+    if (activeControllerId !== this.#linkedTo && !isUndecided) this.#closeLinks()
     this.#wake()
   }
 

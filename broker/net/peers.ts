@@ -32,6 +32,8 @@ export interface PeerLinkOptions {
   /** If true, a connection that has been idle must answer ApiVersions before it gets a request. If a new connection
    *  answers sooner, it takes the place of the old one after `onDown`. */
   readonly checksIdle?: boolean
+  /** How long after its last request a connection counts as idle. */
+  readonly idleMs?: number | undefined
   readonly counts?: LinkCounts
 }
 
@@ -248,7 +250,7 @@ export class PeerLink {
   #checkIfIdle(): void {
     const exchange = this.#exchange
     const nowMs = this.#o.clock.monotonicMs()
-    const isIdle = nowMs - this.#usedMs >= IDLE_MS
+    const isIdle = nowMs - this.#usedMs >= (this.#o.idleMs ?? IDLE_MS)
     this.#usedMs = nowMs
     if (!isIdle || exchange === null || exchange.inFlight > 0 || this.#held !== null) return
     this.#holdRequests(exchange)

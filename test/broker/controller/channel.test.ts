@@ -2,13 +2,14 @@
 // other requests on that connection fail. So requests that must not be repeated have a connection of their own.
 import { once } from 'node:events'
 import net, { type Socket } from 'node:net'
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import { Channel, type ChannelOptions } from '../../../broker/controller/channel.ts'
 import { FrameReader } from '../../../broker/net/frames.ts'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { envelope } from '../../../protocol/messages/envelope.ts'
 import { initialFeatureRecords } from '../../../replication/controller/features.ts'
@@ -51,14 +52,27 @@ async function controllerPeer() {
   return { address: { host: '127.0.0.1', port }, asked, hasAsked, stop }
 }
 
-test('a slow CreateTopics request does not close the connection that other forwarded requests use', async t => {
+/** A channel to node 2, which has been sent one request of a client. */
+async function forwarding(t: Test) {
   const peer = await controllerPeer()
   t.teardown(peer.stop)
   const clock = new RealTurnsClock()
   const settings = { offsetsPartitions: 1, offsetsReplicationFactor: 1, offsetsSegmentBytes: 1, expectedMachines: 3 }
-  const metadataLog = { hasEnded: false, voters: [1, 2], onLeaderChange: () => () => {} }
+  let onChange = (): void => {}
+  const onLeaderChange = (listener: () => void) => {
+    onChange = listener
+    return () => {}
+  }
+  const metadataLog = { hasEnded: false, voters: [1, 2], onLeaderChange }
   const image = new MetadataImage()
   for (const record of initialFeatureRecords()) image.apply(record)
+  const controller = {
+    isActive: false,
+    activeControllerId: 2,
+    onActivation: () => () => {},
+    metadata: { image },
+    metadataLog: { ...metadataLog, addresses: { of: () => peer.address } }
+  }
   const channel = new Channel({
     network: nodeNetwork,
     clock,
@@ -67,13 +81,7 @@ test('a slow CreateTopics request does not close the connection that other forwa
     requestTimeoutMs: () => 30_000,
     sessionTimeoutMs: () => 9000,
     settled: () => Promise.resolve(),
-    controller: {
-      isActive: false,
-      activeControllerId: 2,
-      onActivation: () => () => {},
-      metadata: { image },
-      metadataLog: { ...metadataLog, addresses: { of: () => peer.address } }
-    }
+    controller
   } as unknown as ChannelOptions)
   t.teardown(() => channel.close())
   const context = { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' } as RequestContext
@@ -81,6 +89,45 @@ test('a slow CreateTopics request does not close the connection that other forwa
     Promise.reject(new Error('here'))
   )
   await peer.hasAsked(1)
+  const lead = (leaderId: number): void => {
+    controller.activeControllerId = leaderId
+    onChange()
+  }
+  return { peer, clock, channel, forwarded, lead }
+}
+
+test('a request is not sent again if the controller is unknown for a moment, but at once to another one', async t => {
+  const { peer, channel, forwarded, lead } = await forwarding(t)
+  lead(-1)
+  lead(2)
+  const [{ socket, correlationId }] = peer.asked as [Asked]
+  socket.write(Buffer.concat(encodeResponse(envelope, 0, correlationId, { responseData: Buffer.from('created') })))
+  await Promise.race([forwarded, peer.hasAsked(2)])
+  t.equal(peer.asked.length, 1)
+  const made = channel.autoCreate(['wanted'])
+  await peer.hasAsked(2)
+  lead(-1)
+  lead(3)
+  await peer.hasAsked(3)
+  channel.close()
+  await made
+})
+
+test('the connection for changes is checked before each request, however short its pause', async t => {
+  const { peer, channel, forwarded } = await forwarding(t)
+  const [{ socket, correlationId }] = peer.asked as [Asked]
+  socket.write(Buffer.concat(encodeResponse(envelope, 0, correlationId, {})))
+  await forwarded
+  const context = { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' } as RequestContext
+  const next = channel.forward(Buffer.from('another'), context, async () => [])
+  await peer.hasAsked(2)
+  t.equal(peer.asked[1]?.apiKey, apiVersions.key)
+  channel.close()
+  await t.rejects(next, { code: 'ERR_CLOSED' })
+})
+
+test('a slow CreateTopics request does not close the connection that other forwarded requests use', async t => {
+  const { peer, clock, channel, forwarded } = await forwarding(t)
   const made = channel.autoCreate(['wanted'])
   await peer.hasAsked(2)
   t.strictSame(
