@@ -100,7 +100,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
         onFetched: batches => {
           for (const batch of batches) {
             uncommitted.push(batch)
-            this.counts.fetchedRecords += batch.endOffset - batch.baseOffset
+            this.counts.fetchedRecords += batch.records.length
           }
         },
         onTruncated: logEndOffset => uncommitted.truncateTo(logEndOffset),
