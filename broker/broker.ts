@@ -239,6 +239,7 @@ async function startBehind(
     reportFailedDirectories(running.services, running.registration, onFatal)
     const { health, partitions } = running.services
     health.onVerdict(() => partitions.degradedChanged(health.keptOutOfIsr))
+    health.onLate(() => health.hasLateDisk && partitions.endLostLeaderships())
     parts.onAssembled(running.services)
     const dispatch = new Dispatch(running.services, HANDLERS)
     controllers.open((frame, connection) => dispatch.handle(frame, connection))

@@ -117,6 +117,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/plants/changes',
     'simulate/plants/kafkajs',
     'simulate/slow-clients',
+    'simulate/stories/half-broken-variants',
     'storage/on-windows'
   ]
 }

@@ -132,6 +132,20 @@ export class Partitions {
     for (const partition of this.all()) partition.degradedChanged(degraded)
   }
 
+  /** Called while the disk is late. An earlier change of the metadata may be waiting for it, and requests must not wait
+   *  meanwhile for a leader that has been replaced. */
+  endLostLeaderships(): void {
+    const { metadata, nodeId } = this.#options
+    for (const partition of this.all()) {
+      if (!partition.isLeader) continue
+      const registered = metadata.image.topicsById.get(partition.topicId)?.partitions[
+        partition.topicPartition.partition
+      ]
+      if (registered === undefined || registered.leader === nodeId) continue
+      this.#roles.resign(partition, registered.leaderEpoch, registered.leader)
+    }
+  }
+
   #isToLead(partition: Partition, leaderEpoch: LeaderEpoch): boolean {
     const { metadata, nodeId } = this.#options
     const { topicId, topicPartition } = partition

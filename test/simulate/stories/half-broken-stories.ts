@@ -226,6 +226,9 @@ export interface Outcome {
   readonly verdicts: readonly string[]
 }
 
+export const keepsPromise = ({ longestGapMs, longestLateSendMs, isSteady }: Outcome): boolean =>
+  longestGapMs <= 3000 && longestLateSendMs <= 50 && isSteady
+
 export async function halfBroken(
   name: keyof typeof BREAKS,
   role: (typeof ROLES)[number],
@@ -322,6 +325,21 @@ export async function controllerWithHungDisk(options: StageOptions): Promise<typ
     const isFenced = stage.controller.services?.metadata.image.brokers.get(node.id)?.fenced ?? true
     const isController = stage.controller === node
     return { isController, knowsLeaders, isFenced, returns: await world.waitFor(() => stage.isWhole, LIMIT_MS) }
+  })
+}
+
+/** A disk hangs while its broker opens a log for a change of the metadata. Returns how many partitions it leads 3 s later. */
+export async function hungDuringCreation(options: StageOptions): Promise<number> {
+  return await onStage(options, async stage => {
+    const node = stage.followers[0]!
+    const { catalog, metadata, partitions } = node.services!
+    // A new log needs no disk until its first record, unlike one that is opened or truncated.
+    catalog.ofMetadata.getOrCreate = () => new Promise(() => {})
+    void stage.createTopic('later')
+    await stage.world.waitFor(() => metadata.image.topicsByName.has('later'), LIMIT_MS)
+    node.disk.stall(FOR_GOOD_MS)
+    await stage.world.run(3000)
+    return [...partitions.all()].filter(each => each.isLeader).length
   })
 }
 

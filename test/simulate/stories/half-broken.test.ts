@@ -1,20 +1,9 @@
-// Plays the scenes of half-broken-stories.ts with the program as it is, and again without the rule that each needs. The
-// times are simulated.
-import { type Test, test } from 'tap'
-import { longOnly } from '../../form.ts'
-import { one, type Plant } from '../plants/planted.ts'
+// Plays each scene of half-broken-stories.ts once. The times are simulated.
+import { test } from 'tap'
 import * as stories from './half-broken-stories.ts'
-import { storiesWithBug } from './stories-with-bug.ts'
 
-const { BREAKS, ROLES, SLOWDOWNS, allSlow, halfBroken, onStage } = stories
+const { BREAKS, ROLES, SLOWDOWNS, allSlow, halfBroken, keepsPromise, onStage } = stories
 type Name = keyof typeof BREAKS
-type Role = (typeof ROLES)[number]
-
-const withBug = (t: Test, changes: Plant['changes']) =>
-  storiesWithBug<typeof stories>(t, 'half-broken-stories', changes)
-
-const keepsPromise = ({ longestGapMs, longestLateSendMs, isSteady }: stories.Outcome): boolean =>
-  longestGapMs <= 3000 && longestLateSendMs <= 50 && isSteady
 
 /** The causes that the controller may find. Null if the broken link carries no records. */
 const CAUSES: Readonly<Record<Name, RegExp | null>> = {
@@ -37,12 +26,9 @@ const CAUSES: Readonly<Record<Name, RegExp | null>> = {
 
 for (const [index, name] of (Object.keys(BREAKS) as Name[]).entries()) {
   test(`every partition takes writes within 3 s, and quickly within 15 s, if for good ${name}`, async t => {
-    const hasOtherEnd = BREAKS[name].length === 3
-    for (const [at, role] of ROLES.slice(0, hasOtherEnd ? 3 : 2).entries()) {
-      const outcome = await halfBroken(name, role, { seed: index + at })
-      t.ok(keepsPromise(outcome), `${role}: ${JSON.stringify(outcome)}`)
-      t.match([...new Set(outcome.verdicts)].join(), CAUSES[name] ?? /^$/)
-    }
+    const outcome = await halfBroken(name, ROLES[index % ROLES.length]!, { seed: index })
+    t.ok(keepsPromise(outcome), JSON.stringify(outcome))
+    t.match([...new Set(outcome.verdicts)].join(), CAUSES[name] ?? /^$/)
   })
 }
 
@@ -60,13 +46,6 @@ test('a single node waits for its disk', async t => {
   t.strictSame(await allSlow('all disks hang for 20 s', { seed: 1, brokers: 1 }), [])
 })
 
-test('one of five nodes is found as well', longOnly, async t => {
-  for (const name of ['its disk hangs', 'it is cut from one node'] as const) {
-    const outcome = await halfBroken(name, 'a node, towards the controller', { seed: 1, brokers: 5 })
-    t.ok(keepsPromise(outcome), JSON.stringify(outcome))
-  }
-})
-
 test('time-outs that an operator has set keep their meaning', async t => {
   const gapWith = async (name: Name, key: string, ms: number): Promise<number> => {
     const { longestGapMs } = await halfBroken(name, 'a node, towards a third', { seed: 1, settings: { [key]: ms } })
@@ -79,6 +58,10 @@ test('time-outs that an operator has set keep their meaning', async t => {
 
 test('a node with a hung disk learns the new leaders, and a controller with one lets another lead', async t => {
   t.strictSame(await stories.controllerWithHungDisk({ seed: 1 }), stories.AS_IT_SHOULD)
+})
+
+test('a broker ends its leaderships although an earlier change of the metadata waits for its disk', async t => {
+  t.equal(await stories.hungDuringCreation({ seed: 1 }), 0)
 })
 
 test('the followers of an unreachable leader take over even after it has removed them', async t => {
@@ -103,45 +86,4 @@ test('an overload in which each election causes the next ends, but not with a fi
   t.ok((await stories.electionsInOverload({ seed: 1 })) <= 4)
   const settings = { 'controller.quorum.fetch.timeout.ms': 2000 }
   t.ok((await stories.electionsInOverload({ seed: 1, settings })) > 20)
-})
-
-const CAUSES_FILE = 'replication/controller/health/causes.js'
-const OTHER: Role = 'a node, towards a third'
-
-const UNDONE: readonly (readonly [what: string, changes: Plant['changes'], name: Name, role: Role])[] = [
-  ['probes of the disk', one('broker/health/health.js', 'void probe.run()', ''), 'its disk hangs', OTHER],
-  ['pings', one('broker/health/health.js', 'void pinger.run(', 'void ('), 'no broker reaches its port', OTHER],
-  ['the wait for pings', one(CAUSES_FILE, 'link.overdueMs', '0'), 'it reaches no other node', OTHER],
-  [
-    'the verdict on leaders',
-    one('replication/leader.js', 'leader.degraded = input.degraded', ''),
-    'its syncs take 200 ms',
-    OTHER
-  ]
-]
-
-for (const [what, changes, name, role] of UNDONE) {
-  test(`without ${what}, the promise is broken if ${name}`, longOnly, async t => {
-    const planted = await withBug(t, changes)
-    t.notOk(keepsPromise(await planted.halfBroken(name, role, { seed: 1 })))
-  })
-}
-
-test(
-  'without the comparison of nodes, or contact during slow syncs, leaders move when all are slow',
-  longOnly,
-  async t => {
-    const uncompared = await withBug(t, [
-      ...one(CAUSES_FILE, 'HANG_FACTOR = 4', 'HANG_FACTOR = 0'),
-      ...one(CAUSES_FILE, 'SLOW_FACTOR = 5', 'SLOW_FACTOR = 0')
-    ])
-    t.strictNotSame(await uncompared.allSlow('all syncs take 200 ms', { seed: 1 }), [])
-    const silent = await withBug(t, one('broker/quorum/follower.js', 'await this.#keepContact(following, link)', ''))
-    t.strictNotSame(await silent.allSlow('all syncs take 4 s', { seed: 1 }), [])
-  }
-)
-
-test('without reading ahead, a node with a hung disk keeps naming itself as the leader', longOnly, async t => {
-  const planted = await withBug(t, one('broker/quorum/metadata-log.js', 'this.#readAhead.start()', 'void 0'))
-  t.strictNotSame(await planted.controllerWithHungDisk({ seed: 1 }), stories.AS_IT_SHOULD)
 })
