@@ -41,6 +41,7 @@ function story(arena: Partial<Arena> = {}): Story {
     setPortBlocked: () => {},
     failSync: () => () => true,
     wipe: node => note(`wipe ${node}`),
+    damageRecords: () => true,
     flipBit: () => true,
     jumpClock: () => {},
     survivesWrongClock: true,

@@ -1,5 +1,5 @@
 // Decides whether a cluster is whole: every broker is in service, every partition has a leader and all replicas in
-// sync, and every replica has all committed batches.
+// sync, and every replica has all committed batches as they were written.
 
 import type { SimNode } from '../world/node.ts'
 import type { Ledger } from './replicas/ledger.ts'
@@ -11,6 +11,8 @@ export function lackOf(nodes: readonly SimNode[], ledgers: Iterable<Ledger>): st
     // The node's own state is checked too, because the other nodes may not have noticed the failure yet.
     if (node.failure !== null) return `node ${node.id} has failed: ${node.failure.message}`
     if (node.offlineDirectories.length > 0) return `node ${node.id} has an offline directory`
+    const [damaged] = node.disk.damagedFiles
+    if (damaged !== undefined) return `${damaged} is damaged on node ${node.id}`
   }
   const brokers = nodes.filter(({ plan }) => plan.isBroker).length
   for (const node of nodes) {

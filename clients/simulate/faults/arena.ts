@@ -44,6 +44,8 @@ export interface Arena {
   wipe(node: number): void
   /** Changes one bit on the disk. Returns false if no suitable bit was found. */
   flipBit(node: number): boolean
+  /** Changes bits of old records while the node runs. Returns false if it has none. */
+  damageRecords(node: number): boolean
   jumpClock(node: number, ms: number): void
   /** Whether there are enough brokers to outvote one clock. */
   readonly survivesWrongClock: boolean

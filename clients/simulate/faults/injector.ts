@@ -215,6 +215,8 @@ export class Injector {
         return this.#killInTurn(ms)
       case 'hung-disk':
         return this.#during(ms, { begin: () => this.#arena.hangDisk(node, ms), end: () => {} })
+      case 'damaged-records':
+        return this.#arena.damageRecords(node)
       case 'failed-sync':
         return this.#failSync(node, ms)
       case 'failed-directory':

@@ -10,6 +10,7 @@ import type { Dice } from '../world/random.ts'
 import type { SimStore } from '../world/store.ts'
 import type { SimulatedCluster } from '../world/world.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
+import { damageRecords } from './damaged-records.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
 export const DISK_RESERVE_BYTES = 20_000_000
@@ -221,6 +222,10 @@ export class WorldArena implements Arena {
     const { path, position } = this.#dice.pick(places)
     // The checksum does not cover the offset and the epoch. So the bit to flip is chosen after these fields.
     return disk.flipBitAt(path, position + 17 + this.#dice.below(50))
+  }
+
+  damageRecords(index: number): boolean {
+    return damageRecords(this.#node(index), this.#ledgers.values(), this.#dice)
   }
 
   /** The disk has no other record of the log start and the epochs of records that are only in the store. */

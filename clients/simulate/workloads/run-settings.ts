@@ -67,6 +67,9 @@ const TIERING = {
   'log.segment.delete.delay.ms': 1000
 }
 
+/** Records are damaged only below the recovery point, and only the scrub finds that on a follower. */
+const SOON_OLD = { 'log.flush.offset.checkpoint.interval.ms': 20_000, 'moldau.log.scrub.interval.ms': 15_000 }
+
 const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 /** The broker settings for a run. Sizes are small and delays are short, so that a short run tests more. */
@@ -94,6 +97,7 @@ export function settingsFor(
     'log.retention.check.interval.ms': 30_000,
     'moldau.log.level': 'info',
     'moldau.disk.reserve.bytes': DISK_RESERVE_BYTES,
+    ...(rest > 1 ? {} : SOON_OLD),
     // In every second run the cache is small, so that a reader that is only slightly behind has to read from files.
     ...(seed % 2 === 0 ? { 'moldau.tail.cache.bytes': 32 * 1024 } : {}),
     // The journal is small, so that its files are reused often. Every fifth run has none.

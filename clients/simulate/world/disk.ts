@@ -12,6 +12,7 @@ import { WindowsFiles } from '../../../storage/files/files-windows.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import type { Agenda } from './agenda.ts'
 import { DurableJournals } from './durable-journal.ts'
+import { FlippedBits } from './flipped-bits.ts'
 import { EPOCH_MS, type SimProcess } from './process.ts'
 import type { Dice } from './random.ts'
 import type { Trace } from './trace.ts'
@@ -50,6 +51,7 @@ export class SimDisk {
   /** Added to the duration of every sync. */
   syncDelayMs = 0
   #stuckUntilUs = 0
+  readonly #flipped = new FlippedBits()
   readonly #toReplace = new Set<string>()
 
   constructor(parts: DiskParts) {
@@ -211,6 +213,16 @@ export class SimDisk {
     return this.#files.flipBit(file, position * 8 + this.#o.dice.below(8))
   }
 
+  /** Like `flipBitAt`, but `readAt` and `durableAt` hide the change. */
+  damageForGood(file: string, position: number): boolean {
+    return this.#flipped.flip(this.#files, file, position, this.#o.dice.below(8))
+  }
+
+  /** The files in which a bit of `damageForGood` is still wrong. */
+  get damagedFiles(): string[] {
+    return this.#flipped.filesIn(this.#files)
+  }
+
   get usedBytes(): number {
     return this.#files.usedBytes
   }
@@ -223,14 +235,18 @@ export class SimDisk {
   /** Reads a part of a file, including unsynced data, and returns the number of bytes. Faults of the disk have no
    *  effect. */
   readAt(file: string, buffer: Buffer, position: number): number {
-    return this.#files.readWithoutFaults(file, buffer, position)
+    const bytes = this.#files.readWithoutFaults(file, buffer, position)
+    this.#flipped.putRight(this.#files, file, buffer, position)
+    return bytes
   }
 
   /** Like `readAt`, but reads only data that would certainly survive a power failure, in the file or in the
    *  journal. */
   durableAt(file: string, buffer: Buffer, position: number): number {
     if (this.#journals.read(unixPath(file), buffer, position)) return buffer.length
-    return this.#files.readDurable(file, buffer, position)
+    const bytes = this.#files.readDurable(file, buffer, position)
+    this.#flipped.putRight(this.#files, file, buffer, position)
+    return bytes
   }
 
   filesUnder(directory: string): string[] {

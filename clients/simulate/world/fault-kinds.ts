@@ -27,6 +27,7 @@ export const FAULTS = {
   'blocked-port': "a firewall drops what the other nodes send to a broker's port; its clients reach it",
   wipe: 'a node dies and returns with an empty disk',
   'flipped-bit': 'a node dies, and one bit of its log has changed when it returns',
+  'damaged-records': 'bits flip for good in old records of a running broker',
   'clock-jump': 'the wall clock of a node jumps by minutes and back; that of one node also by days, and for good',
   'failed-directory': 'one of several log directories fails; it is repaired or replaced, and its broker is restarted',
   'unclean-election': 'the follower of a partition with two replicas is killed, and returns when its leader is killed',
@@ -53,7 +54,9 @@ export function featureOf(kind: FaultKind): Feature | null {
 
 export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
   const possible = FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
-  return hasMirror ? [...possible.filter(kind => kind !== 'flipped-bit'), 'unclean-election'] : possible
+  return hasMirror
+    ? [...possible.filter(kind => kind !== 'flipped-bit' && kind !== 'damaged-records'), 'unclean-election']
+    : possible
 }
 
 /** The faults that can occur in any cluster. */
@@ -101,6 +104,7 @@ export const LEAST_FOR_LOSS = 3
 export const NEEDS_COPIES: ReadonlySet<FaultKind> = new Set([
   'wipe',
   'flipped-bit',
+  'damaged-records',
   'unreadable-disk',
   'failed-directory'
 ])
@@ -178,6 +182,7 @@ function drawDuration(random: Random, kind: FaultKind): number {
     case 'restart-all':
       return random.below(2000)
     case 'reset':
+    case 'damaged-records':
       return 0
     default:
       return 1000 + random.below(19_000)

@@ -51,6 +51,18 @@ export const PLANTS: readonly Plant[] = [
     changes: one('broker/fetch/read.js', 'const diverging = divergence(target, partition)', 'const diverging = null')
   },
   {
+    name: 'send batches from the disk unchecked',
+    expected: ['reads-committed'],
+    kinds: ['damaged-records'],
+    changes: one('storage/log/state/state.js', 'return this.options.settings?.checksReads ?? true', 'return false')
+  },
+  {
+    name: 'scrub nothing',
+    expected: ['progress'],
+    kinds: ['damaged-records'],
+    changes: one('broker/repair/scrub.js', 'return this.#rate > 0', 'return false')
+  },
+  {
     name: 'vote twice in an epoch',
     expected: ['one-leader'],
     changes: one('replication/quorum/election.js', 'return quorum.votedId === input.candidateId', 'return true')
