@@ -10,6 +10,7 @@ import type { Measures } from '../runtime/measures.ts'
 import { inSlices } from '../runtime/slices.ts'
 import type { Logins } from '../security/http/logins.ts'
 import type { Readiness } from '../startup/progress.ts'
+import { type DamageSources, damageLines } from './damage.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './groups.ts'
 import { type HealthSources, healthLines } from './health.ts'
@@ -37,6 +38,7 @@ export interface Measured {
         QuorumSources &
         HealthSources &
         LimitSources &
+        DamageSources &
         GroupSources &
         ShareSources &
         TieringSources &
@@ -94,6 +96,7 @@ export class Metrics {
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
       yield textOf([...quorumLines(replicas), ...electionLines(replicas), ...limitLines(replicas)])
       yield textOf(healthLines(replicas))
+      yield textOf(damageLines(replicas))
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)

@@ -39,6 +39,23 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has elected leaders that may lack acknowledged records. Its log event unclean-election names the partitions."
+      - alert: MoldauDamagedRecords
+        expr: moldau_damaged_ranges > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has damaged records, and finds no good copy. moldau doctor names the offsets and the ways past them."
+      - alert: MoldauDamageFound
+        expr: increase(moldau_damage_found_total[1d]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged records. Check its disks and its memory; the log event log-damaged names the files."
+      - alert: MoldauScrubSlow
+        expr: time() - (moldau_scrub_last_round_timestamp_seconds != 0) > 30 * 86400
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not checked all its logs for 30 days. Raise moldau.log.scrub.bytes.per.second."
       - alert: MoldauWritesRefused
         expr: sum by (job, namespace) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m

@@ -25,6 +25,19 @@ export function ownFeatureText({ kind, name, text }: OwnFeature): string {
   return `${kind === 'cluster' ? 'the cluster' : name === '' ? `a ${kind}` : `${kind} ${name}`} ${text}`
 }
 
+/** One element: the damage on a broker's disks, and its scrub (broker/repair/status.ts). */
+const integrity = array({
+  /** The first ones of `damagedCount`. `reason` says why the repair has failed, and is empty during the first attempt. */
+  damaged: array({ topic: text, partition: i32, firstOffset: i64, lastOffset: i64, reason: text }),
+  damagedCount: i32,
+  /** Since the start of the process. */
+  repairedCount: i32,
+  isScrubbing: bool,
+  scrubPercent: i32,
+  /** Since the end of the last round; -1 if none has ended. */
+  scrubAgeMs: i64
+})
+
 /** Describes the nodes of the cluster. */
 export const describeCluster = api({
   key: 60,
@@ -159,14 +172,16 @@ export const describeCluster = api({
       cutRecords: array({ count: i32, bytes: i64, newest: text }).tag(1020, 0),
       /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if
        *  no majority agrees (broker/health/cluster-clock.ts). */
-      clock: array({ clockMs: i64, offsetMs: i64, doubtMs: i64 }).tag(1021, 0)
+      clock: array({ clockMs: i64, offsetMs: i64, doubtMs: i64 }).tag(1021, 0),
+      integrity: integrity.tag(1030, 0)
     }).tag(1002, 0),
     /** The connections and certificates of the responding broker. Empty unless the request asked for them. */
     details: array({
       connections: i32,
       /** Those with the most connections. */
       clients: array({ clientId: text, principal: text, host: text, listener: text, connections: i32 }),
-      certificates: array({ listener: text, store: text, subject: text, notAfterMs: i64 })
+      certificates: array({ listener: text, store: text, subject: text, notAfterMs: i64 }),
+      integrity: integrity.tag(1030, 0)
     }).tag(1003, 0),
     /** The last hour of the responding broker (broker/runtime/traffic-history.ts). Empty unless the request asked for
      *  it. */

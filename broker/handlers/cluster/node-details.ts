@@ -2,16 +2,23 @@
 // cluster runs.
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'
+import { integrityOf } from '../../repair/status.ts'
 import { clientCounts } from '../../runtime/client-counts.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
 import { VERSION } from '../../version.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'measures' | 'security' | 'clock' | 'metadata' | 'partitions'>
+type Needs = Pick<Services, 'nodeId' | 'measures' | 'security' | 'clock' | 'metadata' | 'partitions' | 'repairs'>
 
-export function detailsOf({ measures: { connections }, security }: Needs) {
-  return { connections: connections.size, clients: clientCounts(connections), certificates: security.certificates() }
+export function detailsOf(services: Needs) {
+  const { connections } = services.measures
+  return {
+    connections: connections.size,
+    clients: clientCounts(connections),
+    certificates: services.security.certificates(),
+    integrity: [integrityOf(services)]
+  }
 }
 
 export function trafficHistoryOf({ measures, clock }: Needs) {

@@ -7,12 +7,13 @@ import type { VoterAddress } from '../../config/config.ts'
 import { addressText } from '../../config/endpoints.ts'
 import { PeerLink } from '../../net/peers.ts'
 import { troubleOf } from '../../quorum/peers.ts'
+import { integrityOf } from '../../repair/status.ts'
 import type { Services } from '../base/services.ts'
 import { type StoreNeeds, storeStatusOf } from './store-status.ts'
 
 type StatusNeeds = Pick<
   Services,
-  'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console' | 'health'
+  'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console' | 'repairs' | 'health'
 > &
   StoreNeeds
 
@@ -56,6 +57,7 @@ async function readStatus(services: StatusNeeds) {
     // Trust stores often hold expired authorities that nothing depends on.
     certificates: security.certificates().filter(each => each.store === 'key'),
     consoleUrl: console.url,
+    integrity: [integrityOf(services)],
     nameTroubles: names?.troubles ?? [],
     cutRecords,
     health: [

@@ -27,7 +27,17 @@ export function unchecked(check: string, reason: string): Finding {
 }
 
 /** A fault in one of these can cause the faults in the following ones. */
-const PROBLEMS = ['certificates', 'store', 'disks', 'voters', 'partitions', 'transactions', 'queues', 'mirrors']
+const PROBLEMS = [
+  'certificates',
+  'store',
+  'disks',
+  'damage',
+  'voters',
+  'partitions',
+  'transactions',
+  'queues',
+  'mirrors'
+]
 /** A wrong clock can explain other findings. What holds clients back already comes before what may do so later. */
 const WARNINGS = [
   'clocks',

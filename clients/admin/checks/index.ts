@@ -9,6 +9,7 @@ import { checkCertificates } from './certificates.ts'
 import { clockFindings } from './clocks.ts'
 import { type Nodes, nodesOf } from './conditions.ts'
 import { cutRecordFindings } from './cut-records.ts'
+import { damageFindings } from './damage.ts'
 import { checkDisks } from './disks.ts'
 import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
 import { checkGroups } from './groups.ts'
@@ -38,6 +39,7 @@ const CHECKS = {
   voters: (_, found) => voterFindings(found.survey, found),
   partitions: checkPartitions,
   disks: checkDisks,
+  damage: (_, { survey }) => damageFindings(statusesOf(survey)),
   elections: (_, { survey }) => cutRecordFindings(statusesOf(survey)),
   store: (_, { survey }) => storeFindings(statusesOf(survey)),
   mirrors: (remote, { survey }) => checkMirrors(remote, survey),

@@ -70,6 +70,15 @@ export const BrokerDetails = Type.Object({
       }),
       { description: 'The 500 clients with the most connections' }
     )
+  ),
+  integrity: nullable(
+    Type.Object({
+      damagedCount: count('Ranges of records that are damaged and not repaired'),
+      repairedCount: count('Since the start of the broker'),
+      isScrubbing: Type.Boolean(),
+      scrubPercent: count('Of the current round; 100 between rounds'),
+      scrubAgeMs: Type.Number({ description: 'Since the end of the last round; -1 if none has ended' })
+    })
   )
 })
 

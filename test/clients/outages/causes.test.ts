@@ -46,6 +46,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     cutRecords: [],
     clock: [],
     health: [],
+    integrity: [],
     nameTroubles: []
   }
   return {

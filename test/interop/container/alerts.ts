@@ -45,6 +45,7 @@ const EXHAUSTED = 'moldau_share_events_total{consumergroup="mail",topic="jobs",e
 const EXPIRY = 'moldau_certificate_expiry_timestamp_seconds{listener="SSL"}'
 const CHANGE_REFUSED = 'moldau_security_change_refused{listener="SSL"}'
 const UNCLEAN = 'kafka_controller_controllerstats_uncleanleaderelections_total'
+const SCRUBBED = 'moldau_scrub_last_round_timestamp_seconds'
 const DEGRADED = 'moldau_degraded_broker{broker="2",cause="disk-hangs"}'
 const PROBE = 'moldau_disk_probe_seconds{directory="/data"}'
 const UNANSWERED = 'moldau_link_unanswered_seconds{peer="2"}'
@@ -67,6 +68,9 @@ const HEALTHY: Series = {
   [PROBE]: always(0.09),
   [UNANSWERED]: always(29),
   [UNCLEAN]: always(3),
+  [SCRUBBED]: always(0),
+  moldau_damaged_ranges: always(0),
+  moldau_damage_found_total: always(0),
   moldau_backup_age_seconds: always(179),
   moldau_backup_interval_seconds: always(60),
   [FAILING_UPLOADS]: always(0),
@@ -172,6 +176,13 @@ const SCENES: readonly Scene[] = [
     fires: ['MoldauCertificateExpires']
   },
   { name: 'an unclean election', first: { [UNCLEAN]: `0x${MINUTES - 5} 1x4` }, fires: ['MoldauUncleanElection'] },
+  { name: 'damage without a good copy', first: { moldau_damaged_ranges: always(1) }, fires: ['MoldauDamagedRecords'] },
+  {
+    name: 'repaired damage',
+    first: { moldau_damage_found_total: `0x${MINUTES - 5} 1x4` },
+    fires: ['MoldauDamageFound']
+  },
+  { name: 'a slow scrub', first: { [SCRUBBED]: always(-31 * DAY_SECONDS) }, fires: ['MoldauScrubSlow'] },
   { name: 'a degraded broker', all: { [DEGRADED]: always(1) }, fires: ['MoldauBrokerDegraded'] },
   { name: 'a disk that hangs', first: { moldau_oldest_pending_sync_seconds: always(11) }, fires: ['MoldauDiskHangs'] },
   { name: 'a slow disk', first: { [PROBE]: always(0.2) }, fires: ['MoldauSyncsSlow'] },

@@ -34,7 +34,14 @@ export async function brokerDetails(remote: Remote, nodes: Nodes, id: BrokerId):
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no broker ${id}; there are ${ids}`)
   }
   const row = await rowOf(remote, nodes, registered, topics)
-  const unknown = { settings: null, health: null, certificates: null, connections: null, clients: null }
+  const unknown = {
+    settings: null,
+    health: null,
+    certificates: null,
+    connections: null,
+    clients: null,
+    integrity: null
+  }
   if (row.problem !== null) return { ...row, ...unknown }
   const { details, status } = await remote.to(id, describeCluster, { includeDetails: true, includeStatus: true })
   const [settings] = await unlessDenied(settingsOf(remote, [{ type: 'broker', name: String(id) }]), [])
@@ -50,7 +57,8 @@ export async function brokerDetails(remote: Remote, nodes: Nodes, id: BrokerId):
     health: healthIn(status[0]),
     certificates: certificates?.sort((a, b) => a.notAfterMs - b.notAfterMs) ?? null,
     connections: own?.connections ?? null,
-    clients: own ? [...own.clients] : null
+    clients: own ? [...own.clients] : null,
+    integrity: integrityOf(own?.integrity[0])
   }
 }
 
@@ -67,6 +75,12 @@ function healthIn(status: Described['status'][number] | undefined): BrokerDetail
       unansweredMs: waitMs
     }))
   }
+}
+
+function integrityOf(told: BrokerDetails['integrity'] | undefined): BrokerDetails['integrity'] {
+  if (!told) return null
+  const { damagedCount, repairedCount, isScrubbing, scrubPercent, scrubAgeMs } = told
+  return { damagedCount, repairedCount, isScrubbing, scrubPercent, scrubAgeMs }
 }
 
 async function registeredBrokers(remote: Remote): Promise<readonly Registered[]> {

@@ -56,7 +56,16 @@ const FIRST_PAUSE_MS = 1000
 const UNWATCHED_MS = 30_000
 const REQUEST_TIMEOUT_MS = 10_000
 const API_TIMEOUT_MS = 15_000
-const CHECKS: readonly CheckName[] = ['addresses', 'voters', 'partitions', 'store', 'mirrors', 'queues', 'transactions']
+const CHECKS: readonly CheckName[] = [
+  'addresses',
+  'voters',
+  'partitions',
+  'damage',
+  'store',
+  'mirrors',
+  'queues',
+  'transactions'
+]
 
 export class ClusterAccess {
   readonly options: ConsoleOptions

@@ -94,7 +94,8 @@ function Facts({ data, isOld }: { data: BrokerDetails; isOld: boolean }) {
       'Running for': duration(data.uptimeMs),
       Version: data.version ?? NONE
     }),
-    ...(data.health !== null && healthFacts(data.health))
+    ...(data.health !== null && healthFacts(data.health)),
+    ...(data.integrity !== null && { Scrub: scrubText(data.integrity), Damage: <Damage {...data.integrity} /> })
   }
   return (
     <>
@@ -117,6 +118,19 @@ function Facts({ data, isOld }: { data: BrokerDetails; isOld: boolean }) {
       )}
     </>
   )
+}
+
+type Integrity = NonNullable<BrokerDetails['integrity']>
+
+function scrubText({ isScrubbing, scrubPercent, scrubAgeMs }: Integrity): string {
+  if (!isScrubbing) return 'off'
+  return scrubPercent < 100 ? `${scrubPercent} % checked` : `ended ${duration(scrubAgeMs)} ago`
+}
+
+function Damage({ damagedCount, repairedCount }: Integrity) {
+  if (damagedCount > 0) return <span class="state problem">{plural(damagedCount, 'range')} not repaired</span>
+  if (repairedCount > 0) return <span class="state warning">{plural(repairedCount, 'range')} repaired</span>
+  return <>none found</>
 }
 
 function Part({ id, part, may, bootstrap, data, reload }: Props & { data: BrokerDetails; reload: () => void }) {

@@ -1,0 +1,18 @@
+// Metrics of damaged records, their repair, and the scrub.
+import type { Services } from '../handlers/base/services.ts'
+import { counter, gauge } from './exposition.ts'
+
+export type DamageSources = Pick<Services, 'repairs'>
+
+export function damageLines({ repairs: { counts, damage, scrub } }: DamageSources): string[] {
+  const endedSeconds = Math.max(0, scrub.endedMs) / 1000
+  return [
+    ...gauge('moldau_damaged_ranges', 'Ranges of records on this broker that are damaged now.', damage.length),
+    ...counter('moldau_damage_found_total', 'Damaged ranges that reads and the scrub have found.', counts.found),
+    ...counter('moldau_damage_repaired_total', 'Damaged ranges that were replaced by good copies.', counts.repaired),
+    ...counter('moldau_damage_given_up_total', 'Damaged ranges whose records were given up.', counts.givenUp),
+    ...counter('moldau_scrub_bytes_total', 'Bytes that the scrub has checked.', scrub.checkedBytes),
+    ...gauge('moldau_scrub_progress_ratio', 'The checked part of the current round, from 0 to 1.', scrub.progress),
+    ...gauge('moldau_scrub_last_round_timestamp_seconds', 'When the last round ended; 0 if none has.', endedSeconds)
+  ]
+}
