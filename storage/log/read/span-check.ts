@@ -15,13 +15,17 @@ const PIECE_BYTES = 1280 * 1024
 const FRESH_MS = 1000
 /** Another program could make the kernel read a page again from the disk, which nothing here would notice. */
 const REMEMBERED_MS = 10_000
+/** The file's version is asked for at most this often, because the call costs a twentieth of a fetch. */
+const VERSION_MS = 10
 const RANGES_MAX = 64
 
 let piece: FoldingBuffer | undefined
 
 interface Checked {
   readonly untilMs: number
+  readonly generation: number
   readonly version: string
+  versionUntilMs: number
   ranges: { readonly position: number; readonly end: Boundary }[]
 }
 const checkedOf = new WeakMap<Segment, Checked>()
@@ -59,22 +63,33 @@ interface CachedSpan {
 
 /** Like `checkSpan`, for batches that are in the page cache. */
 export function checkCachedSpan(source: OpenSegment, { from, near, start, end, isTail }: CachedSpan): Boundary | null {
-  const { log, segment, fd } = source
-  const { clock, files } = log.options
-  if (isTail && Math.abs(clock.nowMs() - segment.writtenMs) < FRESH_MS) return end
-  const version = files.sendfile?.versionOf?.(fd) ?? null
-  if (version === null) return checkSpan(source, near, end.position)
-  let checked = checkedOf.get(segment)
-  if (checked?.version !== version || clock.monotonicMs() >= checked.untilMs) {
-    checked = { untilMs: clock.monotonicMs() + REMEMBERED_MS, version, ranges: [] }
-    checkedOf.set(segment, checked)
-  }
+  const { log, segment } = source
+  if (isTail && Math.abs(log.options.clock.nowMs() - segment.writtenMs) < FRESH_MS) return end
+  const checked = checkedNow(source)
+  if (checked === null) return checkSpan(source, near, end.position)
   const known = checked.ranges.find(each => each.position <= start.position && end.position <= each.end.position)
   // A batch that was skipped may have the requested offset, and be damaged.
   if (known && start.offset <= from) return known.end.position === end.position ? known.end : end
   const found = checkSpan(source, near, end.position)
   if (found !== null) remember(checked, start.position, found)
   return found
+}
+
+/** Null if the system does not tell whether the file has changed. */
+function checkedNow({ log, segment, fd }: OpenSegment): Checked | null {
+  const { clock, files } = log.options
+  const nowMs = clock.monotonicMs()
+  const { generation } = log.places
+  let checked = checkedOf.get(segment)
+  if (checked && (nowMs >= checked.untilMs || checked.generation !== generation)) checked = undefined
+  if (checked && nowMs < checked.versionUntilMs) return checked
+  const version = files.sendfile?.versionOf?.(fd) ?? null
+  if (version === null) return null
+  if (checked?.version !== version)
+    checked = { untilMs: nowMs + REMEMBERED_MS, generation, version, versionUntilMs: 0, ranges: [] }
+  checked.versionUntilMs = nowMs + VERSION_MS
+  checkedOf.set(segment, checked)
+  return checked
 }
 
 function remember(checked: Checked, position: number, end: Boundary): void {

@@ -108,6 +108,7 @@ for (const [what, valueBytes] of [
     const { file, position, bytes } = storedIn(one)[24]!
     files.flipBit(file, (position + bytes.length - 9) * 8)
     version = 'changed'
+    await (log.state.options.clock as TestClock).advance(10)
     t.strictSame(spans(), [false, false])
     log.state.tail.clear()
     t.strictSame(spans(), [false, false])
