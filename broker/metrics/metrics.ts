@@ -10,6 +10,7 @@ import type { Measures } from '../runtime/measures.ts'
 import { inSlices } from '../runtime/slices.ts'
 import type { Logins } from '../security/http/logins.ts'
 import type { Readiness } from '../startup/progress.ts'
+import { type ClockSources, clockLines } from './clocks.ts'
 import { type DamageSources, damageLines } from './damage.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './groups.ts'
@@ -37,6 +38,7 @@ export interface Measured {
     | (Figured &
         QuorumSources &
         HealthSources &
+        ClockSources &
         LimitSources &
         DamageSources &
         GroupSources &
@@ -94,7 +96,12 @@ export class Metrics {
       const found = new Replicas(replicas)
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
-      yield textOf([...quorumLines(replicas), ...electionLines(replicas), ...limitLines(replicas)])
+      yield textOf([
+        ...quorumLines(replicas),
+        ...electionLines(replicas),
+        ...clockLines(replicas),
+        ...limitLines(replicas)
+      ])
       yield textOf(healthLines(replicas))
       yield textOf(damageLines(replicas))
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())

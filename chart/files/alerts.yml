@@ -68,6 +68,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} have replicas out of sync."
+      - alert: MoldauClockWrong
+        expr: abs(moldau_clock_offset_seconds) > 2 or moldau_clock_doubt_seconds > 2
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is {{ $value }} seconds from those of other brokers. Synchronize the clocks with NTP."
       - alert: MoldauLogFailed
         expr: kafka_server_replicamanager_offlinereplicacount > 0
         labels: { severity: critical }
