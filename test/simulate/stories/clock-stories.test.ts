@@ -25,6 +25,12 @@ test('if all clocks are put forward together, the new time counts', longOnly, as
 
 test('the scenes find a broker that believes its own clock', longOnly, async t => {
   const planted = await withBug(t, one(CLUSTER_CLOCK, 'this.#readings.size === 0)\n', 'true)\n'))
-  t.strictSame(await planted.oneWrongClock(DAYS_MS), ALL.filter(each => !/tombstone|writes/.test(each)))
-  t.strictSame(await planted.oneWrongClock(-DAYS_MS), ALL.filter(each => each !== 'records are gone'))
+  t.strictSame(
+    await planted.oneWrongClock(DAYS_MS),
+    ALL.filter(each => !/tombstone|writes/.test(each))
+  )
+  t.strictSame(
+    await planted.oneWrongClock(-DAYS_MS),
+    ALL.filter(each => each !== 'records are gone')
+  )
 })
