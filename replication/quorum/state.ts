@@ -139,6 +139,8 @@ export interface Quorum extends ReplicaKey {
   losses: number
   /** How many leaderships have lately ended with a timeout, and when the last one has. */
   timedOut: { readonly count: number; readonly atMs: number }
+  /** The longest recent stall of this process, and when it was noticed. */
+  stalled: { readonly forMs: number; readonly atMs: number }
   /** This node's log. */
   logEndOffset: Offset
   lastEpoch: LeaderEpoch
@@ -182,6 +184,7 @@ export function createQuorum(options: QuorumOptions): Quorum {
     stored,
     losses: 0,
     timedOut: { count: 0, atMs: 0 },
+    stalled: { forMs: 0, atMs: 0 },
     logEndOffset: 0,
     lastEpoch: 0,
     syncedEndOffset: 0,
@@ -192,10 +195,21 @@ export function createQuorum(options: QuorumOptions): Quorum {
 /** Timeouts count as one series while they are less than this apart. */
 const SERIES_MS = 60_000
 const GROWTH_MAX = 8
+/** For this long after a stall, the timeout is at least STALL_FACTOR times as long as the stall. */
+const STALL_KEPT_MS = 10_000
+const STALL_FACTOR = 4
 
 /** Called when this node stops having a leader that had neither died nor handed over. */
 export function noteTimeout(quorum: Quorum, nowMs: number): void {
   quorum.timedOut = { count: timeoutsAt(quorum, nowMs) + 1, atMs: nowMs }
+}
+
+export function noteStall(quorum: Quorum, forMs: number, nowMs: number): void {
+  if (forMs >= stallAt(quorum, nowMs)) quorum.stalled = { forMs, atMs: nowMs }
+}
+
+function stallAt({ stalled }: Quorum, nowMs: number): number {
+  return nowMs - stalled.atMs < STALL_KEPT_MS ? stalled.forMs : 0
 }
 
 function timeoutsAt({ timedOut }: Quorum, nowMs: number): number {
@@ -203,10 +217,13 @@ function timeoutsAt({ timedOut }: Quorum, nowMs: number): number {
 }
 
 /** One leader that falls silent may be broken. If its successor falls silent too, the nodes are probably overloaded, and
- *  each election adds to the load. So the timeout doubles with each further one. */
+ *  each election adds to the load. So the timeout doubles with each further one. It also grows while this node
+ *  stalls, because the leader has at least as much to do. */
 export function fetchTimeoutMs(quorum: Quorum, nowMs: number): number {
   const { fetchMs, mayGrow } = quorum.timeouts
-  return mayGrow ? fetchMs * Math.min(GROWTH_MAX, 2 ** Math.max(0, timeoutsAt(quorum, nowMs) - 1)) : fetchMs
+  if (!mayGrow) return fetchMs
+  const doubledMs = fetchMs * 2 ** Math.max(0, timeoutsAt(quorum, nowMs) - 1)
+  return Math.min(GROWTH_MAX * fetchMs, Math.max(doubledMs, STALL_FACTOR * stallAt(quorum, nowMs)))
 }
 
 export function majority(quorum: Quorum): number {

@@ -16,7 +16,7 @@ import type { At, Effect, Input, LogEnd } from './inputs.ts'
 import { type Before, checkInvariants } from './invariants.ts'
 import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, onVotersRead, resign, stepDown } from './leader.ts'
 import { type StepContext, seekLeader, startUp } from './roles.ts'
-import type { Quorum, Role } from './state.ts'
+import { fetchTimeoutMs, noteStall, type Quorum, type Role } from './state.ts'
 
 export type { At, Effect, Input } from './inputs.ts'
 export { createQuorum, highWatermarkForFetch, type Quorum } from './state.ts'
@@ -140,6 +140,10 @@ function onTicked(context: StepContext): void {
 function onStalled({ quorum, at }: StepContext, forMs: number): void {
   const { role } = quorum
   if (role.kind === 'unattached' || role.kind === 'follower' || role.kind === 'resigned') role.deadlineMs += forMs
+  noteStall(quorum, forMs, at.nowMs)
+  if (role.kind === 'follower' && role.lastFetchMs !== -1 && !quorum.isLeaderGone) {
+    role.deadlineMs = Math.max(role.deadlineMs, role.lastFetchMs + fetchTimeoutMs(quorum, at.nowMs))
+  }
   if (role.kind !== 'leader') return
   role.sinceMs = Math.min(at.nowMs, role.sinceMs + forMs)
   for (const replica of role.replicas.values()) {

@@ -395,3 +395,28 @@ test('a voter whose storage failed does not lead, vote or become a candidate', a
   t.ok(response?.kind === 'response' && response.errorCode === ErrorCode.BROKER_NOT_AVAILABLE && !response.isGranted)
   t.strictSame(node.take({ kind: 'leader-told', from: 2, epoch: 9, leaderId: 2 }), [])
 })
+
+test('the default fetch timeout grows for ten seconds after a stall of the follower itself', async t => {
+  const waitsOf = (mayGrow: boolean): number[] => {
+    const node = new Node(3, { timeouts: { ...timeouts, mayGrow } }, 10, 4)
+    node.begun(2, 5)
+    node.take({ kind: 'stalled', forMs: 1500 })
+    return [0, 10_000].map(laterMs => {
+      node.nowMs += laterMs
+      node.take({ kind: 'fetch-answered', from: 2, epoch: 5, highWatermark: -1 })
+      return nextDeadlineMs(node.quorum) - node.nowMs
+    })
+  }
+  t.strictSame(waitsOf(true), [6000, 2000])
+  t.strictSame(waitsOf(false), [2000, 2000])
+})
+
+test('a leader steps down only if the other voters are a majority with all committed records', async t => {
+  const node = leading(10)
+  node.take({ kind: 'synced', syncedEndOffset: 11 })
+  node.fetched(2, 11)
+  node.fetched(3, 10)
+  t.strictSame(node.take({ kind: 'stepping-down' }), [])
+  node.fetched(3, 11)
+  t.strictSame(kinds(node.take({ kind: 'stepping-down' })), ['resigned', 'unattached', 'send-end', 'send-end'])
+})
