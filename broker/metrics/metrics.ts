@@ -1,9 +1,7 @@
 // /metrics in Prometheus' text format. Metric names are part of the public interface. The text is built in slices,
 // since ten thousand partitions have more than a hundred thousand lines.
 import { performance } from 'node:perf_hooks'
-import { isSelfVoter } from '../../replication/quorum/state.ts'
 import type { MemoryBudget } from '../net/memory/budget.ts'
-import type { MetadataLog } from '../quorum/metadata-log.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { type LoopTurns, TURN_BUCKETS_MS } from '../runtime/loop-turns.ts'
 import type { Measures } from '../runtime/measures.ts'
@@ -18,6 +16,7 @@ import { type HealthSources, healthLines } from './health.ts'
 import { type LimitSources, limitLines } from './limits.ts'
 import { type MirrorSources, mirrorPieces } from './mirrors.ts'
 import { PartitionMetrics } from './partitions.ts'
+import { QuorumMetrics, type QuorumSources } from './quorum.ts'
 import { Recent } from './recent.ts'
 import { type Figured, Replicas } from './replica-counts.ts'
 import { type SecuritySources, securityPieces } from './security.ts'
@@ -58,6 +57,7 @@ export class Metrics {
   readonly #requests = new RequestMetrics()
   readonly #groups = new GroupMetrics()
   readonly #partitions = new PartitionMetrics()
+  readonly #quorum = new QuorumMetrics()
   readonly #loop = new Recent()
   #reading: Promise<(string | Buffer)[]> | null = null
 
@@ -97,7 +97,7 @@ export class Metrics {
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
       yield textOf([
-        ...quorumLines(replicas),
+        ...this.#quorum.lines(replicas, systemClock.monotonicMs()),
         ...electionLines(replicas),
         ...clockLines(replicas),
         ...limitLines(replicas)
@@ -329,21 +329,5 @@ function processLines(): string[] {
       'Bytes that this process has written to disks.',
       fsWrite * BLOCK_BYTES
     )
-  ]
-}
-
-// This node's view of the metadata quorum, under the names of Kafka's raft-metrics (KafkaRaftMetrics.java).
-
-export interface QuorumSources {
-  readonly controller: { readonly metadataLog: MetadataLog }
-}
-
-export function quorumLines({ controller: { metadataLog: log } }: QuorumSources): string[] {
-  return [
-    ...gauge('kafka_server_raft_metrics_current_leader', 'The leader of the quorum, -1 if unknown.', log.leaderId),
-    ...gauge('kafka_server_raft_metrics_current_epoch', 'The epoch of the quorum.', log.leaderEpoch),
-    ...gauge('kafka_server_raft_metrics_high_watermark', 'The end of the committed metadata.', log.highWatermark),
-    ...gauge('kafka_server_raft_metrics_number_of_voters', 'The voters that this node knows.', log.voters.length),
-    ...gauge('moldau_quorum_voter', '1 if this node is a voter.', isSelfVoter(log.quorum) ? 1 : 0)
   ]
 }

@@ -222,7 +222,7 @@ test('the text of /metrics follows the Prometheus format', async t => {
       t.notOk(types.has(present), `${present} has one group of lines`)
       types.set(present, type[2]!)
     } else if (!/^# HELP [a-z_]+ \S.*$/.test(line)) {
-      const sample = /^([a-z_]+)(\{[a-z]+="[^"\n]*"(,[a-z]+="[^"\n]*")*\})? -?[\d.e+-]+$/.exec(line)
+      const sample = /^([a-z_]+)(\{[a-z_]+="[^"\n]*"(,[a-z_]+="[^"\n]*")*\})? -?[\d.e+-]+$/.exec(line)
       if (sample === null) t.fail(line)
       const suffix = types.get(present) === 'histogram' ? /_(bucket|sum|count)$/ : /$^/
       t.equal(sample?.[1]?.replace(suffix, ''), present, line)
