@@ -95,7 +95,7 @@ export class NodeFiles implements Files {
   #relieve: () => boolean = () => false
   /** Number of descriptors whose close is pending in the thread pool. */
   #closing = 0
-  readonly syncTimes = new SyncTimes()
+  readonly syncTimes = new SyncTimes(() => performance.now())
   readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, (fd, error) => this.#failure('sync', fd, error))
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {

@@ -1,5 +1,4 @@
 // How long the syncs of this process take, including their wait for a thread.
-import { performance } from 'node:perf_hooks'
 
 /** The upper bounds of the histogram. */
 export const SYNC_BUCKETS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000, 5000] as const
@@ -12,17 +11,22 @@ export class SyncTimes {
   /** The last element counts the syncs above the last bound. */
   readonly counts: number[] = Array(SYNC_BUCKETS_MS.length + 1).fill(0)
   totalMs = 0
+  readonly #monotonicMs: () => number
   /** The oldest first. */
   readonly #pending = new Set<PendingSync>()
 
+  constructor(monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs
+  }
+
   /** 0 if no sync is pending. */
   get oldestPendingMs(): number {
-    for (const { fromMs } of this.#pending) return performance.now() - fromMs
+    for (const { fromMs } of this.#pending) return this.#monotonicMs() - fromMs
     return 0
   }
 
   begin(): PendingSync {
-    const sync = { fromMs: performance.now() }
+    const sync = { fromMs: this.#monotonicMs() }
     this.#pending.add(sync)
     return sync
   }
@@ -30,7 +34,7 @@ export class SyncTimes {
   /** Returns the duration. */
   end(sync: PendingSync): number {
     this.#pending.delete(sync)
-    return this.add(performance.now() - sync.fromMs)
+    return this.add(this.#monotonicMs() - sync.fromMs)
   }
 
   add(ms: number): number {
