@@ -135,6 +135,8 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     authorizer: services.authorizer,
     quotas: services.quotas,
     limits: services.limits,
+    health: services.health,
+    repairs: services.repairs,
     clock: systemClock,
     controller: { isActive: true, metadataLog: services.controller.metadataLog },
     catalog: { offlineCount: 0, online: [] }
