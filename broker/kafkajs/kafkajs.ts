@@ -92,7 +92,11 @@ export class Kafkajs {
     const forwarded = found
       .flatMap(each => [...each.forwarded.values()])
       .filter(each => each.atMs > clock.monotonicMs() - FORWARDED_MS)
-    return { isFound: found.length > 0, formerLeaders: forwarded.map(each => ({ ...each, brokerId: nodeId })) }
+    const heldForMs = found
+      .flatMap(each => each.heldSinceMs ?? [])
+      .reduce((longest, each) => Math.max(longest, Math.round(clock.monotonicMs() - each)), -1)
+    const formerLeaders = forwarded.map(each => ({ ...each, brokerId: nodeId }))
+    return { isFound: found.length > 0, formerLeaders, heldForMs }
   }
 
   stopBegins(): void {

@@ -37,7 +37,8 @@ export const findProducer = api({
   key: 10_002,
   name: 'FindProducer',
   request: { clientId: text, producerId: i64 },
-  response: { isFound: bool, formerLeaders: FORMER_LEADERS }
+  // `heldForMs` is the age of its oldest write whose response is held back for a stop, or -1.
+  response: { isFound: bool, formerLeaders: FORMER_LEADERS, heldForMs: i32 }
 })
 
 /** Names batches that are stored, although their idempotent producer has got an error. */

@@ -92,9 +92,10 @@ async function untilStable({ groupId, topics }: RequestOf<typeof offsetFetch>, {
 const onFindCoordinator = workaround(findCoordinator, async (request, { client, services: { kafkajs }, handle }) => {
   const response = await handle(request)
   if (request.keyType !== TRANSACTION_KEY || response.errorCode !== ErrorCode.NONE) return response
-  if (!client.isForwarded && !kafkajs.isStopping && kafkajs.staleProducers.mustRefreshOnce(client)) {
-    return { ...response, nodeId: UNKNOWN_NODE }
-  }
+  client.transactionalId = request.key
+  // During a hold, a part of this send may still reach a broker whose port has closed. A refresh would end its connection.
+  const mayRefresh = !client.isForwarded && !kafkajs.isStopping && !kafkajs.stopping.holdsResponses
+  if (mayRefresh && kafkajs.staleProducers.mustRefreshOnce(client)) return { ...response, nodeId: UNKNOWN_NODE }
   const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
   const asked = stopping.map(id => client.ask(id, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS }))
   const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)

@@ -28,7 +28,12 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   noteProducer(client, request)
   if (kafkajs.departure) return kafkajs.departure.producers.produce(client, request, handle)
   if (kafkajs.stopping.isEmpty) return handle(request)
-  return andThen(handle(request), response => kafkajs.stopping.released().then(() => response))
+  client.heldSinceMs ??= client.wroteMs
+  return andThen(handle(request), async response => {
+    await kafkajs.stopping.released()
+    client.heldSinceMs = null
+    return response
+  })
 })
 
 function noteProducer(client: Client, { transactionalId, acks, topicData }: RequestOf<typeof produce>): void {

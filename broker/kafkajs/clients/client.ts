@@ -40,6 +40,7 @@ export class Client {
   /** Whether the member takes this broker for its coordinator. */
   isCoordinatedHere = false
   producerId = NO_PRODUCER_ID
+  /** Set by a write, and also by a look for the coordinator. */
   transactionalId: string | null = null
   /** The size of the producer's largest compressed request; 0 if it does not compress. */
   compressedBytes = 0
@@ -49,6 +50,8 @@ export class Client {
   wroteMs = NEVER
   fetchedMs = NEVER
   heardMs = NEVER
+  /** When the oldest write arrived whose response has to wait for the stop of another broker. */
+  heldSinceMs: number | null = null
   /** The partitions whose batches were forwarded, each with the latest time. */
   readonly forwarded = new Map<string, TopicPartition & { readonly atMs: number }>()
   /** Until then, the client keeps its requests to itself. */

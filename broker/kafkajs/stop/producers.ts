@@ -8,6 +8,7 @@ import { type Client, NEVER } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import type { Answer, Handle, Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
+import { withoutWaiting } from './held-responses.ts'
 import { failure, refuseLastWrite } from './last-write.ts'
 import type { Notices } from './notices.ts'
 import { isProxied } from './proxies.ts'
@@ -69,7 +70,7 @@ export class DepartingProducers {
 
   /** A producer that refreshes may have no connection, and still a part of a send for this broker. */
   get exist(): boolean {
-    return this.#parts.clients().some(isProducer) || this.#isRefreshing()
+    return this.#parts.clients().some(each => isProducer(each) || each.transactionalId !== null) || this.#isRefreshing()
   }
 
   /** True the first time that a transactional producer looks for its coordinator. It then has to refresh, and leaves this
@@ -120,7 +121,8 @@ export class DepartingProducers {
     await this.#pauseProducers()
     // A send that began before its producer saw the end may connect again for further parts. So the port closes later.
     // A part that is throttled or being compressed would fail instead.
-    const prompt = this.#openProducers().filter(each => each.compressedBytes === 0 && !this.#isThrottled(each))
+    const possible = clients().filter(each => isProducer(each) || mayBeginToWrite(each))
+    const prompt = possible.filter(each => each.compressedBytes === 0 && !this.#isThrottled(each))
     const reconnectMs = await this.#end(prompt)
     if (await this.#haveReturned(reconnectMs)) await this.#pauseProducers()
     await this.#closePort()
@@ -249,7 +251,7 @@ export class DepartingProducers {
   /** While the other brokers hold back their responses, a producer that awaits its sends begins no new one. Returns
    *  null if all have paused, and otherwise those that go on. */
   async #holdUntilQuiet(): Promise<Client[] | null> {
-    const { clients } = this.#parts
+    const { clients, others } = this.#parts
     await this.#waits.until(() => this.#lastWriteCount === 0, HOLD_MS)
     if (this.#notices.holdsResponses && this.#isRefreshing()) await this.#hold(false)
     await this.#waits.until(() => !this.#isRefreshing(), BACKOFF_MS)
@@ -268,10 +270,11 @@ export class DepartingProducers {
     const writing = new Set(this.#parts.writes.clients)
     const goesOn = (each: Client) =>
       writing.has(each) || each.wroteMs - (this.#firstHeldMs.get(each) ?? each.wroteMs) > REACTION_MS
-    const busy = this.#busyAmong(producers(), 2 * REACTION_MS).filter(goesOn)
+    const busy = await withoutWaiting(this.#busyAmong(producers(), 2 * REACTION_MS).filter(goesOn), others, this.#waits)
     if (busy.length > 0) return busy
     await this.#waits.until(isQuiet, 2 * REACTION_MS)
-    return isQuiet() ? null : this.#busyAmong(producers(), REACTION_MS)
+    const late = await withoutWaiting(this.#busyAmong(producers(), REACTION_MS), others, this.#waits)
+    return isQuiet() ? null : late
   }
 
   #hold(holdsResponses: boolean): Promise<void> {
@@ -296,5 +299,9 @@ const longestCompressionMs = (producers: readonly Client[]): number =>
   producers.reduce((longest, each) => Math.max(longest, each.compressionMs), 0)
 const hasClosed = (client: Client): boolean => client.connection.signal.aborted
 const isProducer = (client: Client): boolean => client.wroteMs !== NEVER
+/** A producer that has not written here yet would take its open connection for a sign that this broker stays. It may have
+ *  asked only for metadata, so nothing tells it from an administrator. */
+const mayBeginToWrite = ({ transactionalId, groupId, fetchedMs, connection }: Client): boolean =>
+  transactionalId !== null || (groupId === null && fetchedMs === NEVER && connection.isIdle(0))
 const identityOf = (client: Client): Client | number =>
   client.producerId === NO_PRODUCER_ID ? client : client.producerId

@@ -27,6 +27,10 @@ export class StoppingBrokers {
     return [...this.#notices.values()].filter(each => !each.isPortClosed).map(each => each.brokerId)
   }
 
+  get holdsResponses(): boolean {
+    return [...this.#notices.values()].some(each => each.holdsResponses)
+  }
+
   noticed(notice: RequestOf<typeof stopNotice>): void {
     const { brokerId } = notice
     this.#notices.get(brokerId)?.expiry.cancel()
@@ -40,6 +44,6 @@ export class StoppingBrokers {
 
   /** Resolves when producers may get their responses. */
   async released(): Promise<void> {
-    await this.#conditions.until(() => [...this.#notices.values()].every(each => !each.holdsResponses), VALID_MS)
+    await this.#conditions.until(() => !this.holdsResponses, VALID_MS)
   }
 }

@@ -7,6 +7,7 @@ import { OtherBrokers } from '../../../broker/kafkajs/clients/other-brokers.ts'
 import { refuseLastWrite } from '../../../broker/kafkajs/stop/last-write.ts'
 import { mayHaveProxy, type Route } from '../../../broker/kafkajs/stop/proxies.ts'
 import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
+import { StoppingBrokers } from '../../../broker/kafkajs/stop/stopping-brokers.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
@@ -15,8 +16,11 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
+import { SimulatedClock } from '../../harness/clock.ts'
 import { until } from '../../harness/waiting.ts'
 import { Brokers, SPREAD, toEach, valuesOf, write } from './fixture.ts'
+
+const SHOP = { key: 'shop', keyType: 1 }
 
 test('producers lose nothing, and a group moves to its new coordinator without a rebalance', async t => {
   const brokers = await Brokers.start(t)
@@ -84,11 +88,88 @@ test('a transactional producer does not ask a stopped broker for its coordinator
 test('a transactional producer that was silent during a stop is made to refresh, once', async t => {
   const brokers = await Brokers.start(t)
   const connection = await brokers.open(2)
-  const find = async () => (await connection.send(findCoordinator, 2, { key: 'shop', keyType: 1 })).nodeId
+  const find = async () => (await connection.send(findCoordinator, 2, SHOP)).nodeId
   await until(async () => (await find()) > 0, 'a coordinator')
   await brokers.cluster.node(1).stop()
   await until(async () => (await find()) === -1, 'an unknown coordinator')
   t.ok([2, 3].includes(await find()))
+})
+
+/** Stops broker 1, and calls `then` when its port has closed. */
+function stopWith(brokers: Brokers, then: () => void): Promise<void> {
+  const { kafkajs } = brokers.services(1)
+  const sendClientsOn = kafkajs.sendClientsOn.bind(kafkajs)
+  kafkajs.sendClientsOn = refuseConnections =>
+    sendClientsOn(() => {
+      refuseConnections()
+      then()
+    })
+  return brokers.cluster.node(1).stop()
+}
+
+test('producers that have not written to the stopping broker lose nothing of a send that begins as its port closes', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('orders', SPREAD)
+  await write(await brokers.open(1), 'orders', 'first')
+  const kafka = brokers.cluster.kafka({ brokers: [`127.0.0.1:${brokers.cluster.node(1).port}`] })
+  const names = ['a', 'b', 'c', 'd']
+  const preparing = names.map(async name => {
+    const producer = kafka.producer({ idempotent: true, transactionalId: name })
+    await producer.connect()
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: 'orders', messages: [{ partition: 1, value: name }] })
+    return () => transaction.send({ topic: 'orders', messages: toEach(name) }).then(() => transaction.commit())
+  })
+  const sends = await Promise.all(preparing)
+  let sent: Promise<unknown> = Promise.resolve()
+  await stopWith(brokers, () => {
+    sent = Promise.all(sends.map(send => send()))
+  })
+  await sent
+  t.strictSame((await brokers.values('orders')).sort(), ['first', ...names, ...valuesOf(...names)].sort())
+})
+
+test("connections that may be a producer's end before the port closes, although none has written", async t => {
+  const brokers = await Brokers.start(t)
+  const transactional = await brokers.open(1)
+  const unknown = await brokers.open(1)
+  await until(async () => (await transactional.send(findCoordinator, 2, SHOP)).nodeId > 0, 'a coordinator')
+  await unknown.send(metadata, 6, { topics: [] })
+  let haveEnded: boolean[] = []
+  await stopWith(brokers, () => {
+    haveEnded = [transactional, unknown].map(each => Boolean(each.failure))
+  })
+  t.strictSame(haveEnded, [true, true])
+})
+
+test('a broker that holds back responses tells for whom, and makes no transactional producer refresh', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('orders', [[2, 3, 1]])
+  const connection = await brokers.open(2)
+  const writer = await brokers.open(2)
+  const find = async () => (await connection.send(findCoordinator, 2, SHOP)).nodeId
+  await until(async () => (await find()) > 0, 'a coordinator')
+  const { kafkajs } = brokers.services(2)
+  // The test decides when the hold ends.
+  const clock = new SimulatedClock()
+  Object.assign(kafkajs, { stopping: new StoppingBrokers(clock) })
+  const notify = (holdsResponses: boolean) => {
+    const notice = { brokerId: 1, holdsResponses, isPortClosed: true, throttledProducers: [] }
+    kafkajs.stopping.noticed(notice)
+    kafkajs.staleProducers.noticed(notice)
+    return clock.settle()
+  }
+  await notify(true)
+  const written = write(writer, 'orders', 'a', { producerId: 7, producerEpoch: 0, baseSequence: 0 })
+  await until(() => brokers.logEnd(2, 'orders') === 1, 'the write')
+  const { clientId } = brokers
+    .accepted(2)
+    .map(each => kafkajs.clientOf(each))
+    .find(each => each.producerId === 7)!
+  const isHeld = () => kafkajs.findProducer({ clientId, producerId: 7 }).heldForMs >= 0
+  t.strictSame([isHeld(), (await find()) > 0], [true, true])
+  await Promise.all([notify(false), written])
+  t.strictSame([isHeld(), await find()], [false, -1])
 })
 
 test('the part of a send that a quota holds back is stored', async t => {
