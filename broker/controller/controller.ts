@@ -97,6 +97,8 @@ export interface ControllerOptions {
 
 /** The longest time that a response is delayed so that the other brokers can fetch the metadata change. */
 const KNOWN_MS = 1000
+/** Clients do not wait for the disk of a controller, so it gets this many times moldau.progress.timeout.ms. */
+const SYNC_LAG_FACTOR = 3
 
 export class Controller implements MachineState<MetadataRecord> {
   readonly metadata: MetadataCache
@@ -114,6 +116,7 @@ export class Controller implements MachineState<MetadataRecord> {
   #bootstrap: readonly MetadataRecord[] = []
   #machine: Machine<MetadataRecord> | null = null
   #health: BrokerHealth | null = null
+  #demotedFor = ''
 
   constructor(o: ControllerOptions) {
     const { metadataLog, clock, stalls, logger, config, probe } = o
@@ -241,12 +244,24 @@ export class Controller implements MachineState<MetadataRecord> {
     const hasHungDisk = health?.list.some(
       ({ brokerId, cause, returnsInMs }) => brokerId === this.#o.nodeId && cause === 'disk-hangs' && returnsInMs < 0
     )
-    this.#submit((image, rules) => ({ records: decideDemotions(image, rules), response: null })).then(
+    // The decision looks at every partition, so it is repeated only if its inputs have changed.
+    const inputs = `${this.metadataLog.logEndOffset} ${health?.list.map(each => [each.brokerId, each.leavesIsr])}`
+    const isNew = inputs !== this.#demotedFor
+    this.#demotedFor = inputs
+    this.#submit((image, rules) => ({ records: isNew ? decideDemotions(image, rules) : [], response: null })).then(
       () => {
         if (hasHungDisk && this.#health === health) this.metadataLog.stepDown()
       },
       error => this.#failed(error, 'election-failed')
     )
+  }
+
+  /** A node that is only a controller probes no disk. Its followers' syncs serve for the comparison. */
+  #stepDownIfBehind(): void {
+    const { config } = this.#o
+    const timeoutMs = config.get('moldau.progress.timeout.ms')
+    if (config.isBroker || !this.isActive || timeoutMs === 0) return
+    if (this.metadataLog.checkSyncLag() > SYNC_LAG_FACTOR * timeoutMs) this.metadataLog.stepDown()
   }
 
   /** The ids of the unfenced brokers. This node is left out if its registration is from an earlier process. */
@@ -410,6 +425,7 @@ export class Controller implements MachineState<MetadataRecord> {
     const wasFenced = this.#newest.brokers.get(brokerId)?.fenced
     const health = this.#health
     health?.reported(request)
+    this.#stepDownIfBehind()
     const response = await this.decide((image, rules) => {
       const othersOffset = this.#sessions.lowestOffsetBut(brokerId, id => isActive(image.brokers.get(id)))
       const shutdownOffset = this.#sessions.shutdownOffset(brokerId)

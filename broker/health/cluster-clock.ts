@@ -43,6 +43,8 @@ interface Judgement {
 export class ClusterClock {
   /** Until the metadata is loaded, there may be peers. */
   peers: () => Peers = () => 'live'
+  /** Without `other`: whether `one` runs on this node's machine. The brokers of a machine have one clock, and one vote. */
+  sharesMachine: (one: BrokerId, other?: BrokerId) => boolean = () => false
   readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
   readonly #logger: Pick<Logger, 'info' | 'warn'>
   readonly #startedMs: number
@@ -138,8 +140,16 @@ export class ClusterClock {
     const last = this.#judgement
     if (last && atMs - last.atMs < JUDGED_MS && Math.abs(ownBase - last.ownBase) < JUDGED_MS) return last
     for (const [id, each] of this.#readings) if (atMs - each.atMs > REMEMBERED_MS) this.#readings.delete(id)
-    this.#judgement = judge([...this.#readings.values()], ownBase, atMs)
+    this.#judgement = judge(this.#votes(), ownBase, atMs)
     return this.#judgement
+  }
+
+  /** The newest reading of each other machine. */
+  #votes(): Reading[] {
+    const newestFirst = [...this.#readings].sort(([, a], [, b]) => b.atMs - a.atMs)
+    const isFirstOfMachine = (id: BrokerId, at: number): boolean =>
+      !this.sharesMachine(id) && !newestFirst.slice(0, at).some(([other]) => this.sharesMachine(id, other))
+    return newestFirst.filter(([id], at) => isFirstOfMachine(id, at)).map(([, reading]) => reading)
   }
 }
 

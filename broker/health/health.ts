@@ -70,8 +70,15 @@ export class Health {
     this.#o = o
     this.clusterClock = o.clusterClock
     o.clusterClock.peers = () => this.#clockPeers()
+    o.clusterClock.sharesMachine = (one, other = o.config.nodeId) => {
+      const [first, second] = [one, other].map(id => o.metadata.image.brokers.get(id)?.machine ?? null)
+      return first !== null && first === second
+    }
     o.metadata.onChange((_, { brokers }) => {
-      if (brokers.size > 0 && this.#timer !== null) void this.readClocks(brokers)
+      if (brokers.size === 0 || this.#timer === null) return
+      void this.readClocks(brokers)
+      // A broker is given some seconds for its first answer, so that is asked for at once.
+      this.#ping(this.#peers())
     })
   }
 
@@ -216,18 +223,30 @@ export class Health {
   }
 
   #tick(): void {
-    const { clock, config, metadata } = this.#o
+    const { clock, metadata } = this.#o
     this.#timer = clock.after(TICK_MS, () => this.#tick())
     if (metadata.image.brokers.size <= 1 && this.#pingers.size === 0) return
     this.#notePauses()
     const hasLateLink = [...this.#pingers.values()].some(each => Math.max(each.waitMs, each.overdueMs) >= LATE_MS)
     if (hasLateLink || this.hasLateDisk) for (const listener of this.#onLate) listener()
-    if (--this.#ticksToRound > 0) return
+    if (--this.#ticksToRound > 0) this.#repeatFailedPings()
+    else this.#beginRound()
+  }
+
+  #beginRound(): void {
+    const { config } = this.#o
     const peers = this.#peers()
     const intervalMs = config.get('broker.heartbeat.interval.ms')
     this.#ticksToRound = Math.ceil(Math.max(SHORTEST_ROUND_MS, intervalMs, ROUND_MS_PER_PEER * peers.length) / TICK_MS)
     this.#probeDisks()
     this.#ping(peers)
+  }
+
+  /** In long rounds, one lost ping would otherwise count as a cut link. */
+  #repeatFailedPings(): void {
+    for (const [, pinger] of this.#livePingers()) {
+      if (pinger.trouble !== null) void pinger.run(this.#ticksToRound * TICK_MS)
+    }
   }
 
   #probeDisks(): void {

@@ -62,6 +62,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   #committedEnd: Offset
   /** True once the cache has reached the high watermark that a leader has reported to this process. */
   #isInTime = false
+  #syncLag: { readonly syncedEndOffset: Offset; readonly sinceMs: number } | null = null
   #adopting: Uuid | null = null
   #ended: MoldauError | null = null
 
@@ -255,6 +256,16 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   /** Lets another voter lead, if this node leads and the others are enough for a majority. */
   stepDown(): void {
     this.#participant.runner.take({ kind: 'stepping-down' })
+  }
+
+  /** Called repeatedly on the leader. Returns for how long its followers have had committed records that it has not synced,
+   *  while none of its syncs has ended. */
+  checkSyncLag(): number {
+    const { syncedEndOffset, highWatermark } = this.quorum
+    const nowMs = this.#o.stalls.awakeMs()
+    if (syncedEndOffset >= highWatermark) this.#syncLag = null
+    else if (this.#syncLag?.syncedEndOffset !== syncedEndOffset) this.#syncLag = { syncedEndOffset, sinceMs: nowMs }
+    return nowMs - (this.#syncLag?.sinceMs ?? nowMs)
   }
 
   /** Called repeatedly while the disk of this node is late. */

@@ -45,7 +45,9 @@ export class Progress<T extends Assembled = Assembled> {
     const { services, registration } = this.assembled
     const { nodeId, config, clock, catalog, metadata, health } = services
     if (catalog.isOffline) return 'storage-failed'
-    if (health.oldestSyncMs > config.get('broker.session.timeout.ms')) return 'disk-hangs'
+    const isDiskJudged =
+      config.get('moldau.progress.timeout.ms') > 0 && config.get('moldau.log.flush.policy') === 'group-commit'
+    if (isDiskJudged && health.oldestSyncMs > config.get('broker.session.timeout.ms')) return 'disk-hangs'
     if (!config.isBroker) {
       const { role } = services.controller.metadataLog.quorum
       return role.kind === 'leader' || (role.kind === 'follower' && role.lastFetchMs !== -1) ? 'ready' : 'no-controller'

@@ -32,12 +32,13 @@ export async function stopFactsOf(remote: Remote): Promise<StopFacts> {
   }
 }
 
-export function runningVoters({ voters, leaderId }: QuorumDescription): StopFacts['voters'] {
+/** A voter whose disk hangs goes on fetching, but stores nothing, and so does not count. */
+export function runningVoters({ voters, leaderId, highWatermark }: QuorumDescription): StopFacts['voters'] {
   const latestMs = Math.max(...voters.map(each => each.lastFetchTimestamp))
-  return voters.map(({ nodeId, lastFetchTimestamp }) => ({
-    nodeId,
-    isRunning: nodeId === leaderId || latestMs - lastFetchTimestamp < SILENT_MS
-  }))
+  return voters.map(({ nodeId, lastFetchTimestamp, lastCaughtUpTimestamp, logEndOffset }) => {
+    const keepsUp = logEndOffset >= highWatermark || latestMs - lastCaughtUpTimestamp < SILENT_MS
+    return { nodeId, isRunning: nodeId === leaderId || (latestMs - lastFetchTimestamp < SILENT_MS && keepsUp) }
+  })
 }
 
 /** Returns why these nodes cannot be restarted in this order, each back in sync before the next one stops; null if they
@@ -58,7 +59,7 @@ export function stopObstacle({ partitions, voters }: StopFacts, order: readonly 
     const away = voters.filter(each => !each.isRunning && !restarted.includes(each.nodeId))
     const isNeeded = voters.some(each => each.nodeId === nodeId && each.isRunning)
     if (isNeeded && voters.length > majority && voters.length - away.length <= majority) {
-      const cause = `voter ${away.map(each => each.nodeId).join(', ')} is not running`
+      const cause = `voter ${away.map(each => each.nodeId).join(', ')} is not running, or does not keep up`
       return `without node ${nodeId}, the voters would have no majority, because ${cause}`
     }
   }

@@ -43,13 +43,20 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     timeoutMs: 10_000
   })
   const { services, memory } = world.broker
+  // A single broker has no probes, no links and no verdicts.
+  const timing = { waitMs: 0, lowMs: 1, medianMs: 1 }
+  const health = Object.defineProperties(services.health, {
+    disks: { value: [{ directory: '/data', ...timing }] },
+    links: { value: [{ brokerId: 2, trouble: null, ...timing }] },
+    degraded: { value: [{ brokerId: 2, cause: 'slow' }] }
+  })
   const httpLogins = { succeeded: 0, failed: 0 }
   const pieces = await new Metrics({
     turns: new LoopTurns(),
     memory,
     connections: 1,
     httpLogins,
-    replicas: { ...services, mirrors: { reports: () => [reportOf(1)] } }
+    replicas: { ...services, health, mirrors: { reports: () => [reportOf(1)] } }
   }).read()
   const names = new Set(pieces.join('').match(/^[a-z_]+/gm))
 

@@ -22,19 +22,32 @@ export function voterFindings({ quorum }: Survey, { nodes, hasController }: Node
     )
   )
   const silent = running.filter(each => each.lastFetchTimestamp < nowMs - SILENT_MS)
-  if (silent.length === 0 && running.length === currentVoters.length)
-    return [{ level: 'ok', text: `all ${currentVoters.length} voters follow the controller` }]
-  return silent.map(({ replicaId: id }) =>
-    observers.some(each => each.replicaId === id && each.lastFetchTimestamp >= nowMs - LOST_CONTACT_MS)
-      ? {
-          level: 'warning',
-          text: `voter ${id} runs with a new directory or without the controller role, and does not vote`,
-          advice: `moldau quorum add ${id}`
-        }
-      : {
-          level: 'warning',
-          text: `voter ${id} runs, but does not fetch the metadata`,
-          advice: `check the log of node ${id}, and the network from it to the controller, node ${quorum.leaderId}`
-        }
+  const newestOffset = Math.max(...currentVoters.map(each => each.logEndOffset))
+  const stuck = running.filter(
+    each => !silent.includes(each) && each.logEndOffset < newestOffset && each.lastCaughtUpTimestamp < nowMs - SILENT_MS
   )
+  if (silent.length + stuck.length === 0 && running.length === currentVoters.length)
+    return [{ level: 'ok', text: `all ${currentVoters.length} voters follow the controller` }]
+  const ofSilent = silent.map(
+    ({ replicaId: id }): Finding =>
+      observers.some(each => each.replicaId === id && each.lastFetchTimestamp >= nowMs - LOST_CONTACT_MS)
+        ? {
+            level: 'warning',
+            text: `voter ${id} runs with a new directory or without the controller role, and does not vote`,
+            advice: `moldau quorum add ${id}`
+          }
+        : {
+            level: 'warning',
+            text: `voter ${id} runs, but does not fetch the metadata`,
+            advice: `check the log and the disk of node ${id}, and the network from it to the controller, node ${quorum.leaderId}`
+          }
+  )
+  const ofStuck = stuck.map(
+    ({ replicaId: id }): Finding => ({
+      level: 'warning',
+      text: `voter ${id} fetches the metadata, but does not keep up: its disk may hang, or it is still catching up`,
+      advice: `check the disk of node ${id}; stop no other voter meanwhile`
+    })
+  )
+  return [...ofSilent, ...ofStuck]
 }

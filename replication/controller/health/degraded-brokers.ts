@@ -10,6 +10,8 @@ const FIRST_WAIT_MS = 5000
 const LONGEST_WAIT_MS = 120_000
 /** After this time in service, a broker's earlier failures do not count. */
 const FORGET_MS = 600_000
+/** Longer than the time limit of a ping. */
+const ENDING_MS = 5000
 
 export interface Judgement {
   readonly nowMs: number
@@ -28,6 +30,8 @@ export interface Change {
 }
 
 interface Entry extends Omit<Degradation, 'returnsInMs'> {
+  /** When the cause was last found. */
+  readonly foundMs: number
   /** Null while the broker is not known to be well. */
   readonly wellSinceMs: number | null
 }
@@ -53,12 +57,14 @@ export class DegradedBrokers {
   inherit(degradations: readonly Degradation[], nowMs: number): void {
     for (const { returnsInMs, ...rest } of degradations) {
       const wellSinceMs = returnsInMs < 0 ? null : nowMs + Math.min(0, returnsInMs - waitMs(rest.count))
-      if (!this.has(rest.brokerId)) this.#entries.set(rest.brokerId, { ...rest, wellSinceMs })
+      if (!this.has(rest.brokerId)) this.#entries.set(rest.brokerId, { ...rest, foundMs: nowMs, wellSinceMs })
     }
   }
 
   judge(judgement: Judgement): Change[] {
-    const { nowMs, live, found } = judgement
+    const { nowMs, live } = judgement
+    const max = degradedMax(live.size)
+    const found = mostUrgent(judgement.found, max)
     const changes: Change[] = []
     const release = (entry: Entry): void => {
       this.#entries.delete(entry.brokerId)
@@ -72,9 +78,8 @@ export class DegradedBrokers {
       else this.#entries.set(entry.brokerId, entry)
     }
     const fresh = [...found].filter(([brokerId]) => !this.has(brokerId))
-    const max = degradedMax(live.size)
     if (fresh.length === 0 || found.size > max) return changes
-    // A broker that only waits for its return makes room for one that is failing.
+    // A broker that only waits for its return, or is only slow, makes room for one that is failing.
     const waiting = [...this.#entries.values()].filter(({ brokerId }) => live.has(brokerId) && !found.has(brokerId))
     for (const entry of waiting.slice(max - found.size)) release(entry)
     for (const [brokerId, why] of fresh) {
@@ -88,13 +93,20 @@ export class DegradedBrokers {
   }
 }
 
+/** If there are too many, a broker that stops its partitions goes before those that only slow them. */
+function mostUrgent(found: Judgement['found'], max: number): Judgement['found'] {
+  const stopping = [...found].filter(([, { cause }]) => cause !== 'slow' && cause !== 'disk-slow')
+  return found.size > max && stopping.length > 0 ? new Map(stopping) : found
+}
+
 /** Returns null if the broker has restarted or is removed. A restart is how an operator mends most causes. */
 function renewed(entry: Entry, judgement: Judgement): Entry | null {
   const { brokerId } = entry
   if (judgement.epochs.get(brokerId) !== entry.brokerEpoch) return null
   const why = judgement.found.get(brokerId)
   // When a cut ends, the broker's own pings may succeed a moment before those of the others.
-  if (why?.cause === 'unreachable') return { ...entry, wellSinceMs: null }
+  const isEnding = why?.cause === 'unreachable' && judgement.nowMs - entry.foundMs < ENDING_MS
+  if (isEnding && entry.cause !== why.cause) return { ...entry, wellSinceMs: null }
   if (why !== undefined) return failing(entry, why, judgement)
   const isHeard = judgement.live.get(brokerId) === true
   return { ...entry, wellSinceMs: isHeard ? (entry.wellSinceMs ?? judgement.nowMs) : null }
@@ -104,17 +116,17 @@ function renewed(entry: Entry, judgement: Judgement): Entry | null {
 function failing(
   { brokerId, brokerEpoch, count }: Pick<Entry, 'brokerId' | 'brokerEpoch' | 'count'>,
   { cause, peers }: Found,
-  { mayShrinkIsr }: Judgement
+  { mayShrinkIsr, nowMs }: Judgement
 ): Entry {
   const leavesIsr = mayShrinkIsr && cause !== 'unreachable'
-  return { brokerId, brokerEpoch, count, cause, peers, leavesIsr, wellSinceMs: null }
+  return { brokerId, brokerEpoch, count, cause, peers, leavesIsr, foundMs: nowMs, wellSinceMs: null }
 }
 
 function waitMs(count: number): number {
   return Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** Math.max(0, count - 1))
 }
 
-function shown({ wellSinceMs, ...rest }: Entry, nowMs: number): Degradation {
+function shown({ wellSinceMs, foundMs: _, ...rest }: Entry, nowMs: number): Degradation {
   const leftMs = wellSinceMs === null ? -1 : Math.max(0, Math.ceil(wellSinceMs + waitMs(rest.count) - nowMs))
   return { ...rest, returnsInMs: leftMs }
 }

@@ -81,3 +81,14 @@ test('nothing expires before a peer is heard, and a stopped peer counts for a wh
   machine.atMs += 1000
   t.strictSame(times(), [undefined, 1, 1])
 })
+
+test('the brokers of one machine have one vote', async t => {
+  const beside = node(0)
+  beside.clock.sharesMachine = (_, other) => other !== undefined
+  beside.hear(5, 5)
+  t.strictSame(beside.times(), [0, 0, 5], 'both others are on one machine')
+  const among = node(5 * HOUR_MS)
+  among.clock.sharesMachine = (one, other) => one === 0 && other === undefined
+  among.hear(5, 0)
+  t.strictSame(among.times(), [0, 5, 5], 'the first is on this machine')
+})

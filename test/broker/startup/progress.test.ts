@@ -1,4 +1,4 @@
-// Readiness with moldau.ready.when.in.sync.
+// Readiness with moldau.ready.when.in.sync, and of a broker that makes no progress.
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { Progress } from '../../../broker/startup/progress.ts'
@@ -7,13 +7,13 @@ import type { Partition } from '../../../replication/metadata/partition.ts'
 const BEHIND = { leader: 2, replicas: [1, 2], isr: [2], addingReplicas: [] }
 
 /** Broker 1, in service, in a cluster with these partitions. */
-function progressWith(partitions: Partial<Partition>[], isWaiting = true): Progress {
+function progressWith(partitions: Partial<Partition>[], isWaiting = true, health = {}, ...set: string[]): Progress {
   const image = {
     brokers: new Map([[1, { fenced: false, brokerEpoch: 5 }]]),
     topicsById: new Map([['id', { partitions }]])
   }
-  const { config } = loadConfig({ set: [`moldau.ready.when.in.sync=${isWaiting}`] })
-  const services = { nodeId: 1, config, clock: { monotonicMs: () => 0 }, catalog: {}, metadata: { image } }
+  const { config } = loadConfig({ set: [`moldau.ready.when.in.sync=${isWaiting}`, ...set] })
+  const services = { nodeId: 1, config, clock: { monotonicMs: () => 0 }, catalog: {}, metadata: { image }, health }
   return Object.assign(new Progress(), {
     stage: 'entered',
     assembled: { services, registration: { brokerEpoch: 5, heardMs: 0 } }
@@ -35,4 +35,13 @@ test('a broker does not wait for partitions without a leader, for those of other
   for (const change of [{ leader: -1 }, { replicas: [2, 3] }, { addingReplicas: [1] }]) {
     t.equal(progressWith([{ ...BEHIND, ...change }]).readiness, 'ready', JSON.stringify(change))
   }
+})
+
+test('a broker is not ready while it is degraded, or while writes wait for a disk that hangs', async t => {
+  const readiness = (health: object, ...set: string[]) => progressWith([], false, health, ...set).readiness
+  t.equal(readiness({ ownDegradation: { cause: 'disk-slow' } }), 'degraded')
+  t.equal(readiness({ oldestSyncMs: 6000 }), 'ready')
+  t.equal(readiness({ oldestSyncMs: 6001 }), 'disk-hangs')
+  t.equal(readiness({ oldestSyncMs: 6001 }, 'moldau.log.flush.policy=page-cache'), 'ready')
+  t.equal(readiness({ oldestSyncMs: 6001 }, 'moldau.progress.timeout.ms=0'), 'ready')
 })

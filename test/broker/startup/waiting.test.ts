@@ -105,7 +105,7 @@ test('a broker is ready when it is registered, unfenced, in contact with a contr
   const catalog = { isOffline: false }
   const registration = { brokerEpoch: 7, heardMs: clock.ms }
   const controller = { metadataLog: { quorumFacts: facts({}) } }
-  const services = { nodeId: 1, config, clock, catalog, metadata: { image: { brokers } }, controller }
+  const services = { nodeId: 1, config, clock, catalog, metadata: { image: { brokers } }, controller, health: {} }
   const progress = new Progress()
   t.equal(progress.readiness, 'starting')
   t.equal(progress.waitingFor, 'waiting for the log directory to be opened')

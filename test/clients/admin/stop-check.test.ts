@@ -1,6 +1,6 @@
 // When nodes can be stopped, and the commands that go before a stop: `cluster can-stop` and `cluster shrink`.
 import { test } from 'tap'
-import { type StopFacts, stopObstacle } from '../../../clients/admin/stop-check.ts'
+import { runningVoters, type StopFacts, stopObstacle } from '../../../clients/admin/stop-check.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 import { run } from '../commands/command-process.ts'
@@ -37,7 +37,7 @@ test('what can never do without a node does not keep it', async t => {
 test('a voter cannot stop while the majority needs it', async t => {
   t.equal(
     stopObstacle(voters(3, 0), [2]),
-    'without node 2, the voters would have no majority, because voter 0 is not running'
+    'without node 2, the voters would have no majority, because voter 0 is not running, or does not keep up'
   )
   t.equal(stopObstacle(voters(3, 0), [0]), null)
   t.equal(stopObstacle(voters(3, 0), [7]), null)
@@ -65,4 +65,19 @@ test('the commands ask a running cluster', async t => {
   const waiting = run(cluster.node(1), ['cluster', 'can-stop', '2', '--wait', '1m'])
   await cluster.restart(3)
   t.equal(`${(await waiting).out}`, 'node 2 can stop\n')
+})
+
+test('a voter that fetches, but has stored nothing new for seconds, does not count as running', async t => {
+  const voter = (nodeId: number, logEndOffset: number, lastCaughtUpTimestamp: number) => ({
+    nodeId,
+    logEndOffset,
+    lastFetchTimestamp: 9000,
+    lastCaughtUpTimestamp
+  })
+  const voters = [voter(1, 20, 9000), voter(2, 19, 8900), voter(3, 19, 7000)]
+  const quorum = { leaderId: 1, highWatermark: 20, voters } as unknown as Parameters<typeof runningVoters>[0]
+  t.strictSame(
+    runningVoters(quorum).map(each => each.isRunning),
+    [true, true, false]
+  )
 })

@@ -118,12 +118,22 @@ test('the wait begins anew while the broker fails or is not heard, and ends with
   t.strictSame(at(11_001), ['2 returned'])
 })
 
-test('only one of three brokers is degraded, and one that waits makes room for one that fails', async t => {
+test('only one of three brokers is degraded, and one that is slow or waits makes room for one that fails', async t => {
   const { at } = judged()
   t.strictSame(at(0, { 2: 'disk-slow', 3: 'disk-slow' }), [])
   t.strictSame(at(1, { 2: 'disk-slow' }), ['2 degraded'])
-  t.strictSame(at(2, { 2: 'disk-slow', 3: 'silent' }), [])
-  t.strictSame(at(3, { 3: 'silent' }), ['2 returned', '3 degraded'])
+  t.strictSame(at(2, { 2: 'disk-slow', 3: 'silent' }), ['2 returned', '3 degraded'])
+  t.strictSame(at(3, { 1: 'disk-hangs', 3: 'silent' }), [])
+  t.strictSame(at(4, { 1: 'disk-hangs' }), ['3 returned', '1 degraded'])
+})
+
+test('a broker whose cut ends stays out of sync, unless it remains merely unreachable', async t => {
+  const { at, degraded } = judged()
+  at(0, { 2: 'cut-off' })
+  at(4999, { 2: 'unreachable' })
+  shows(t, degraded.list(4999)[0]!, { cause: 'cut-off', leavesIsr: true })
+  at(5000, { 2: 'unreachable' })
+  shows(t, degraded.list(5000)[0]!, { cause: 'unreachable', leavesIsr: false })
 })
 
 test('a new controller goes on with the waits of the previous one', async t => {

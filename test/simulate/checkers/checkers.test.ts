@@ -304,7 +304,8 @@ test('the checker counts a failed broker as out of service, even if no other nod
     status: 'up',
     broker: { services: { metadata: { image } } },
     plan: { isBroker: true },
-    offlineDirectories: []
+    offlineDirectories: [],
+    disk: { damagedFiles: [] }
   }
   const lack = (failure: Error | null) => lackOf([{ ...node, failure } as unknown as SimNode], [])
   t.equal(lack(null), null)

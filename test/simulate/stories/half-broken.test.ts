@@ -56,6 +56,19 @@ test('time-outs that an operator has set keep their meaning', async t => {
   t.ok((await gapWith('its disk hangs', 'moldau.progress.timeout.ms', 0)) > 30_000)
 })
 
+test("with Kafka's interval of heartbeats, a cut of a second degrades nobody", async t => {
+  await onStage({ seed: 1, settings: { 'broker.heartbeat.interval.ms': 2000 } }, async stage => {
+    const { world, followers } = stage
+    for (let round = 0; round < 4; round++) {
+      BREAKS['it is cut from one node'](stage, followers[0]!, followers[1]!)
+      await world.run(1200)
+      world.network.healAll()
+      await world.run(3300)
+    }
+    t.strictSame(stage.verdicts, [])
+  })
+})
+
 test('a node with a hung disk learns the new leaders, and a controller with one lets another lead', async t => {
   t.strictSame(await stories.controllerWithHungDisk({ seed: 1 }), stories.AS_IT_SHOULD)
 })
