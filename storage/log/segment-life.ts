@@ -15,6 +15,7 @@ export function rollFor(log: LogState, batch: NextBatch): void {
       startSegment(log, batch.nowMs, batch.last)
     }
     log.segments.active.writtenMs = batch.nowMs
+    log.recentAppends.note(log.logEndOffset, batch.nowMs)
   })
 }
 

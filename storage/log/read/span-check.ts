@@ -11,8 +11,6 @@ import { type OpenSegment, rulesOf } from './checked-slices.ts'
 
 /** Holds a usual fetch of 1 MiB with the batch before it. */
 const PIECE_BYTES = 1280 * 1024
-/** For this long after an append, the batches in the tail cache count as sound in their file too. */
-const FRESH_MS = 1000
 /** Another program could make the kernel read a page again from the disk, which nothing here would notice. */
 const REMEMBERED_MS = 10_000
 /** The file's version is asked for at most this often, because the call costs a twentieth of a fetch. */
@@ -63,8 +61,9 @@ interface CachedSpan {
 
 /** Like `checkSpan`, for batches that are in the page cache. */
 export function checkCachedSpan(source: OpenSegment, { from, near, start, end, isTail }: CachedSpan): Boundary | null {
-  const { log, segment } = source
-  if (isTail && Math.abs(log.options.clock.nowMs() - segment.writtenMs) < FRESH_MS) return end
+  const { recentAppends, options } = source.log
+  // Batches that were just appended count as sound in their file too.
+  if (isTail && start.offset <= from && recentAppends.has(start.offset, options.clock.nowMs())) return end
   const checked = checkedNow(source)
   if (checked === null) return checkSpan(source, near, end.position)
   const known = checked.ranges.find(each => each.position <= start.position && end.position <= each.end.position)

@@ -12,6 +12,7 @@ import { LogWriter, type WriterOptions } from '../write/writer.ts'
 import { Damage } from './damage.ts'
 import type { LogOptions } from './options.ts'
 import { ReadPlaces } from './read-places.ts'
+import { RecentAppends } from './recent-appends.ts'
 import type { Recovered } from './recovery.ts'
 import { LogTail } from './tail-cache.ts'
 
@@ -73,6 +74,7 @@ export class LogState {
   readonly tail: LogTail
   readonly writer: LogWriter
   readonly places = new ReadPlaces()
+  readonly recentAppends = new RecentAppends()
   readonly checkpoint: CheckpointState = { running: null, next: null, bytes: 0, atRolls: null }
   readonly truncation: TruncationState = {
     isRunning: false,

@@ -115,6 +115,30 @@ for (const [what, valueBytes] of [
   })
 }
 
+test('only batches of the last second are sent unchecked, also while appends go on', async t => {
+  const sendfile = { cachedBytes: (): number => 2 ** 30, send: () => 0, disablePacing() {} }
+  const files = Object.assign(new MemoryFiles(), { sendfile })
+  const one = await replica({ files, tailCache: new TailCache(2 ** 25), config: sampleConfig() })
+  const { log } = one
+  const clock = log.state.options.clock as TestClock
+  const append = (valueBytes: number) =>
+    log.appendAsLeader(batchOf({ count: 2, valueBytes }), { ...CLIENT, nowMs: clock.nowMs() })
+  await clock.advance(2000)
+  for (let count = 0; count < 10; count++) append(30_000)
+  await log.flush()
+  const { file, position } = storedIn(one)[24]!
+  files.flipBit(file, (position + 100) * 8)
+  const o = { maxBytes: 2 ** 21, holds: new Holds(), isReadCommitted: false }
+  const isSent: boolean[] = []
+  for (let count = 0; count < 5; count++) {
+    await clock.advance(300)
+    append(1)
+    await log.flush()
+    isSent.push(log.readSpan(48, { ...o, upto: log.logEndOffset }) !== null)
+  }
+  t.strictSame(isSent, [true, true, true, false, false])
+})
+
 test('the scrub finds all ranges in one pass, and a later pass goes on at an offset', async t => {
   const one = await replica()
   const stored = storedIn(one)
