@@ -181,6 +181,8 @@ export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
   const segment = log.segments.at(index)!
   segment.loadIndexes()
   const found = await locate(log, segment, offset)
+  // The records of the range below `offset` are cut too. They may be committed, so this replica must not lead.
+  if (found.damage && found.damage.start.offset < offset) log.options.onReadFailure?.(damageFailure(found.damage))
   return { index, position: found.position, end: found.endOffset, newest: found.newest }
 }
 

@@ -7,6 +7,7 @@ import { BatchCheck } from '../segments/batch-check.ts'
 import { positionsIn, type Slice } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 import { isNewestTrusted, trustedStart } from '../segments/trusted-time-entry.ts'
+import type { DamagedRange } from '../state/damage.ts'
 import type { LogState } from '../state/state.ts'
 import { checkedSlices, slicesAndRanges, trustedStartFor } from './checked-scan.ts'
 import { type OpenSegment, rulesOf } from './checked-slices.ts'
@@ -139,14 +140,18 @@ function findInBatch(batch: Buffer, timestamp: TimestampMs, from: Offset): Times
   return null
 }
 
+interface Location {
+  readonly position: number
+  readonly newest: { readonly timestamp: TimestampMs; readonly last: Offset }
+  readonly endOffset: Offset
+  /** Set if the place is the beginning of this range, and not that of a batch. */
+  readonly damage?: DamagedRange
+}
+
 /** Finds the place at which to truncate a segment: the position of the first batch that ends at or after `offset`, and
  *  the end offset of the batch before it. Also returns the largest timestamp since the last index entry. The segment's
  *  indexes must be loaded. */
-export async function locate(
-  log: LogState,
-  segment: Segment,
-  offset: Offset
-): Promise<{ position: number; newest: { timestamp: TimestampMs; last: Offset }; endOffset: Offset }> {
+export async function locate(log: LogState, segment: Segment, offset: Offset): Promise<Location> {
   const newest = { timestamp: -1, last: segment.baseOffset }
   let endOffset = segment.baseOffset
   const { openFiles } = log.options
@@ -155,7 +160,7 @@ export async function locate(
   try {
     for await (const slice of slicesAndRanges({ log, segment, fd }, offset)) {
       if ('endOffset' in slice) {
-        if (slice.endOffset > offset) return { position, newest, endOffset }
+        if (slice.endOffset > offset) return { position, newest, endOffset, damage: slice }
         position = slice.endPosition
         endOffset = slice.endOffset
         continue

@@ -171,6 +171,20 @@ test('a truncation just after a damaged batch removes no more than it should', a
   }
 })
 
+test('a truncation into a damaged range reports the log if it removes records that should stay', async t => {
+  const outcomes: [number, number][] = []
+  for (const offset of [36, 38]) {
+    let failures = 0
+    const one = await replica({ onReadFailure: () => failures++ })
+    for (const { file, position } of storedIn(one).slice(18, 20)) one.files.flipBit(file, (position + 70) * 8)
+    outcomes.push([await one.log.truncateTo(offset), failures])
+  }
+  t.strictSame(outcomes, [
+    [36, 0],
+    [36, 1]
+  ])
+})
+
 test('a wrong offset is noticed also beside a batch with a wrong checksum', async t => {
   const wrong: string[] = []
   for (const compacts of [false, true]) {
