@@ -2,13 +2,14 @@
 // 1. A copy of the same size is written over the range. That is always possible unless the topic is compacted.
 // 2. Copies of another size go into a new segment, in a compacted topic only if they leave readers with the same records.
 // 3. If that cannot be shown, the log is fetched again in whole (../partitions/damaged-logs.ts).
-// 4. A range without any copy stays, unless the operator has given up its records.
+// 4. A range without any copy stays, unless the operator has given up its records. The parts that replicas have are kept.
 import { isFailure } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { type DamagedRange, damageOf, type Log } from '../../storage/log/log.ts'
 import { compare } from '../../storage/repair/comparison.ts'
 import { copyOf, fitsInPlace, hasSameHistory, type NoCopy, type Source } from '../../storage/repair/copies.ts'
+import { intactParts, joined, lacking, type Part } from '../../storage/repair/intact-parts.ts'
 import { askForWholeLog, overwrite, rewrite } from '../../storage/repair/replacement.ts'
 
 /** The limit on what is copied into memory for one range. A larger range is repaired in parts. */
@@ -51,7 +52,12 @@ interface Offers {
   readonly reasons: string[]
   isAnyUnavailable: boolean
   isAnyTooLarge: boolean
+  /** Null unless the range is given up. Then: the batches of it that replicas have. */
+  parts: Part[] | null
 }
+
+/** What is to take the place of each damaged range of a segment. The offsets without a part are given up. */
+type Plan = ReadonlyMap<DamagedRange, readonly Part[]>
 
 /** Sets `whyUnrepaired` of the ranges that stay. Ends early if the log is busy or has changed. */
 export async function attemptRepair(o: AttemptOptions): Promise<void> {
@@ -76,8 +82,8 @@ export async function attemptRepair(o: AttemptOptions): Promise<void> {
 /** Returns null if the range, or its first part, is repaired. */
 async function overwriteIfPossible(o: AttemptOptions, range: DamagedRange): Promise<Offers | null> {
   const { log, caches, replicas } = o
-  const offers: Offers = { copies: new Map(), reasons: [], isAnyUnavailable: false, isAnyTooLarge: false }
-  if (isDeleted(log, range)) return offers
+  const offers: Offers = { copies: new Map(), reasons: [], isAnyUnavailable: false, isAnyTooLarge: false, parts: null }
+  if (isDeleted(log, range)) return { ...offers, parts: [] }
   // The other replicas may have deleted the records below the log start.
   const from = Math.max(range.start.offset, log.localStartOffset)
   for (const source of [...caches, ...replicas]) {
@@ -99,39 +105,80 @@ async function overwriteIfPossible(o: AttemptOptions, range: DamagedRange): Prom
       else offers.isAnyTooLarge = true
     }
   }
-  return offers
+  return offers.copies.size === 0 && o.isGivenUp(range) ? await withParts(o, range, offers) : offers
+}
+
+/** Prepares to give a range up. Returns null if its first part is repaired instead. */
+async function withParts(o: AttemptOptions, range: DamagedRange, offers: Offers): Promise<Offers | null> {
+  const { log } = o
+  let all: Part[] = []
+  for (const source of o.replicas) {
+    const { parts, isTooLarge } = await intactParts(log, range, source, COPY_BYTES_MAX)
+    all = all.concat(parts)
+    if (!isTooLarge) continue
+    const first = joined(parts)[0]!
+    const copy = { kind: 'copy', bytes: Buffer.concat(first.batches), endOffset: first.upto } as const
+    if (first.from === range.start.offset && fitsInPlace(log, range, copy)) {
+      const setAside = await overwrite(log, range, copy)
+      o.onRepaired({ firstOffset: first.from, lastOffset: first.upto - 1, source: source.name, setAside })
+      return null
+    }
+    offers.reasons.push(`${source.name} has a part of them that is too large to copy`)
+    return offers
+  }
+  return { ...offers, parts: all }
 }
 
 async function rewriteIfPossible(o: AttemptOptions, left: ReadonlyMap<DamagedRange, Offers>): Promise<void> {
   const { log } = o
-  const givenUp = [...left]
-    .filter(([range, { copies }]) => copies.size === 0 && (o.isGivenUp(range) || isDeleted(log, range)))
-    .map(([range]) => range)
-  const wanted = [...left].filter(([range]) => !givenUp.includes(range))
+  const wanted = [...left].filter(([, { parts }]) => parts === null)
   let needsWholeLog = wanted.some(([range, offers]) => isBeyondRepair(o, range, offers))
-  for (const source of wanted.length === 0 ? [null] : o.replicas) {
-    if (!wanted.every(([range, offers]) => isOffered(o, range, offers, source))) continue
-    const copies = new Map([...left].map(([range, offers]) => [range, offers.copies.get(source!) ?? Buffer.alloc(0)]))
+  const sources = o.replicas.filter(source => wanted.every(([range, offers]) => isOffered(o, range, offers, source)))
+  for (const [source, plan] of plansOf(o, left, wanted.length === 0 ? [...sources, null] : sources)) {
+    const copies = new Map([...plan].map(([range, parts]) => [range, Buffer.concat(parts.flatMap(p => p.batches))]))
+    const omitted = [...plan].flatMap(([range, parts]) => lacking(range, parts))
     const verdict =
-      source && log.config.compacts && givenUp.length === 0
-        ? await compare({ ...o, source, copies, upto: o.stableOffset })
-        : 'same'
+      source && log.config.compacts ? await compare({ ...o, source, copies, omitted, upto: o.stableOffset }) : 'same'
     if (verdict === 'different') needsWholeLog = true
     if (verdict !== 'same') continue
-    const files = await rewrite(log, [...left.keys()][0]!.segment, copies)
-    for (const [index, range] of [...left.keys()].entries()) {
-      const name = givenUp.includes(range) ? null : source!.name
-      o.onRepaired({
-        firstOffset: range.start.offset,
-        lastOffset: range.endOffset - 1,
-        source: name,
-        setAside: files[index]!
-      })
-    }
+    report(o, plan, await rewrite(log, [...left.keys()][0]!.segment, copies))
     return
   }
   for (const [range, { reasons }] of left) range.whyUnrepaired = reasons.join('; ') || 'there is no other replica'
   if (needsWholeLog) askForWholeLog(log, wanted[0]![0])
+}
+
+/** The plans that give up the fewest offsets come first. A compacted log takes batches only from the replica with which it
+ *  is compared, and goes without the parts if the comparison refuses them. */
+function plansOf(
+  { log }: AttemptOptions,
+  left: ReadonlyMap<DamagedRange, Offers>,
+  sources: readonly (Source | null)[]
+): [Source | null, Plan][] {
+  const planOf = (source: Source | null, takes: (part: Part) => boolean): Plan =>
+    new Map(
+      [...left].map(([range, { copies, parts }]) => {
+        if (parts !== null) return [range, joined(parts.filter(takes))]
+        const batches = [copies.get(source!)!]
+        return [range, [{ source: source!, from: range.start.offset, upto: range.endOffset, batches }]]
+      })
+    )
+  const sizeOf = (plan: Plan) => [...plan.values()].flat().reduce((sum, { from, upto }) => sum + upto - from, 0)
+  return sources
+    .flatMap((source): [Source | null, Plan][] => {
+      const most = planOf(source, part => !log.config.compacts || part.source === source)
+      const least = planOf(source, () => false)
+      return (sizeOf(least) < sizeOf(most) ? [most, least] : [most]).map(plan => [source, plan])
+    })
+    .sort(([, a], [, b]) => sizeOf(b) - sizeOf(a))
+}
+
+function report(o: AttemptOptions, plan: Plan, files: readonly string[]): void {
+  for (const [index, [range, parts]] of [...plan].entries()) {
+    const lost = lacking(range, parts).map(span => ({ ...span, source: null }))
+    for (const { from, upto, source } of [...parts, ...lost])
+      o.onRepaired({ firstOffset: from, lastOffset: upto - 1, source: source?.name ?? null, setAside: files[index]! })
+  }
 }
 
 /** Nobody can ask for such records, but their segment may still be compacted or moved. */
@@ -140,8 +187,8 @@ function isDeleted(log: Log, range: DamagedRange): boolean {
 }
 
 /** Without compaction, a shorter copy comes from a replica that has given up records, which a silent one may still have. */
-function isOffered(o: AttemptOptions, range: DamagedRange, offers: Offers, source: Source | null): boolean {
-  if (source === null || !offers.copies.has(source) || range.endOffset > o.highWatermark) return false
+function isOffered(o: AttemptOptions, range: DamagedRange, offers: Offers, source: Source): boolean {
+  if (!offers.copies.has(source) || range.endOffset > o.highWatermark) return false
   return o.log.config.compacts || !offers.isAnyUnavailable || o.isGivenUp(range)
 }
 

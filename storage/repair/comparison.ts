@@ -6,6 +6,7 @@ import type { Offset } from '../../protocol/types.ts'
 import { OffsetMap } from '../cleaner/offset-map.ts'
 import type { DamagedRange, Log } from '../log/log.ts'
 import { copyOf, logSource, READ_BYTES, type Source, soundBatches } from './copies.ts'
+import type { Span } from './intact-parts.ts'
 import { LiveRecords } from './live-records.ts'
 
 const BORROWED_BYTES_MAX = 8 * READ_BYTES
@@ -17,6 +18,8 @@ export interface Comparison {
   readonly log: Log
   readonly source: Source
   readonly copies: ReadonlyMap<DamagedRange, Buffer>
+  /** The offsets of these ranges that are given up, in order. They count on neither side. */
+  readonly omitted: readonly Span[]
   /** Below the last stable offset. */
   readonly upto: Offset
   readonly mapBytes: number
@@ -26,8 +29,9 @@ export interface Comparison {
 /** different: not shown to be the same, and the source can be read in whole. unknown: a later attempt may tell. */
 export async function compare(o: Comparison): Promise<'same' | 'different' | 'unknown'> {
   const { log, source, copies } = o
-  const ranges = [...copies.keys()]
-  const first = await source.read(ranges[0]!.start.offset)
+  const ranges = [...copies.keys()].filter(range => firstTaken(o, range) < range.endOffset)
+  if (ranges.length === 0) return 'same'
+  const first = await source.read(firstTaken(o, ranges[0]!))
   if (first.kind !== 'batches') return 'unknown'
   const from = Math.max(log.localStartOffset, first.startOffset ?? 0)
   const upto = Math.min(o.upto, first.readableEnd)
@@ -50,6 +54,11 @@ export async function compare(o: Comparison): Promise<'same' | 'different' | 'un
   return theirs.outcome === 'whole' ? 'different' : 'unknown'
 }
 
+function firstTaken({ log, omitted }: Comparison, range: DamagedRange): Offset {
+  const first = Math.max(range.start.offset, log.localStartOffset)
+  return omitted.find(({ from, upto }) => from <= first && first < upto)?.upto ?? first
+}
+
 /** Answers with the batches that would be written, because the source may have been compacted since. */
 function withCopies(source: Source, copies: Comparison['copies'], readableEnd: Offset): Source {
   return {
@@ -65,7 +74,7 @@ function withCopies(source: Source, copies: Comparison['copies'], readableEnd: O
 }
 
 async function readAll(
-  { log, from, upto, isStopped }: Comparison & { readonly from: Offset },
+  { log, from, upto, omitted, isStopped }: Comparison & { readonly from: Offset },
   main: Source,
   other: Source,
   live: LiveRecords
@@ -74,25 +83,32 @@ async function readAll(
   let outcome: 'whole' | 'borrowed' = 'whole'
   let work = 0
   for (let next = from; next < upto; ) {
+    const skipped = omitted.find(span => span.upto > next)
+    if (skipped !== undefined && skipped.from <= next) {
+      next = skipped.upto
+      outcome = 'borrowed'
+      continue
+    }
+    const limit = Math.min(upto, skipped?.from ?? upto)
     const piece = await main.read(next)
     let batches: Buffer[] | null = null
     let end: Offset | null = null
     if (piece.kind === 'batches' && piece.readableEnd >= upto) batches = soundBatches(piece.bytes, next)
     if (piece.kind === 'damaged' && piece.endOffset > next) {
-      const copy = await copyOf(other, next, Math.min(upto, piece.endOffset), BORROWED_BYTES_MAX)
+      const copy = await copyOf(other, next, Math.min(limit, piece.endOffset), BORROWED_BYTES_MAX)
       if (copy.kind === 'copy') batches = soundBatches(copy.bytes, next)
       if (copy.kind === 'copy') end = copy.endOffset
       outcome = 'borrowed'
     }
     if (batches === null || isStopped()) return 'failed'
     for (const batch of batches) {
-      if (lastOffset(batch, 0) < upto) live.add(batch)
+      if (lastOffset(batch, 0) < limit) live.add(batch)
       work += batch.length
       if (work < TURN_BYTES) continue
       work = 0
       await new Promise<void>(resolve => clock.endOfTurn(resolve))
     }
-    next = end ?? (batches.length === 0 ? upto : lastOffset(batches.at(-1)!, 0) + 1)
+    next = Math.min(limit, end ?? (batches.length === 0 ? upto : lastOffset(batches.at(-1)!, 0) + 1))
   }
   return outcome
 }

@@ -127,13 +127,20 @@ async function fill(
   }
 }
 
-/** An empty batch up to the end of the range, because recovery takes a gap between segments for lost records. */
+/** Empty batches for the rest of the range: at its last offset, because recovery takes a gap between segments for lost
+ *  records, and where an epoch begins, so that followers get the same history. Each has one offset, because a follower
+ *  refuses a batch that begins below its log end offset. Between them are gaps, as after compaction. */
 function filling({ epochs }: LogState, range: DamagedRange, bytes: Buffer): Buffer {
   const last = [...positionsIn(bytes)].pop()
   const from = last === undefined ? range.start.offset : lastOffset(bytes, last) + 1
   // Apache Kafka's compaction can leave a gap after a segment that is wider than a segment can be.
   const upto = Math.min(range.endOffset, range.segment.baseOffset + 2 ** 31)
-  return from < upto ? emptyBatch(from, upto, epochs.epochForOffset(from) ?? NO_LEADER_EPOCH) : Buffer.alloc(0)
+  const offsets = new Set([...epochs.entries.map(each => each.startOffset), upto - 1])
+  return Buffer.concat(
+    [...offsets]
+      .filter(offset => from <= offset && offset < upto)
+      .map(offset => emptyBatch(offset, offset + 1, epochs.epochForOffset(offset) ?? NO_LEADER_EPOCH))
+  )
 }
 
 function abortedIn({ abortedIndex }: Segment): AbortedTransaction[] {

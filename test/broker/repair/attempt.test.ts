@@ -115,6 +115,56 @@ test('records are given up only by name and without a copy; the gap is copied on
   t.strictSame((await contents(two.log)).records, two.written)
 })
 
+/** Makes one range of the batches with these indexes. */
+async function wipe(one: OnDisk, first: number, last: number): Promise<void> {
+  const stored = storedIn(one).slice(first, last + 1)
+  const zeros = stored.map(({ bytes }) => Buffer.alloc(bytes.length))
+  one.files.writev(one.files.open(stored[0]!.file, 'write'), zeros, stored[0]!.position)
+  clearTail(one.log)
+  await readAround(one.log)
+}
+
+const GIVEN_UP = { isGivenUp: () => true }
+const spansOf = (all: readonly Repaired[]) => all.map(each => [each.firstOffset, each.lastOffset, each.source !== null])
+
+test('a follower whose log ends among offsets that are given up goes on, and gets the same epochs', async t => {
+  const leader = await replica()
+  await wipe(leader, 6, 9)
+  t.strictSame(spansOf((await repair(leader.log, [], GIVEN_UP)).repaired), [[12, 19, false]])
+  for (const end of [12, 14, 16, 18]) {
+    const { log } = await replica()
+    await log.truncateTo(end)
+    log.appendAsFollower((await readAround(leader.log, end)).bytes, 12)
+    t.strictSame([log.logEndOffset, log.epochs.entries], [48, leader.log.epochs.entries], `from ${end}`)
+  }
+})
+
+test('only the offsets that no replica has are given up', async t => {
+  const [one, short, damaged] = await Promise.all([replica(), replica(), replica()])
+  const before = storedIn(one).map(each => each.bytes)
+  await wipe(one, 2, 7)
+  await short.log.truncateTo(8)
+  await wipe(damaged, 1, 5)
+  const { repaired } = await repair(one.log, [SILENT, short.log, damaged.log], GIVEN_UP)
+  t.strictSame(spansOf(repaired), [
+    [4, 7, true],
+    [12, 15, true],
+    [8, 11, false]
+  ])
+  t.strictSame((await readAround(one.log)).bytes, Buffer.concat(before.toSpliced(4, 2)))
+})
+
+test('a beginning that is too large for memory is copied before the rest is given up', async t => {
+  const config = sampleConfig()
+  const [one, short] = await Promise.all([replica({ config }, 250_000), replica({ config }, 250_000)])
+  await wipe(one, 1, 22)
+  await short.log.truncateTo(44)
+  const first = await repair(one.log, [short.log], GIVEN_UP)
+  const second = await repair(one.log, [short.log], GIVEN_UP)
+  const lost = [...first.repaired, ...second.repaired].filter(each => each.source === null)
+  t.strictSame([spansOf(lost), second.left], [[[44, 45, false]], []])
+})
+
 test('damaged records below the log start need no copy', async t => {
   const one = await replica()
   await damage(one, 1)
@@ -191,3 +241,24 @@ for (const [what, isCompacted, offset] of [
     t.strictSame([repaired, isFetchedAgain], [[], true])
   })
 }
+
+for (const [what, offset, left] of [
+  ['is refused if it would bring back a deleted key', 1, 2],
+  ['is taken if it leaves the same keys', 4, 0]
+] as const) {
+  test(`beside a range that is given up, a copy ${what}`, async t => {
+    const [one, other] = await Promise.all([withRemovals(true), withRemovals(false)])
+    const indexOf = (log: OnDisk, first: number) => storedIn(log).findIndex(each => each.first === first)
+    await damage(one, indexOf(one, offset), indexOf(one, 9))
+    await damage(other, indexOf(other, 9))
+    const result = await repair(one.log, [other.log], { isGivenUp: range => range.endOffset > 9 })
+    t.strictSame([result.left.length, result.isFetchedAgain], [left, false])
+  })
+}
+
+test('a part that would bring back a deleted key is given up with the rest', async t => {
+  const [one, other] = await Promise.all([withRemovals(true), withRemovals(false)])
+  await damage(one, 0)
+  await damage(other, 1)
+  t.strictSame(spansOf((await repair(one.log, [other.log], GIVEN_UP)).repaired), [[0, 1, false]])
+})
