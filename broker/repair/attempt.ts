@@ -105,7 +105,8 @@ async function overwriteIfPossible(o: AttemptOptions, range: DamagedRange): Prom
       else offers.isAnyTooLarge = true
     }
   }
-  return offers.copies.size === 0 && o.isGivenUp(range) ? await withParts(o, range, offers) : offers
+  const hasCopy = offers.copies.size > 0 || offers.isAnyTooLarge
+  return !hasCopy && o.isGivenUp(range) ? await withParts(o, range, offers) : offers
 }
 
 /** Prepares to give a range up. Returns null if its first part is repaired instead. */

@@ -1,7 +1,7 @@
 // Repairs the logs in which a read or the scrub has found damage, and keeps trying for those that have no good copy now.
 import { backoffMs } from '../../protocol/backoff.ts'
-import { damageName, waysPast } from '../../protocol/damage-advice.ts'
-import type { BrokerId, Offset, TopicPartition } from '../../protocol/types.ts'
+import { type Damaged, isNamedBy, waysPast } from '../../protocol/damage-advice.ts'
+import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { Limiter } from '../../storage/files/limiter.ts'
@@ -36,9 +36,7 @@ export interface RepairsOptions {
   readonly openLink: (brokerId: BrokerId) => ReplicaLink
 }
 
-export interface KnownDamage extends TopicPartition {
-  readonly firstOffset: Offset
-  readonly lastOffset: Offset
+export interface KnownDamage extends Damaged {
   /** Empty while the first attempt runs. */
   readonly reason: string
 }
@@ -73,12 +71,7 @@ export class Repairs {
   /** The ranges that are not repaired. */
   get damage(): KnownDamage[] {
     return [...this.#work.keys()].flatMap(partition =>
-      this.#rangesOf(partition).map(({ start, endOffset, whyUnrepaired }) => ({
-        ...partition.topicPartition,
-        firstOffset: start.offset,
-        lastOffset: endOffset - 1,
-        reason: whyUnrepaired ?? ''
-      }))
+      this.#rangesOf(partition).map(range => ({ ...described(partition, range), reason: range.whyUnrepaired ?? '' }))
     )
   }
 
@@ -152,10 +145,8 @@ export class Repairs {
         hasSuccessor: partition.isLeader && isr.some(id => id !== config.nodeId),
         mapBytes: config.get('log.cleaner.dedupe.buffer.size'),
         isStopped: () => this.#isStopped,
-        isGivenUp: ({ start }) =>
-          config
-            .get('moldau.log.give.up.damaged')
-            .includes(damageName({ ...topicPartition, firstOffset: start.offset })),
+        isGivenUp: range =>
+          config.get('moldau.log.give.up.damaged').some(entry => isNamedBy(entry, described(partition, range))),
         onRepaired: repaired => this.#repaired(partition, repaired)
       })
     } finally {
@@ -180,13 +171,17 @@ export class Repairs {
   }
 
   /** One line an hour for each partition. */
-  #report({ topicPartition }: Partition, work: Work, ranges: readonly DamagedRange[]): void {
+  #report(partition: Partition, work: Work, ranges: readonly DamagedRange[]): void {
     const { clock, logger, config } = this.#o
     const first = ranges.find(range => range.whyUnrepaired !== null)
     if (first === undefined || clock.monotonicMs() < work.remindsAtMs) return
     work.remindsAtMs = clock.monotonicMs() + REMINDER_MS
-    const range = { ...topicPartition, firstOffset: first.start.offset, lastOffset: first.endOffset - 1 }
+    const range = described(partition, first)
     const advice = waysPast(config.nodeId, range)
     logger.error({ ...range, ranges: ranges.length, reason: first.whyUnrepaired, advice }, 'log-not-repaired')
   }
+}
+
+function described({ topicPartition, topicId }: Partition, { start, endOffset }: DamagedRange): Damaged {
+  return { ...topicPartition, topicId, firstOffset: start.offset, lastOffset: endOffset - 1 }
 }

@@ -21,7 +21,7 @@ import {
 } from '../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
-import type { BrokerId, Offset, TopicPartition } from '../../protocol/types.ts'
+import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { pause } from '../pause.ts'
 import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
@@ -219,8 +219,10 @@ async function fetchFrom(
     })
   }
   let response: ResponseOf<typeof fetch>
+  let topicIds: ReadonlyMap<string | null, Uuid>
   try {
     response = await remote.to(leader, fetch, request, { upTo: FETCH_BY_NAME })
+    topicIds = await idsOfDamaged(remote, response)
   } catch (error) {
     if (!isFailure(error)) throw error
     return asked.map(progress => ({ progress, result: null, error }))
@@ -229,15 +231,26 @@ async function fetchFrom(
   return response.responses.flatMap(({ topic, partitions }) =>
     partitions.flatMap(fetched => {
       const progress = asked.find(each => each.topic === topic && each.partition === fetched.partitionIndex)
-      return progress === undefined ? [] : [partitionOf(progress, fetched, leader)]
+      return progress === undefined ? [] : [partitionOf(progress, fetched, leader, topicIds.get(topic) ?? ZERO_UUID)]
     })
   )
 }
 
-function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId): ReadPartition {
+/** The advice about damaged records has the id of their topic. */
+async function idsOfDamaged(
+  remote: Remote,
+  { responses }: ResponseOf<typeof fetch>
+): Promise<Map<string | null, Uuid>> {
+  const damaged = responses.filter(({ partitions }) => partitions.some(each => each.damageEndOffset >= 0))
+  if (damaged.length === 0) return new Map()
+  const { topics } = await remote.metadata(damaged.map(each => each.topic))
+  return new Map(topics.map(({ name, topicId }) => [name, topicId]))
+}
+
+function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, topicId: Uuid): ReadPartition {
   const { topic, partition } = progress
   const sound = fetched.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
-  const damage = sound.length > 0 ? null : damageIn(progress, fetched, leader)
+  const damage = sound.length > 0 ? null : damageIn(progress, fetched, leader, topicId)
   if (damage !== null) return { progress, result: null, error: damage }
   if (fetched.errorCode !== ErrorCode.NONE) {
     const why = fetched.errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? UNREADABLE : null
@@ -249,11 +262,16 @@ function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId): Re
 
 /** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with
  *  a wrong checksum. Apache Kafka checks none. */
-function damageIn({ topic, partition, offset }: Progress, fetched: Fetched, leader: BrokerId): MoldauError | null {
+function damageIn(
+  { topic, partition, offset }: Progress,
+  fetched: Fetched,
+  leader: BrokerId,
+  topicId: Uuid
+): MoldauError | null {
   const where = `topic ${topic}, partition ${partition}`
   const { damageStartOffset: firstOffset, damageEndOffset, records } = fetched
   if (damageEndOffset >= 0) {
-    const range = { topic, partition, firstOffset, lastOffset: damageEndOffset - 1 }
+    const range = { topic, topicId, partition, firstOffset, lastOffset: damageEndOffset - 1 }
     const what = `offsets ${firstOffset} to ${range.lastOffset} are damaged on broker ${leader}, which has found no good copy`
     return new MoldauError('ERR_CORRUPT_BATCH', `${where}: ${what}. ${waysPast(leader, range)}`)
   }

@@ -3,7 +3,7 @@
 // is a call in broker/handlers/cluster/calls.ts.
 
 import { degradations } from '../health.ts'
-import { api, array, bool, bytes, i8, i16, i32, i64, text } from '../schema.ts'
+import { api, array, bool, bytes, i8, i16, i32, i64, text, uuid } from '../schema.ts'
 
 /** How a new connection from one node to a controller has ended. `refused`: no process listens. `rejected`: the TLS
  *  handshake or the login failed. `silent`: any other lack of a response. */
@@ -28,7 +28,7 @@ export function ownFeatureText({ kind, name, text }: OwnFeature): string {
 /** One element: the damage on a broker's disks, and its scrub (broker/repair/status.ts). */
 const integrity = array({
   /** The first ones of `damagedCount`. `reason` says why the repair has failed, and is empty during the first attempt. */
-  damaged: array({ topic: text, partition: i32, firstOffset: i64, lastOffset: i64, reason: text }),
+  damaged: array({ topic: text, topicId: uuid, partition: i32, firstOffset: i64, lastOffset: i64, reason: text }),
   damagedCount: i32,
   /** Since the start of the process. */
   repairedCount: i32,

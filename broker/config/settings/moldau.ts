@@ -39,7 +39,7 @@ export const ownSettings = {
   ),
   'moldau.log.give.up.damaged': list(
     '',
-    'Damaged ranges whose records are given up if no good copy is found, each as TOPIC:PARTITION@FIRST_OFFSET. Readers then skip these offsets.',
+    'Damaged ranges whose records are given up if no good copy is found, each as TOPIC:PARTITION@FIRST-LAST/ID, with the first 8 characters of the topic id. Readers then skip these offsets.',
     { update: 'cluster-wide' }
   ),
   'moldau.mirror.refresh.interval.ms': int(

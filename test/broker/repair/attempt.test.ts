@@ -165,6 +165,15 @@ test('a beginning that is too large for memory is copied before the rest is give
   t.strictSame([spansOf(lost), second.left], [[[44, 45, false]], []])
 })
 
+test('a compacted range that a replica has is not given up for its size', async t => {
+  const config = sampleConfig()
+  const [one, two] = await Promise.all([replica({ config }, 250_000), replica({ config }, 250_000)])
+  one.log.config = { ...config, compacts: true }
+  await wipe(one, 1, 22)
+  const { repaired, isFetchedAgain } = await repair(one.log, [two.log], GIVEN_UP)
+  t.strictSame([repaired, isFetchedAgain], [[], true])
+})
+
 test('damaged records below the log start need no copy', async t => {
   const one = await replica()
   await damage(one, 1)

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'tap'
+import { damageName, isNamedBy } from '../../../protocol/damage-advice.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
 import { clearTail } from '../../storage/log/state-access.ts'
 import { type DiskNode, nodeWithTopics } from '../directories/disk-node.ts'
@@ -48,4 +49,22 @@ test('a move between directories fails at damage without a good copy', async t =
   await node.logged('replica-move-failed')
   t.equal(await node.write('one', 'new'), 'NONE')
   t.ok(node.events.includes('log-not-repaired'))
+})
+
+test('an entry gives up only its own offsets of its own topic', async t => {
+  const node = await nodeWithTopics(t, 'moldau.tail.cache.bytes=0')
+  flipIn(node, 'one')
+  await t.rejects(node.read('one'))
+  await node.logged('log-not-repaired')
+  const range = node.services.repairs.damage[0]!
+  const entry = damageName({ ...range, lastOffset: 5 })
+  const others = [{ firstOffset: 2 }, { lastOffset: 6 }, { topicId: 'q1Sh-9_ISia_zwGINzRvyQ' }, { partition: 1 }]
+  t.strictSame(
+    others.map(other => isNamedBy(entry, { ...range, lastOffset: 5, ...other })),
+    [true, false, false, false]
+  )
+  t.notOk(isNamedBy('one:0@0', range))
+  await node.set('moldau.log.give.up.damaged', entry)
+  await node.logged('damaged-records-given-up')
+  t.strictSame(await node.read('one'), [])
 })

@@ -26,7 +26,7 @@ for (const [what, damage, message] of [
   [
     'damage that the broker reports',
     { errorCode: 56, records: null, damageStartOffset: 1, damageEndOffset: 2 },
-    /offsets 1 to 1 are damaged on broker 1.*give\.up\.damaged=orders:0@1$/
+    /offsets 1 to 1 are damaged on broker 1.*give\.up\.damaged=orders:0@1-1\/q1Sh-9_I$/
   ]
 ] as const) {
   test(`the reader yields the records before ${what}, and then names the offsets`, async t => {
@@ -41,7 +41,9 @@ for (const [what, damage, message] of [
     ]
     const remote = {
       persist: (operation: () => unknown) => operation(),
-      metadata: () => ({ topics: [{ name: 'orders', errorCode: 0, partitions: [partition] }] }),
+      metadata: () => ({
+        topics: [{ name: 'orders', topicId: 'q1Sh-9_ISia_zwGINzRvyQ', errorCode: 0, partitions: [partition] }]
+      }),
       to: () => ({ errorCode: 0, responses: [{ topic: 'orders', partitions: [answers.shift()] }] })
     } as unknown as Remote
     const reading = readSpans(remote, [{ topic: 'orders', partition: 0, from: 0, to: 2 }])
