@@ -84,7 +84,7 @@ export function hostsOfNodes(o: { readonly controller: Controller; readonly conf
   const { metadata, metadataLog } = o.controller
   const brokers = [...metadata.image.brokers.keys()].flatMap(nodeId => {
     const address = addressOfBroker(nodeId, { metadata, config })
-    return address === null ? [] : [{ nodeId, host: address.host }]
+    return address === null ? [] : [{ nodeId, host: address.host, port: address.port }]
   })
   return [...metadataLog.addresses.ofNodes(metadataLog.voters), ...brokers].filter(
     each => each.nodeId !== config.nodeId

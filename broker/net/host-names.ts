@@ -68,6 +68,13 @@ class Name {
     return Math.max(this.tookMs, this.running === null ? 0 : nowMs - this.beganMs)
   }
 
+  /** Empty if the name has several addresses of one family. They may be those of a load balancer, which serves other nodes
+   *  at the same addresses, and gives only some of them each time. */
+  get ownAddresses(): string[] {
+    const families = new Set(this.addresses.map(each => each.family))
+    return families.size < this.addresses.length ? [] : this.addresses.map(each => each.address)
+  }
+
   has(address: string): boolean {
     return this.addresses.some(each => each.address === address)
   }
@@ -207,15 +214,17 @@ export class HostNames implements Names {
     }
   }
 
-  /** Closes the connections to an address that has passed from one node to another. A name server's cache can give the
-   *  old address for some time, so confirmed connections are among them. */
+  /** Closes the connections to an address and port that have passed from one node to another. A name server's cache can
+   *  give the old address for some time, so confirmed connections are among them. */
   #closeMisdirected(): void {
-    const names = [...new Set(this.#nodes().flatMap(({ host }) => this.#names.get(host) ?? []))]
-    const taken = new Set(names.flatMap(each => each.addresses.map(({ address }) => address)))
-    for (const name of names) {
+    const nodes = this.#nodes()
+    const taken = new Set(
+      nodes.flatMap(({ host, port }) => this.#names.get(host)?.ownAddresses.map(each => `${each} ${port}`) ?? [])
+    )
+    for (const name of new Set(nodes.flatMap(({ host }) => this.#names.get(host) ?? []))) {
       for (const [stream, { isConnected }] of name.uses) {
         const address = isConnected ? plainAddress(stream.remoteAddress) : ''
-        if (taken.has(address) && !name.has(address)) closeOld(stream, name)
+        if (taken.has(`${address} ${stream.remotePort}`) && !name.has(address)) closeOld(stream, name)
       }
     }
   }

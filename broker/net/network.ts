@@ -86,6 +86,7 @@ export type FindAddresses = (name: string) => Promise<readonly LookupAddress[]>
 export interface NodeHost {
   readonly nodeId: BrokerId
   readonly host: string
+  readonly port: number
 }
 
 export interface NameTrouble {

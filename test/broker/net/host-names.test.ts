@@ -24,6 +24,7 @@ class Stream extends EventEmitter {
   /** Null while the stream waits for its addresses. */
   addresses: string[] | null = null
   remoteAddress: string | undefined
+  readonly remotePort = 9092
   /** The code of the error that has ended the stream. */
   end: string | undefined
 
@@ -42,7 +43,7 @@ class Stream extends EventEmitter {
 }
 
 /** The names `a` and `b` belong to the nodes 2 and 3. Look-ups end when the test answers them. */
-function world(t: Test) {
+function world(t: Test, portOfB = 9092) {
   const clock = new TestClock()
   const events: string[] = []
   const log = ({ host }: { host: string }, event: string) => events.push(`${event} ${host}`)
@@ -56,7 +57,9 @@ function world(t: Test) {
         asked.set(name, answer => (answer instanceof Error ? reject(answer) : resolve(listOf(answer))))
       })
   })
-  names.follow(() => ['a', 'b', '10.0.0.9'].map((host, index) => ({ nodeId: index + 2, host })))
+  names.follow(() =>
+    ['a', 'b', '10.0.0.9'].map((host, index) => ({ nodeId: index + 2, host, port: host === 'b' ? portOfB : 9092 }))
+  )
   const pass = async (ms: number): Promise<void> => {
     for (let leftMs = ms; leftMs > 0; leftMs -= 100) {
       clock.advance(100)
@@ -162,6 +165,20 @@ test('the names of all nodes are kept ready, and a connection ends if another no
   names.stop()
   t.equal(clock.timerCount, 0)
 })
+
+for (const [what, portOfB, ofB, end] of [
+  ['stays if the other node at its address has another port', 9093, ['10.0.0.1'], undefined],
+  ['stays if the names share the addresses of a load balancer', 9092, ['10.0.0.1', '10.0.0.3'], undefined],
+  ['ends if its address has passed to a node with IPv4 and IPv6', 9092, ['10.0.0.1', 'fd00::1'], OLD_ADDRESS]
+] as const) {
+  test(`a connection ${what}`, async t => {
+    const { open } = world(t, portOfB)
+    const stream = (await open('a', ['10.0.0.1'])).connects()
+    await open('b', [...ofB])
+    await open('a', ['10.0.0.2'])
+    t.equal(stream.end, end)
+  })
+}
 
 test('look-ups of one name are shared, and few names are looked up at a time', async t => {
   const answers: (() => void)[] = []
