@@ -4,8 +4,9 @@
 // are written to the copy. So after a crash, every directory with the partition's name contains all acknowledged
 // records.
 import path from 'node:path'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
+import { beingRewritten } from '../cleaner/holds.ts'
 import { pause } from '../files/pause.ts'
 import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
@@ -94,10 +95,15 @@ export class FutureLog {
     await checked(0)
   }
 
+  /** A new segment ends the damage before its files have their final names. */
+  get #needsRepair(): boolean {
+    return this.#log.state.damage.ranges.length > 0 || beingRewritten.has(this.#log)
+  }
+
   /** Waits for the repair of damaged ranges, and throws if it has failed. */
   async #repaired(pace: Pace): Promise<void> {
     const { damage, options } = this.#log.state
-    for (let waitedMs = 0; damage.ranges.length > 0; waitedMs += REPAIR_POLL_MS) {
+    for (let waitedMs = 0; this.#needsRepair; waitedMs += REPAIR_POLL_MS) {
       const lasting = damage.ranges.find(range => range.whyUnrepaired !== null || waitedMs >= REPAIR_MS)
       if (lasting) throw damageFailure(lasting)
       await pause(options.clock, REPAIR_POLL_MS)
@@ -117,7 +123,7 @@ export class FutureLog {
     log.writer.write()
     this.#checkOnline()
     if (log.checkpoint.running !== null || this.copy.isOutdated || log.segments.first !== first) return false
-    if (log.damage.ranges.length > 0) return false
+    if (this.#needsRepair) return false
     const { options } = log
     let switched = Promise.resolve()
     const held = log.writer.hold(() => {
@@ -138,10 +144,8 @@ export class FutureLog {
 
   async #switch(): Promise<void> {
     const log = this.#log
-    const { checkpoints, logs, failure, files } = this.#target.parts
-    // What recovery has set aside is not copied, and must not be deleted with the original.
-    const names = await files.readdir(log.state.directory)
-    const fate = names.some(name => name.endsWith(SET_ASIDE_SUFFIX)) ? 'stray' : 'delete'
+    const { checkpoints, logs, failure } = this.#target.parts
+    const original = log.state.directory
     try {
       await this.#onTarget(async () => {
         await this.copy.finish()
@@ -170,8 +174,27 @@ export class FutureLog {
       log.state.writer.fail(error, 'sync')
       return await failure.lose(asFailure(error))
     }
+    const fate = await this.#keepSetAside(original).then(
+      () => 'delete' as const,
+      error => ignoreFailure(error) ?? ('stray' as const)
+    )
     // A failure here takes only the source directory offline. The log is already in the target directory.
     await new Promise<void>(renamed => this.#source.remove(log.topicPartition, fate, renamed).then(renamed, renamed))
+  }
+
+  /** What recovery and repairs have set aside is not copied, and must not be deleted with the original. It gets a directory
+   *  of its own. */
+  async #keepSetAside(original: string): Promise<void> {
+    const { files, checkpoints, reports } = this.#source.parts
+    const names = (await files.readdir(original)).filter(name => name.endsWith(SET_ASIDE_SUFFIX))
+    if (names.length === 0) return
+    const kept = this.#source.pathFor(this.#log.topicPartition, 'stray')
+    await files.mkdir(kept)
+    await checkpoints.syncDirectory()
+    for (const name of names) files.rename(path.join(original, name), path.join(kept, name))
+    await files.syncDirectory(kept)
+    await files.syncDirectory(original)
+    reports.setAside(kept)
   }
 
   /** Makes the log use the files of the copy. */

@@ -70,6 +70,8 @@ export async function rewrite(
       await cleaned.finish()
       const files: string[] = []
       for (const range of copies.keys()) files.push(await setAside(state, range, range.endPosition))
+      // A move that is copying this segment may not find its file during the replacement, and has to begin again.
+      state.damage.rewrites++
       if (!(await cleaned.replace([segment]))) throw abandoned()
       return files
     } catch (error) {

@@ -4,6 +4,7 @@ import path from 'node:path'
 import { test } from 'tap'
 import { damageName, isNamedBy } from '../../../protocol/damage-advice.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
+import { until } from '../../harness/waiting.ts'
 import { clearTail } from '../../storage/log/state-access.ts'
 import { type DiskNode, nodeWithTopics } from '../directories/disk-node.ts'
 import { GROUP, LONG, RawWorker } from '../shares/fixture.ts'
@@ -37,8 +38,45 @@ test('a move between directories waits for the repair, and copies the right byte
   await node.move('one', '/b')
   await node.logged('replica-moved')
   await node.stop()
+  const kept = node.files.filesUnder('/a').filter(file => file.includes('-stray'))
+  t.strictSame(
+    kept.map(file => path.basename(file)),
+    [`${fileName(0, 'log')}.1.set-aside`],
+    'only the damaged bytes stay'
+  )
   await node.start()
   t.strictSame([await node.layout(), await node.read('one')], [{ '/a': '', '/b': 'one,two' }, ['old']])
+})
+
+test('a move waits until the new segment of a repair has its name', async t => {
+  const node = await nodeWithTopics(t, 'moldau.tail.cache.bytes=0')
+  await node.write('one', 'new')
+  flipIn(node, 'one')
+  await t.rejects(node.read('one'))
+  await node.logged('log-not-repaired')
+  const { log } = node.services.partitions.locate('one', null, 0).partition!
+  const syncDirectory = node.files.syncDirectory.bind(node.files)
+  let release: (() => void) | undefined
+  node.files.syncDirectory = async directory => {
+    if (directory === log.directory && log.state.segments.first.file.path.endsWith('.swap'))
+      await new Promise<void>(resolve => {
+        release = resolve
+      })
+    await syncDirectory(directory)
+  }
+  await node.set('moldau.log.give.up.damaged', damageName(node.services.repairs.damage[0]!))
+  await until(() => release)
+  // The move is waiting once it sets a timer.
+  const { clock } = log.state.options
+  const after: typeof clock.after = (ms, work) => {
+    release?.()
+    return clock.after(ms, work)
+  }
+  log.state.options = { ...log.state.options, clock: Object.assign(Object.create(clock), { after }) }
+  await node.move('one', '/b')
+  await until(() => node.events.some(event => event === 'replica-moved' || event === 'replica-move-failed'))
+  release?.()
+  t.strictSame([await node.layout(), await node.read('one')], [{ '/a': '', '/b': 'one,two' }, ['new']])
 })
 
 test('a move between directories fails at damage without a good copy', async t => {
