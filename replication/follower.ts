@@ -71,6 +71,8 @@ export type Input =
       readonly highWatermark: Offset
       readonly logStartOffset: Offset
       readonly hasRecords: boolean
+      /** With an error: the logs agree, but the leader's next records are damaged. */
+      readonly isDamaged?: boolean
       /** Set only if the logs differ before the fetch offset. `epoch` is the largest epoch in the leader's log that is
        *  not above `lastFetchedEpoch`, and `endOffset` is where that epoch ends. */
       readonly divergingEpoch: { readonly epoch: LeaderEpoch; readonly endOffset: Offset } | null
@@ -251,6 +253,11 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
     return
   }
   if (input.errorCode !== ErrorCode.NONE) {
+    if (input.isDamaged) {
+      // The leader repairs its log from this one, which it can read only up to this high watermark.
+      follower.leaderHighWatermark = input.highWatermark
+      adoptLeaderOffsets(follower, effects)
+    }
     retry(follower, effects)
     return
   }

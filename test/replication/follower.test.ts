@@ -60,6 +60,16 @@ test("a follower adopts the leader's high watermark, capped at its own log end, 
   t.equal(followerOf(7, { highWatermark: 12 }).highWatermark, 7)
 })
 
+test('a follower adopts the high watermark that comes with damaged records, but with no other error', async t => {
+  const follower = followerOf(7, { highWatermark: 3 })
+  const failed = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, highWatermark: 9 }
+  t.strictSame(step(follower, answer(follower, failed)), [{ kind: 'back-off', failures: 1 }])
+  t.strictSame(step(follower, answer(follower, { ...failed, isDamaged: true })), [
+    { kind: 'advance-high-watermark', to: 7 },
+    { kind: 'back-off', failures: 2 }
+  ])
+})
+
 test("a follower adopts the leader's log start offset, capped at the high watermark", async t => {
   const follower = followerOf(7)
   t.strictSame(step(follower, answer(follower, { highWatermark: 5, logStartOffset: 4 })), [

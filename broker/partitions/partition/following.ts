@@ -117,6 +117,7 @@ export class Following {
       highWatermark,
       logStartOffset,
       hasRecords: records !== null && records.length > 0,
+      isDamaged: answer.damageEndOffset >= 0,
       divergingEpoch: diverges ? divergingEpoch : null,
       ownEnd: diverges ? log.epochs.endOffsetFor(divergingEpoch.epoch, log.logEndOffset) : null,
       store: this.#storeOffer(errorCode)
