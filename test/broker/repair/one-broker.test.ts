@@ -56,9 +56,11 @@ test('a move waits until the new segment of a repair has its name', async t => {
   await node.logged('log-not-repaired')
   const { log } = node.services.partitions.locate('one', null, 0).partition!
   const syncDirectory = node.files.syncDirectory.bind(node.files)
+  const names = () => node.files.filesUnder(log.directory).map(file => path.basename(file))
+  const isSwapped = () => names().includes(fileName(0, 'log', 'swap')) && !names().includes(fileName(0, 'log'))
   let release: (() => void) | undefined
   node.files.syncDirectory = async directory => {
-    if (directory === log.directory && log.state.segments.first.file.path.endsWith('.swap'))
+    if (directory === log.directory && isSwapped())
       await new Promise<void>(resolve => {
         release = resolve
       })
@@ -66,13 +68,13 @@ test('a move waits until the new segment of a repair has its name', async t => {
   }
   await node.set('moldau.log.give.up.damaged', damageName(node.services.repairs.damage[0]!))
   await until(() => release)
-  // The move is waiting once it sets a timer.
-  const { clock } = log.state.options
-  const after: typeof clock.after = (ms, work) => {
-    release?.()
-    return clock.after(ms, work)
+  // A move that waits for a repair looks again every 100 ms.
+  const { clock } = node.services
+  const after = clock.after.bind(clock)
+  clock.after = (ms, work) => {
+    if (ms === 100) release?.()
+    return after(ms, work)
   }
-  log.state.options = { ...log.state.options, clock: Object.assign(Object.create(clock), { after }) }
   await node.move('one', '/b')
   await until(() => node.events.some(event => event === 'replica-moved' || event === 'replica-move-failed'))
   release?.()
