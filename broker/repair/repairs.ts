@@ -6,7 +6,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { Limiter } from '../../storage/files/limiter.ts'
 import type { DamagedRange } from '../../storage/log/log.ts'
-import { tailSource } from '../../storage/repair/copies.ts'
+import { type Source, tailSource } from '../../storage/repair/copies.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { ReplicaLink } from '../partitions/fetchers/leader-link.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
@@ -14,7 +14,9 @@ import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { RemoteReads } from '../tiering/reads/reads.ts'
-import { attemptRepair, type Repaired } from './attempt.ts'
+import { type AttemptOptions, attemptRepair, type Repaired } from './attempt.ts'
+import { settleEpochs } from './epochs.ts'
+import { settleGaps } from './gaps.ts'
 import { Scrub } from './scrub.ts'
 import { replicaSource, storeSource } from './sources.ts'
 
@@ -62,7 +64,13 @@ export class Repairs {
   constructor(options: RepairsOptions) {
     this.#o = options
     this.scrub = new Scrub({ ...options, knownDamage: () => this.damage })
-    for (const { parts } of options.catalog.members) parts.unreadable.onDamage = found => this.#found(found)
+    for (const { parts } of options.catalog.members) {
+      parts.unreadable.onDamage = found => {
+        this.counts.found++
+        this.#found(found)
+      }
+      parts.unreadable.onGap = found => this.#found(found)
+    }
     options.config.onChange(() => {
       for (const [partition, work] of this.#work) if (work.timer !== null) this.#begin(partition, work)
     })
@@ -71,7 +79,9 @@ export class Repairs {
   /** The ranges that are not repaired. */
   get damage(): KnownDamage[] {
     return [...this.#work.keys()].flatMap(partition =>
-      this.#rangesOf(partition).map(range => ({ ...described(partition, range), reason: range.whyUnrepaired ?? '' }))
+      this.#rangesOf(partition)
+        .filter(range => range.whyUnrepaired !== null || !partition.log.gaps.includes(range))
+        .map(range => ({ ...described(partition, range), reason: range.whyUnrepaired ?? '' }))
     )
   }
 
@@ -83,20 +93,22 @@ export class Repairs {
     await Promise.all([this.scrub.stop(), ...this.#running])
   }
 
-  #found({ topic, partition: index }: TopicPartition): void {
-    this.counts.found++
+  /** Returns false if the partition is not open. */
+  #found({ topic, partition: index }: TopicPartition): boolean {
     const topicId = this.#o.metadata.image.topicsByName.get(topic)?.topicId
     const partition = topicId === undefined ? undefined : this.#o.partitions.get(topicId, index)
-    if (partition === undefined) return
+    if (partition === undefined) return false
     const known = this.#work.get(partition)
     const work = known ?? { failures: 0, timer: null, remindsAtMs: 0 }
     this.#work.set(partition, work)
     if (known === undefined || work.timer !== null) this.#begin(partition, work)
+    return true
   }
 
   #rangesOf(partition: Partition): readonly DamagedRange[] {
     const isOpen = this.#o.partitions.get(partition.topicId, partition.topicPartition.partition) === partition
-    return isOpen && !partition.log.isOffline ? partition.log.damagedRanges : []
+    const { isOffline, damagedRanges, gaps } = partition.log
+    return isOpen && !isOffline ? [...damagedRanges, ...gaps] : []
   }
 
   #begin(partition: Partition, work: Work): void {
@@ -136,7 +148,7 @@ export class Repairs {
     const links = others.map(id => openLink(id))
     for (const link of links) this.#links.add(link)
     try {
-      await attemptRepair({
+      const options: AttemptOptions = {
         log,
         caches: [tailSource(log), storeSource(tiering.reads, clock, partition)],
         replicas: others.map((id, index) => replicaSource(id, links[index]!, partition)),
@@ -148,13 +160,43 @@ export class Repairs {
         isGivenUp: range =>
           config.get('moldau.log.give.up.damaged').some(entry => isNamedBy(entry, described(partition, range))),
         onRepaired: repaired => this.#repaired(partition, repaired)
-      })
+      }
+      await attemptRepair(options)
+      await this.#settle(
+        partition,
+        options,
+        options.replicas.filter((_, index) => isr.includes(others[index]!))
+      )
     } finally {
       for (const link of links) {
         this.#links.delete(link)
         link.close()
       }
     }
+  }
+
+  /** Deals with what no copy of a range can mend: a wrong history of epochs, and gaps between segments. */
+  async #settle(partition: Partition, options: AttemptOptions, inSync: readonly Source[]): Promise<void> {
+    const { logger, clock } = this.#o
+    const { log, topicPartition, leaderEpoch } = partition
+    const factsOf = ({ start, endOffset }: DamagedRange) => ({
+      ...topicPartition,
+      firstOffset: start.offset,
+      lastOffset: endOffset - 1
+    })
+    const before = this.#rangesOf(partition)
+    const onHistoryCorrected = (range: DamagedRange): void => {
+      this.counts.repaired++
+      logger.warn(factsOf(range), 'epoch-history-corrected')
+    }
+    await settleEpochs({ ...options, inSync, leaderEpoch, onHistoryCorrected })
+    await settleGaps({ ...options, inSync, onAccepted: range => logger.warn(factsOf(range), 'log-gap-accepted') })
+    if (before.every(range => log.damagedRanges.includes(range) || log.gaps.includes(range))) return
+    // Without another replica, this is reached before the fetch that has met the gap begins to wait.
+    clock.endOfTurn(() => {
+      partition.consumers.wake()
+      partition.followers.wake()
+    })
   }
 
   #repaired(partition: Partition, { source, ...range }: Repaired): void {

@@ -322,7 +322,8 @@ export class SharePartition implements Waiting {
   #isDamaged(offset: Offset): boolean {
     const range = this.#damage
     if (range === null || offset < range.start.offset || offset >= range.endOffset) return false
-    return this.partition.log.damagedRanges.includes(range)
+    const { damagedRanges, gaps } = this.partition.log
+    return damagedRanges.includes(range) || gaps.includes(range)
   }
 
   #deliver(from: Offset, read: Read, demand: ReadDemand, settings: ShareSettings): Delivery | null {

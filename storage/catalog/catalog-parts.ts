@@ -85,6 +85,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
       reports.damaged(topicPartition, range)
       unreadable.onDamage(topicPartition)
     },
+    onGap: topicPartition => unreadable.onGap(topicPartition),
     onRecoveryPoint: () => housekeeping.recordSoon(),
     onSetAside: data => o.onEvent('warn', 'records-set-aside', data),
     onTornTail: data => o.onEvent('warn', 'torn-tail-cut', data),

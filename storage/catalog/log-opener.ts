@@ -35,6 +35,7 @@ export interface LogOpenerOptions {
   readonly onFailure: (topicPartition: TopicPartition, failure: LogFailure) => void
   readonly onReadFailure: (name: string, error: MoldauError) => void
   readonly onDamage: (topicPartition: TopicPartition, range: DamagedRange) => void
+  readonly onGap: (topicPartition: TopicPartition) => boolean
   readonly onRecoveryPoint: () => void
   readonly onTornTail: (data: object) => void
   readonly onSetAside: (data: object) => void
@@ -123,6 +124,7 @@ export class LogOpener {
       onFailure: failure => o.onFailure(topicPartition, failure),
       onReadFailure: error => o.onReadFailure(name, error),
       onDamage: range => o.onDamage(topicPartition, range),
+      onGap: isMetadata ? undefined : () => o.onGap(topicPartition),
       onRecoveryPoint: () => o.onRecoveryPoint(),
       recordLogStart: o.recordLogStart,
       keepCut: o.keepCut,

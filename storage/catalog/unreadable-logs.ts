@@ -11,6 +11,8 @@ export class UnreadableLogs {
   readonly #names = new Set<string>()
   /** Called for each damaged range that is found. */
   onDamage: (topicPartition: TopicPartition) => void = () => {}
+  /** See LogOptions.onGap. */
+  onGap: (topicPartition: TopicPartition) => boolean = () => false
 
   /** Logs with a failed read, or with damage that only a new copy of the whole log can mend. */
   get names(): ReadonlySet<string> {

@@ -90,6 +90,7 @@ export class Log {
 
   /** New settings apply to the next append, roll or retention check. */
   set config(config: LogConfig) {
+    if (this.state.config.compacts) this.state.gaps.expectedUpto = this.logEndOffset
     this.state.config = config
   }
 
@@ -199,6 +200,11 @@ export class Log {
   /** The ranges that are known to be damaged, in the order of their offsets. */
   get damagedRanges(): readonly DamagedRange[] {
     return this.state.damage.ranges
+  }
+
+  /** The gaps between segments that stop readers, because records may be lost there. */
+  get gaps(): readonly DamagedRange[] {
+    return this.state.gaps.ranges
   }
 
   /** True while the free space of the log's directory is below the reserve. */

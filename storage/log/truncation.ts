@@ -4,11 +4,13 @@
 // assigned again. A truncation first waits for other work on the log's files.
 
 import path from 'node:path'
+import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { checkpointsIdle } from './checkpoint.ts'
 import { readProducers, splitProducers } from './producers/producer-snapshots.ts'
 import { slicesAndRanges } from './read/checked-scan.ts'
+import { isGapSuspect } from './read/gap-check.ts'
 import { locate } from './read/times.ts'
 import { EPOCHS_FILE } from './segments/file-names.ts'
 import { positionsIn } from './segments/scan.ts'
@@ -183,6 +185,10 @@ export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
   const found = await locate(log, segment, offset)
   // The records of the range below `offset` are cut too. They may be committed, so this replica must not lead.
   if (found.damage && found.damage.start.offset < offset) log.options.onReadFailure?.(damageFailure(found.damage))
+  if (found.position === segment.sizeInBytes && found.endOffset < offset && isGapSuspect(log, segment)) {
+    const what = `offsets ${found.endOffset} to ${offset - 1} are missing after ${segment.file.path}`
+    log.options.onReadFailure?.(new MoldauError('ERR_LOG_CORRUPT', what))
+  }
   return { index, position: found.position, end: found.endOffset, newest: found.newest }
 }
 

@@ -120,6 +120,10 @@ export function hasSameHistory({ epochs }: Log, { bytes }: Copy): boolean {
   return true
 }
 
+export function hasRecords({ bytes }: Copy): boolean {
+  return [...positionsIn(bytes)].some(at => recordCount(bytes, at) > 0)
+}
+
 /** Whether the copy can be written over the range, or over the first part of a large one. Compaction, which replicas do at
  *  different times, changes the size. */
 export function fitsInPlace({ config }: Log, range: DamagedRange, { bytes, endOffset }: Copy): boolean {

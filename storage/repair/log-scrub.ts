@@ -6,6 +6,7 @@ import { damageOf, type Log } from '../log/log.ts'
 import { checkedSlices, trustedStartFor } from '../log/read/checked-scan.ts'
 import { boundaryAt, type OpenSegment, rulesOf } from '../log/read/checked-slices.ts'
 import { boundaryAfter } from '../log/read/examination.ts'
+import { suspectGapAfter } from '../log/read/gap-check.ts'
 import { BatchCheck, type Boundary } from '../log/segments/batch-check.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import type { LogState } from '../log/state/state.ts'
@@ -83,6 +84,7 @@ export class LogScrub {
       await slices.next()
       await slices.return()
       evict?.(Math.max(length, check.position - start.position))
+      if (check.leftBytes === 0 && check.offset < check.rules.endOffset) await suspectGapAfter(source)
       return { boundary: check.boundary, bytes: check.position - start.position }
     } finally {
       files.close(source.fd)

@@ -9,6 +9,7 @@ import type { Offset } from '../../../protocol/types.ts'
 import { BatchCheck, type Boundary } from '../segments/batch-check.ts'
 import type { Segment } from '../segments/segment.ts'
 import { bearsOut } from '../segments/trusted-position.ts'
+import { damageFailure } from '../state/damage.ts'
 import type { DiskRead, Place } from '../state/read-places.ts'
 import { allowsOversize, type ReadOptions, type ReadResult } from '../state/read-result.ts'
 import type { LogState } from '../state/state.ts'
@@ -16,6 +17,7 @@ import { isInPageCache } from './cached-ranges.ts'
 import { doubtEntry, REREADS_MAX, type Start, startFor, unreadable } from './checked-scan.ts'
 import { isLengthPossible, type OpenSegment, rulesOf } from './checked-slices.ts'
 import { examine } from './examination.ts'
+import { suspectGapAfter } from './gap-check.ts'
 
 /** Limit on a single disk read, whatever the client requests. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
@@ -102,6 +104,8 @@ async function readSegment(
     for (let rereads = 0; ; known = null) {
       const start = known ? { boundary: known, entry: null } : startFor(log, segment, from)
       const found = await readFrom(source, start, from, o)
+      const gap = found === null && log.checksReads ? await suspectGapAfter(source) : null
+      if (gap !== null && from < gap.endOffset) throw damageFailure(gap)
       if (found === 'wrong-entry') await doubtEntry(source, start.entry!)
       else if (typeof found !== 'number') return found
       else {

@@ -95,6 +95,15 @@ export class LeaderEpochs {
     for (const { epoch, startOffset } of later) if (epoch > lastEpoch) this.assign(epoch, startOffset)
   }
 
+  /** Records that the offsets from `from` to `upto` have this epoch, and drops what contradicts that. */
+  correct(epoch: LeaderEpoch, from: Offset, upto: Offset): void {
+    const next = { epoch: this.epochForOffset(upto) ?? epoch, startOffset: upto }
+    const later = [next, ...this.#entries.filter(entry => entry.startOffset > upto)]
+    this.#entries = this.#entries.filter(entry => entry.startOffset < from && entry.epoch <= epoch)
+    this.assign(epoch, from)
+    for (const entry of later) if (entry.epoch > epoch) this.assign(entry.epoch, entry.startOffset)
+  }
+
   /** Removes entries at or beyond the new log end. Returns true if there were any. */
   truncateFromEnd(endOffset: Offset): boolean {
     const before = this.#entries.length

@@ -71,6 +71,12 @@ export class Segments {
     return this.#sorted[index]
   }
 
+  /** Undefined also if the segment has left the log. */
+  after(segment: Segment): Segment | undefined {
+    const index = this.indexOf(segment)
+    return index < 0 ? undefined : this.#sorted[index + 1]
+  }
+
   indexOf(segment: Segment): number {
     const index = this.floorIndex(segment.baseOffset)
     return this.#sorted[index] === segment ? index : -1

@@ -98,6 +98,9 @@ export interface LogOptions extends SharedStorage {
   readonly onFailure: (failure: LogFailure) => void
   /** Called once for each damaged range that is found. */
   readonly onDamage?: (range: DamagedRange) => void
+  /** Called when a reader has met a gap between segments (gaps.ts). Returns false if nobody will decide about it, and the
+   *  reader is to skip it. */
+  readonly onGap?: (() => boolean) | undefined
   /** Called when a read has failed for another reason than a damaged range. The log stays online. */
   readonly onReadFailure?: (error: MoldauError) => void
   /** Called when the recovery point has advanced outside of a periodic checkpoint. The listener should soon write the

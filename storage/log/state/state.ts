@@ -10,6 +10,7 @@ import { partitionName } from '../segments/partition-name.ts'
 import { Segments } from '../segments/segments.ts'
 import { LogWriter, type WriterOptions } from '../write/writer.ts'
 import { Damage } from './damage.ts'
+import { Gaps } from './gaps.ts'
 import type { LogOptions } from './options.ts'
 import { ReadPlaces } from './read-places.ts'
 import { RecentAppends } from './recent-appends.ts'
@@ -68,6 +69,7 @@ export class LogState {
   keepsTombstones = false
   readonly segments: Segments
   readonly damage: Damage
+  readonly gaps: Gaps
   readonly epochs: LeaderEpochs
   readonly producers: ProducerStates
   readonly snapshots: ProducerSnapshots
@@ -97,6 +99,7 @@ export class LogState {
     this.recoveryPoint = recovered.recoveryPoint
     this.segments = new Segments(recovered.segments, o.segmentLimit)
     this.damage = new Damage(this.segments)
+    this.gaps = new Gaps(this.segments, o.isForeign ? recovered.endOffset : (o.cleanerPoint ?? 0))
     this.epochs = recovered.epochs
     this.producers = recovered.producers
     this.snapshots = recovered.snapshots

@@ -1,7 +1,7 @@
 // What tests outside of test/storage/ do to a log beyond the methods of Log. They may not use its state themselves.
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
-import type { Log } from '../../../storage/log/log.ts'
+import type { Log, LogOptions } from '../../../storage/log/log.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
 
 export function rollSegment(log: Log, nowMs: TimestampMs): void {
@@ -28,4 +28,8 @@ export function onReadFailure(log: Log, listener: () => void): void {
 
 export function forgetProducers(log: Log): void {
   log.state.producers.clear()
+}
+
+export function optionsOf(log: Log): LogOptions {
+  return log.state.options
 }
