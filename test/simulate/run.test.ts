@@ -22,7 +22,7 @@ import { shows } from '../harness/shows.ts'
 
 const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000
-const WITH_ALL_FAULTS = { seed: 2, ms: 20_000, brokers: 3, kinds: FAULT_KINDS, everyMs: 2000 }
+const WITH_ALL_FAULTS = { seed: 1, ms: 20_000, brokers: 3, kinds: FAULT_KINDS, everyMs: 2000 }
 
 /** Checks that a run with faults violates no invariant, and that a second run with its seed is the same. */
 async function runTwice(t: Test, clients: readonly ClientKind[]): Promise<Statistics> {

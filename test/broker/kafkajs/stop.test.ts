@@ -126,6 +126,12 @@ test('producers that have not written to the stopping broker lose nothing of a s
     sent = Promise.all(sends.map(send => send()))
   })
   await sent
+  // A commit is confirmed before its markers are written, and `values` ends at the first open transaction.
+  const replicas = [2, 3].flatMap(nodeId => [...brokers.services(nodeId).partitions.all()])
+  await until(
+    () => replicas.every(each => !each.isLeader || each.lastStableOffset === each.logEndOffset),
+    'the markers'
+  )
   t.strictSame((await brokers.values('orders')).sort(), ['first', ...names, ...valuesOf(...names)].sort())
 })
 
