@@ -1,4 +1,5 @@
 // One broker: its state, disks, connections by client, certificates and settings.
+import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { BrokerDetails, BrokerRow } from '../../contract/cluster.ts'
 import { pathOf } from '../../contract/paths.ts'
@@ -70,7 +71,7 @@ function healthFacts({ syncMs, oldestSyncMs, clockOffsetMs, links }: NonNullable
   const short = (ms: number): string => (ms < 1 ? 'under 1 ms' : `${count(ms)} ms`)
   const late = (text: string) => <span class="state problem">{text}</span>
   const offset = `${duration(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
-  const ofLinks = links.map(({ brokerId, roundTripMs, unansweredMs }) => [
+  const ofLinks = links.map(({ brokerId, roundTripMs, unansweredMs }): [string, ComponentChildren] => [
     `Link to broker ${brokerId}`,
     unansweredMs >= LATE_MS ? late(`no answer for ${duration(unansweredMs)}`) : short(roundTripMs)
   ])
