@@ -21,7 +21,7 @@ export function rulesOf(
   random: Random,
   reports: Pick<Rules, 'hasRoom' | 'loadOf'>,
   voters: Rules['voters'],
-  degraded?: Pick<DegradedBrokers, 'has' | 'leavesIsr'>
+  degraded?: Pick<DegradedBrokers, 'has' | 'leavesIsr' | 'peersOf'>
 ): Rules {
   return {
     random,
@@ -30,6 +30,7 @@ export function rulesOf(
     hasRoom: (brokerId, partition) => reports.hasRoom(brokerId, partition),
     isDegraded: brokerId => degraded?.has(brokerId) === true,
     isKeptOutOfIsr: brokerId => degraded?.leavesIsr(brokerId) === true,
+    badPeersOf: brokerId => degraded?.peersOf(brokerId) ?? [],
     loadOf: brokerId => reports.loadOf(brokerId),
     numPartitions: config.get('num.partitions'),
     defaultReplicationFactor: config.get('default.replication.factor'),

@@ -54,6 +54,8 @@ export interface Rules {
   isDegraded(brokerId: BrokerId): boolean
   /** True for a degraded broker that is to be only in those in-sync sets that are too small without it. */
   isKeptOutOfIsr(brokerId: BrokerId): boolean
+  /** The brokers to which a degraded broker has a bad link. Absent: none. */
+  badPeersOf?(brokerId: BrokerId): readonly BrokerId[]
   /** The broker's recent client traffic in bytes per second, as reported by the broker. */
   loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */

@@ -49,6 +49,10 @@ export class DegradedBrokers {
     return this.#entries.get(brokerId)?.leavesIsr === true
   }
 
+  peersOf(brokerId: BrokerId): readonly BrokerId[] {
+    return this.#entries.get(brokerId)?.peers ?? []
+  }
+
   list(nowMs: number): Degradation[] {
     return [...this.#entries.values()].map(each => shown(each, nowMs))
   }

@@ -27,7 +27,11 @@ function demotionOf(image: MetadataImage, topic: Topic, id: number, rules: Rules
     isActive(image.brokers.get(brokerId)) && !rules.isDegraded(brokerId)
   const isr = desiredIsr(partition, minIsr, isHealthy, rules)
   if (isr === null) return null
-  const record = partitionChange(image, topic, id, { isr, election: 'online' }, rules, isHealthy)
+  // The former leader forwards the requests of kafkajs, so its successor should be a broker that it reaches.
+  const badPeers = rules.badPeersOf?.(partition.leader) ?? []
+  const isReached = (brokerId: BrokerId): boolean => isHealthy(brokerId) && !badPeers.includes(brokerId)
+  const mayLead = isr.some(isReached) ? isReached : isHealthy
+  const record = partitionChange(image, topic, id, { isr, election: 'online' }, rules, mayLead)
   if (record === null) return null
   const after = changed(partition, record.record)
   if (after.leader === NO_LEADER || after.leaderRecoveryState !== partition.leaderRecoveryState) return null

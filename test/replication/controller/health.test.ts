@@ -181,6 +181,15 @@ test('a degraded broker stops leading, and leaves an in-sync set only down to it
   t.strictSame(decideBalance(unreachable.image, unreachable.rules).records, [], 'the leadership does not move back')
 })
 
+test('the successor is a broker that the former leader reaches, if there is one', async t => {
+  const successorWith = (...badPeers: number[]): number => {
+    const on = withDegraded(ofThree(2), 1)
+    demote({ ...on, rules: { ...on.rules, badPeersOf: id => (id === 1 ? badPeers : []) } })
+    return partition(on).leader
+  }
+  t.strictSame([successorWith(2), successorWith(3), successorWith(2, 3)], [3, 2, 2])
+})
+
 test('a degraded broker keeps a partition for which no other replica is known to be complete', async t => {
   const on = withDegraded(ofThree(1, { 'unclean.leader.election.enable': 'true' }), 1)
   propose(on, [1])
