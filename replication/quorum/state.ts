@@ -139,7 +139,7 @@ export interface Quorum extends ReplicaKey {
   losses: number
   /** How many leaderships have lately ended with a timeout, and when the last one has. */
   timedOut: { readonly count: number; readonly atMs: number }
-  /** The longest recent stall of this process, and when it was noticed. */
+  /** The longest recent stall of this process that has followed another, and when it was noticed. */
   stalled: { readonly forMs: number; readonly atMs: number }
   /** This node's log. */
   logEndOffset: Offset
@@ -184,7 +184,7 @@ export function createQuorum(options: QuorumOptions): Quorum {
     stored,
     losses: 0,
     timedOut: { count: 0, atMs: 0 },
-    stalled: { forMs: 0, atMs: 0 },
+    stalled: { forMs: 0, atMs: Number.NEGATIVE_INFINITY },
     logEndOffset: 0,
     lastEpoch: 0,
     syncedEndOffset: 0,
@@ -192,8 +192,9 @@ export function createQuorum(options: QuorumOptions): Quorum {
   }
 }
 
-/** Timeouts count as one series while they are less than this apart. */
-const SERIES_MS = 60_000
+/** Timeouts count as one series while they are less than this apart. A leader that has worked for longer was not
+ *  brought down by its election. */
+const SERIES_MS = 10_000
 const GROWTH_MAX = 8
 /** For this long after a stall, the timeout is at least STALL_FACTOR times as long as the stall. */
 const STALL_KEPT_MS = 10_000
@@ -205,7 +206,9 @@ export function noteTimeout(quorum: Quorum, nowMs: number): void {
 }
 
 export function noteStall(quorum: Quorum, forMs: number, nowMs: number): void {
-  if (forMs >= stallAt(quorum, nowMs)) quorum.stalled = { forMs, atMs: nowMs }
+  // A single stall is a fault of this node, and says nothing about the leader.
+  const isRepeated = nowMs - quorum.stalled.atMs < STALL_KEPT_MS
+  if (forMs >= stallAt(quorum, nowMs)) quorum.stalled = { forMs: isRepeated ? forMs : 0, atMs: nowMs }
 }
 
 function stallAt({ stalled }: Quorum, nowMs: number): number {

@@ -396,11 +396,11 @@ test('a voter whose storage failed does not lead, vote or become a candidate', a
   t.strictSame(node.take({ kind: 'leader-told', from: 2, epoch: 9, leaderId: 2 }), [])
 })
 
-test('the default fetch timeout grows for ten seconds after a stall of the follower itself', async t => {
-  const waitsOf = (mayGrow: boolean): number[] => {
+test('the default fetch timeout grows for ten seconds after repeated stalls of the follower itself', async t => {
+  const waitsOf = (mayGrow: boolean, stalls = [200, 1500]): number[] => {
     const node = new Node(3, { timeouts: { ...timeouts, mayGrow } }, 10, 4)
     node.begun(2, 5)
-    node.take({ kind: 'stalled', forMs: 1500 })
+    for (const forMs of stalls) node.take({ kind: 'stalled', forMs })
     return [0, 10_000].map(laterMs => {
       node.nowMs += laterMs
       node.take({ kind: 'fetch-answered', from: 2, epoch: 5, highWatermark: -1 })
@@ -409,6 +409,7 @@ test('the default fetch timeout grows for ten seconds after a stall of the follo
   }
   t.strictSame(waitsOf(true), [6000, 2000])
   t.strictSame(waitsOf(false), [2000, 2000])
+  t.strictSame(waitsOf(true, [8000, 200]), [2000, 2000], 'the node was frozen once')
 })
 
 test('a leader steps down only if the other voters are a majority with all committed records', async t => {

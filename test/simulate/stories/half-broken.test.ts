@@ -42,6 +42,20 @@ test('a node that comes and goes waits longer each time', async t => {
   t.strictSame(await stories.comesAndGoes({ seed: 1 }), [5, 10, 20, 40])
 })
 
+test('controllers that freeze one after another are each replaced within 3 s', async t => {
+  await onStage({ seed: 1 }, async stage => {
+    const fromMs = stage.world.nowMs
+    for (let round = 0; round < 4; round++) {
+      const { controller } = stage
+      controller.pause()
+      await stage.world.run(4000)
+      controller.resume()
+      await stage.world.run(13_000)
+    }
+    t.ok(stage.longestGapMs(fromMs) <= 3000, `${stage.longestGapMs(fromMs)} ms`)
+  })
+})
+
 test('a single node waits for its disk', async t => {
   t.strictSame(await allSlow('all disks hang for 20 s', { seed: 1, brokers: 1 }), [])
 })
