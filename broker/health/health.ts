@@ -4,6 +4,7 @@
 import type { Degradation, HealthReport, ping, Timing } from '../../protocol/health.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { isActive } from '../../replication/controller/decision.ts'
 import type { Broker } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { hasMark, KNOWS_HEALTH } from '../../replication/metadata/programs.ts'
@@ -198,7 +199,7 @@ export class Health {
   #peers(): Broker[] {
     const { config, metadata } = this.#o
     const others = [...metadata.image.brokers.values()].filter(each => each.brokerId !== config.nodeId)
-    return others.filter(each => !each.fenced && !each.inControlledShutdown && hasMark(each, KNOWS_HEALTH))
+    return others.filter(each => isActive(each) && hasMark(each, KNOWS_HEALTH))
   }
 
   #clockPeers(): Peers {

@@ -12,7 +12,7 @@ import { type ClockSources, clockLines } from './clocks.ts'
 import { type DamageSources, damageLines } from './damage.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './groups.ts'
-import { type HealthSources, healthLines } from './health.ts'
+import { type HealthSources, healthPieces } from './health.ts'
 import { type LimitSources, limitLines } from './limits.ts'
 import { type MirrorSources, mirrorPieces } from './mirrors.ts'
 import { PartitionMetrics } from './partitions.ts'
@@ -102,7 +102,7 @@ export class Metrics {
         ...clockLines(replicas),
         ...limitLines(replicas)
       ])
-      yield textOf(healthLines(replicas))
+      yield* healthPieces(replicas)
       yield textOf(damageLines(replicas))
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())
       yield* topicPieces(measures)

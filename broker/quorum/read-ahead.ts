@@ -3,7 +3,7 @@
 // read here is stored, or counts for a commit or a vote.
 import { METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { isFailure } from '../../protocol/failure.ts'
+import { ignoreFailure } from '../../protocol/failure.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import { metadataBatches } from '../../replication/metadata/batches.ts'
@@ -112,7 +112,7 @@ export class ReadAhead {
     const topics = [{ topicId: METADATA_TOPIC_ID, partitions }]
     const request = { clusterId: this.#o.clusterId(), readsCommittedMetadata: true, ...limits, topics }
     const sentMs = clock.monotonicMs()
-    const response = await link.send(fetch, FETCH_VERSION, request, RESPONSE_MS).catch(noResponse)
+    const response = await link.send(fetch, FETCH_VERSION, request, RESPONSE_MS).catch(ignoreFailure)
     const partition = response?.responses[0]?.partitions[0]
     if (!response || !partition || !this.#isNeeded) return false
     const { currentLeader, errorCode, records } = partition
@@ -147,11 +147,6 @@ function decoded(bytes: Buffer) {
   try {
     return [...metadataBatches(Buffer.from(bytes))]
   } catch (error) {
-    return noResponse(error)
+    return ignoreFailure(error)
   }
-}
-
-function noResponse(error: unknown): null {
-  if (!isFailure(error)) throw error
-  return null
 }
