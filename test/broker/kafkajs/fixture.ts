@@ -25,7 +25,9 @@ const SETTINGS = {
   'offsets.topic.num.partitions': 1,
   'transaction.state.log.num.partitions': 1,
   'group.initial.rebalance.delay.ms': 0,
-  'broker.session.timeout.ms': 60_000
+  // Only the tests move leaders, however long their cuts and pauses last on a busy machine.
+  'broker.session.timeout.ms': 60_000,
+  'moldau.progress.timeout.ms': 0
 }
 
 export interface Member {
