@@ -91,7 +91,7 @@ class Call<A extends Api> implements Asker {
 
   /** Returns the failure with which the call will end. */
   timeOut(timeoutMs: number, why: string | null): MoldauError {
-    const what = `no response to ${this.#api.name} within ${timeoutMs} ms`
+    const what = `no response to ${this.#api.name} within ${Math.round(timeoutMs)} ms`
     this.#late = new MoldauError('ERR_TIMEOUT', why === null ? what : `${what}: ${why}`)
     return this.#late
   }
