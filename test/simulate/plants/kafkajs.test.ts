@@ -34,14 +34,19 @@ test('a run takes only one of the two packages', async t => {
 })
 
 /** These seeds find the bugs. If a code change alters the events, the search goes on with the next. */
-const FIRST_SEEDS = { 'leader refuses writes': 1, 'leader refuses fetches': 3, 'leaves its members': 28 }
+const SEARCHES = {
+  'leader refuses writes': { firstSeed: 1, ms: 12_000 },
+  'leader refuses fetches': { firstSeed: 3, ms: 12_000 },
+  // The coordinator must stay away for longer than its members retry, which few short runs have.
+  'leaves its members': { firstSeed: 2, ms: 30_000 }
+}
 
-for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
+for (const [words, options] of Object.entries(SEARCHES)) {
   const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes(words))!
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
     const tree = directoryInProject()
     plant(planted, tree)
-    const { holds, line } = verdictOf(planted, await search(planted, tree, { firstSeed, seeds: 60, ms: 12_000 }))
+    const { holds, line } = verdictOf(planted, await search(planted, tree, { ...options, seeds: 60 }))
     t.ok(holds, line)
   })
 }
