@@ -1,7 +1,8 @@
 // Metrics of requests and of the traffic of topics, from the counters in broker/runtime/measures.ts. The names and
 // labels follow the common rules of the JMX exporter for Kafka's RequestMetrics and BrokerTopicMetrics.
 import { errorName } from '../../protocol/errors.ts'
-import { type Measures, REQUEST_BUCKETS_MS, RequestTimes, Times, type TopicCounts } from '../runtime/measures.ts'
+import { Times } from '../../protocol/times.ts'
+import { type Measures, REQUEST_BUCKETS_MS, RequestTimes, type TopicCounts } from '../runtime/measures.ts'
 import { counter, headOf, histogramLines, metricOf } from './exposition.ts'
 import { quantile, Recent } from './recent.ts'
 
@@ -183,7 +184,7 @@ function withAllFetches(requests: ReadonlyMap<string, RequestTimes>): (readonly 
 /** If no request of this API was queued, all of them were handled on arrival, so each counts with a queue time of 0. */
 function queueOf({ total, queue }: RequestTimes): Times {
   if (queue.count > 0) return queue
-  const none = new Times()
+  const none = new Times(REQUEST_BUCKETS_MS)
   none.counts[0] = none.count = total.count
   return none
 }

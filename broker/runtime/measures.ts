@@ -2,6 +2,7 @@
 // topic, changes of in-sync sets. All other metrics are computed when /metrics is read. These counters are updated for
 // every request, so an update takes only tens of nanoseconds and allocates almost no memory.
 import type { Api } from '../../protocol/schema.ts'
+import { Times } from '../../protocol/times.ts'
 import type { OpenConnection } from './client-counts.ts'
 import { ErrorCounts } from './error-counts.ts'
 import { LagHistory } from './lag-history.ts'
@@ -10,36 +11,12 @@ import { TrafficHistory } from './traffic-history.ts'
 /** Upper bounds of the buckets in milliseconds. One more bucket counts all longer durations. */
 export const REQUEST_BUCKETS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000] as const
 
-/** A histogram of durations. */
-export class Times {
-  /** Number of durations in each bucket. The last bucket counts the durations above all bounds. */
-  readonly counts: number[] = new Array(REQUEST_BUCKETS_MS.length + 1).fill(0)
-  count = 0
-  totalMs = 0
-
-  add(ms: number): void {
-    let bucket = 0
-    while (bucket < REQUEST_BUCKETS_MS.length && ms > REQUEST_BUCKETS_MS[bucket]!) bucket++
-    this.counts[bucket] = this.counts[bucket]! + 1
-    this.count++
-    this.totalMs += ms
-  }
-
-  addAll(other: Times): void {
-    for (let bucket = 0; bucket < this.counts.length; bucket++) {
-      this.counts[bucket] = this.counts[bucket]! + other.counts[bucket]!
-    }
-    this.count += other.count
-    this.totalMs += other.totalMs
-  }
-}
-
 export class RequestTimes {
   /** Times from the arrival of a request until its response is encoded. */
-  readonly total = new Times()
+  readonly total = new Times(REQUEST_BUCKETS_MS)
   /** Times from the arrival of a request until its handler begins. Only measured for requests that may have to wait in
    *  a queue. */
-  readonly queue = new Times()
+  readonly queue = new Times(REQUEST_BUCKETS_MS)
 }
 
 /** Measures the times of one request in progress. */
@@ -124,7 +101,7 @@ export class Measures {
   }
 
   timesOfCall(name: string): Times {
-    const times = this.calls.get(name) ?? new Times()
+    const times = this.calls.get(name) ?? new Times(REQUEST_BUCKETS_MS)
     this.calls.set(name, times)
     return times
   }

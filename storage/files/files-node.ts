@@ -71,7 +71,9 @@ class MeasuredSyncs implements BlockingSyncs {
     } catch (error) {
       throw this.#failure(fd, error)
     }
-    this.credit.blocked(this.#times.add(performance.now() - fromMs))
+    const ms = performance.now() - fromMs
+    this.#times.add(ms)
+    this.credit.blocked(ms)
   }
 }
 

@@ -1,4 +1,5 @@
 // How long the syncs of this process take, including their wait for a thread.
+import { Times } from '../../protocol/times.ts'
 
 /** The upper bounds of the histogram. */
 export const SYNC_BUCKETS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000, 5000] as const
@@ -7,15 +8,13 @@ interface PendingSync {
   readonly fromMs: number
 }
 
-export class SyncTimes {
-  /** The last element counts the syncs above the last bound. */
-  readonly counts: number[] = Array(SYNC_BUCKETS_MS.length + 1).fill(0)
-  totalMs = 0
+export class SyncTimes extends Times {
   readonly #monotonicMs: () => number
   /** The oldest first. */
   readonly #pending = new Set<PendingSync>()
 
   constructor(monotonicMs: () => number) {
+    super(SYNC_BUCKETS_MS)
     this.#monotonicMs = monotonicMs
   }
 
@@ -34,14 +33,8 @@ export class SyncTimes {
   /** Returns the duration. */
   end(sync: PendingSync): number {
     this.#pending.delete(sync)
-    return this.add(this.#monotonicMs() - sync.fromMs)
-  }
-
-  add(ms: number): number {
-    let index = 0
-    while (index < SYNC_BUCKETS_MS.length && ms > SYNC_BUCKETS_MS[index]!) index++
-    this.counts[index]!++
-    this.totalMs += ms
+    const ms = this.#monotonicMs() - sync.fromMs
+    this.add(ms)
     return ms
   }
 }
