@@ -7,13 +7,14 @@ import { Pipe } from '../client/pipe.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
 import { batchOf, produceFrame, Slot } from '../client/request.ts'
 import type { Scene, Stage } from '../workload.ts'
-import { checkProduced, in64k, untilAccepted } from './produce.ts'
+import { checkProduced, in64k, single, untilAccepted } from './produce.ts'
 
 /** The newest version with topic names instead of topic ids. In responses of this version, all fields have fixed
  *  positions, so the fields can be read without decoding the whole response. */
 export const FETCH_VERSION = 11
 const KEEP_BYTES = 512
 const IN_FLIGHT = 20
+const APPEND_EVERY_MS = 20
 
 export interface FetchShape {
   readonly connections: number
@@ -23,6 +24,9 @@ export interface FetchShape {
   /** If true, the partition is read from the beginning to the end, again and again. If false, it is read at random
    *  offsets. */
   readonly inOrder: boolean
+  /** If true, a producer appends during the reads. moldau remembers no checks of a segment that changes, so each read
+   *  costs what a first one does. */
+  readonly isGrowing?: boolean
 }
 
 export function fetchFrame(
@@ -122,6 +126,17 @@ export async function fill(pipe: Pipe, { topic, partition, batch, recordsPerBatc
   return first + count * recordsPerBatch
 }
 
+/** Appends single records until the returned function is called. */
+async function keepAppending(address: string, topic: string): Promise<() => void> {
+  const pipe = await Pipe.open(address)
+  const frame = produceFrame(topic, [0], 1, batchOf(single))
+  const timer = setInterval(() => pipe.send([frame], answer => checkProduced(answer)), APPEND_EVERY_MS)
+  return () => {
+    clearInterval(timer)
+    pipe.close()
+  }
+}
+
 export async function setUpFetch(scene: Scene, shape: FetchShape): Promise<Stage> {
   const batch = batchOf(in64k)
   const batches = Math.ceil(shape.logBytes / batch.length)
@@ -165,7 +180,9 @@ export async function setUpFetch(scene: Scene, shape: FetchShape): Promise<Stage
       return new FetchLane(pipe, frames, batch.length, start, shape.inOrder ? shape.depth : 7)
     })
   )
+  const stopAppending = shape.isGrowing && !scene.isFloor ? await keepAppending(address, name) : null
   const closeAll = async () => {
+    stopAppending?.()
     for (const pipe of pipes) pipe.close()
     await close()
   }

@@ -124,6 +124,12 @@ const FETCH: readonly Row[] = [
     'a log of 768 MiB from its beginning, 1 MiB at a time; the page cache contains it, the broker does not',
     { connections: 4, depth: 1, partitionBytes: MB, logBytes: 768 * MB, inOrder: true },
     { goal: goal('fetch cold (page cache warm)', 1, 1) }
+  ),
+  fetchRow(
+    'fetch-cold-growing',
+    'as fetch-cold while a producer appends, so that moldau checks the records in every read',
+    { connections: 4, depth: 1, partitionBytes: MB, logBytes: 768 * MB, inOrder: true, isGrowing: true },
+    {}
   )
 ]
 

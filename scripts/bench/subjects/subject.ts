@@ -193,7 +193,7 @@ export function floorOf(mode: (typeof FLOOR_MODES)[number], options: SubjectOpti
     launch: null,
     place: async row => {
       if (row.floor === undefined || !mode.startsWith(row.floor)) return null
-      if (row.name === 'fetch-cold' ? mode === 'give' : mode === 'give-file') return null
+      if (row.name.startsWith('fetch-cold') ? mode === 'give' : mode === 'give-file') return null
       const { batchBytes = row.name === 'fetch-10m' ? 10 << 20 : 1 << 20, files = 1 } = row.floorWrites ?? {}
       const sizes = [batchBytes, files].map(String)
       if (running !== undefined && startedWith !== sizes.join()) await end()
