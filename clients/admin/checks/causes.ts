@@ -11,7 +11,7 @@ import { degradedCauses } from './degraded.ts'
 import { ROOM_ADVICE } from './disks.ts'
 import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } from './expiry.ts'
 import { type Finding, type NamedFinding, named } from './finding.ts'
-import { hostNameCauses } from './host-names.ts'
+import { hostNameCauses, lacksNodeAddress } from './host-names.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 const WITHOUT_CONTROLLER = 'no leader can be elected, and no topic or setting can be changed'
@@ -29,16 +29,16 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
   const degraded = degradedCauses(survey, state)
   const disks = named('disks', [...degraded.disks, ...fullDisks(survey)])
   const names = named('addresses', hostNameCauses(survey, state))
-  const rest = [
-    ...names,
-    ...contact,
-    ...named('addresses', degraded.links),
-    ...named('addresses', waitingCauses(state)),
-    ...addressCauses(survey, state, 'other')
-  ]
+  const ofNodes = [...contact, ...named('addresses', [...degraded.links, ...waitingCauses(state)])]
+  // A node that loses its network loses its name servers too, and its own name may go with it. So look-ups explain the
+  // trouble of a node only if they leave a broker without an address.
+  const areNamesFirst = ofNodes.length + out.length === 0 || lacksNodeAddress(survey, state)
+  const [early, late] = areNamesFirst ? [names, []] : [[], names]
+  const rest = [...early, ...ofNodes, ...addressCauses(survey, state, 'other')]
   // A certificate or a disk cannot explain why a port is closed, but it can explain a lack of contact.
   const isWorst = out[0]?.level === 'problem'
-  return isWorst ? [...out, ...certificates, ...disks, ...rest] : [...certificates, ...disks, ...rest, ...out]
+  const others = [...certificates, ...disks, ...rest]
+  return isWorst ? [...out, ...others, ...late] : [...others, ...out, ...late]
 }
 
 const idsOf = (nodes: readonly NodeState[]): string =>
@@ -162,17 +162,18 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
   const explain = (links: typeof failed): Pick<Finding, 'text' | 'advice'> => {
     const link = links.find(each => each.outcome === 'rejected') ?? links[0]
     if (link === undefined) return { text: '', advice: 'check the network between the nodes, and their logs' }
-    const hasNameTrouble = statusesOf(survey).some(
-      each => each.nodeId === link.from && each.nameTroubles.some(({ nodeId }) => nodeId === link.nodeId)
-    )
+    const nameTrouble = statusesOf(survey)
+      .find(each => each.nodeId === link.from)
+      ?.nameTroubles.find(each => each.nodeId === link.nodeId)
+    const nameServers = `the name servers of broker ${link.from}`
     return {
       text: `; broker ${link.from} cannot reach node ${link.nodeId} at ${link.address}: ${link.reason}`,
       advice:
         link.outcome === 'rejected'
           ? 'check the certificates and logins of the controller listener on both nodes'
-          : hasNameTrouble
-            ? `check the name servers of broker ${link.from}`
-            : 'check the network and the firewalls between the nodes'
+          : nameTrouble?.hasAddress === false
+            ? `check ${nameServers}`
+            : `check the network and the firewalls between the nodes${nameTrouble ? `, then ${nameServers}` : ''}`
     }
   }
   if (state.hasController) {

@@ -4,12 +4,21 @@ import { isOut, type Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
-export function hostNameCauses(survey: Survey, { nodes }: Nodes): readonly Finding[] {
+function troublesOf(survey: Survey, { nodes }: Nodes) {
   // Docker and Kubernetes remove the name of a container that has stopped, so there the failure is only a consequence.
   const isExplained = (id: number): boolean => nodes.some(each => each.id === id && isOut(each))
-  const troubles = statusesOf(survey).flatMap(({ nodeId: from, nameTroubles }) =>
+  return statusesOf(survey).flatMap(({ nodeId: from, nameTroubles }) =>
     nameTroubles.filter(each => !isExplained(each.nodeId)).map(each => ({ ...each, from }))
   )
+}
+
+/** Whether a broker has no address at all for another node. With the last known one, it still connects. */
+export function lacksNodeAddress(survey: Survey, state: Nodes): boolean {
+  return troublesOf(survey, state).some(each => !each.hasAddress && each.nodeId >= 0)
+}
+
+export function hostNameCauses(survey: Survey, state: Nodes): readonly Finding[] {
+  const troubles = troublesOf(survey, state)
   const worst = troubles.find(each => !each.hasAddress) ?? troubles[0]
   if (worst === undefined) return []
   const ids = [...new Set(troubles.map(each => String(each.from)))]

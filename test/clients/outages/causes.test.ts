@@ -186,6 +186,40 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
     { leader: -1, probes: { 2: ['silent'] }, status: { 1: nameTrouble(2, false) } },
     /^problem broker 1 has trouble with host names: .*\nproblem the cluster has no controller; .* -> check the name servers of broker 1; [^\n]*$/
   ],
+  'a broker that has just returned comes before its slow look-ups': [
+    {
+      unheard: {},
+      probes: {},
+      status: { 1: { health: [{ ...WELL, degraded: verdict('silent', [1, 3], 5000) }] }, 2: nameTrouble(1, true) }
+    },
+    /^warning broker 2 has had trouble with its links or its process.*\nwarning broker 2 has trouble with host names[^\n]*$/
+  ],
+  'a degraded broker comes before the look-ups of its name': [
+    {
+      unheard: {},
+      probes: {},
+      status: { 1: { health: [{ ...WELL, degraded: verdict('cut-off', [1, 3]) }], ...nameTrouble(2, true) } }
+    },
+    /^warning broker 2 is cut off from brokers 1, 3.*\nwarning broker 1 has trouble with host names[^\n]*$/
+  ],
+  'a broker that is cut off comes before its look-ups, and the network is blamed first': [
+    { unheard: { 2: 9000 }, fenced: [2], probes: { 1: ['silent'] }, status: { 2: nameTrouble(1, true) } },
+    /^warning broker 2 is cut off: .* -> check the network .*, then the name servers of broker 2;.*\nwarning broker 2 has trouble with host names[^\n]*$/
+  ],
+  'a silent broker comes before the look-ups of other names': [
+    {
+      reach: { 3: 'silent' },
+      fenced: [3],
+      unheard: { 3: 9000 },
+      probes: { 3: ['silent'] },
+      status: { 1: nameTrouble(2, true) }
+    },
+    /^warning broker 3 does not respond.*\nwarning broker 1 has trouble with host names[^\n]*$/
+  ],
+  'a fenced broker comes before a host without an address that is not a node': [
+    { unheard: {}, fenced: [2], probes: {}, status: { 2: nameTrouble(-1, false) } },
+    /^warning broker 2 runs, but is fenced.*\nproblem broker 2 has trouble with host names[^\n]*$/
+  ],
   'the name of a dead node is not a cause': [
     {
       reach: { 3: 'refused' },
