@@ -114,9 +114,12 @@ function newestView(survey: Survey): View {
 }
 
 /** A view's `controllerId` comes last, because it names any broker if the controller is not one. */
-function leaderOf({ quorum }: Survey, newest: View): BrokerId {
+function leaderOf(survey: Survey, newest: View): BrokerId {
+  const { quorum } = survey
   if (quorum !== null && quorum !== 'denied') return quorum.leaderId
-  return newest.status[0]?.leaderId ?? newest.controllerId
+  const leaderId = newest.status[0]?.leaderId ?? newest.controllerId
+  // A node whose disk hangs cannot enter a new epoch, and goes on naming a leader that has resigned.
+  return statusesOf(survey).some(each => each.nodeId === leaderId && each.leaderId < 0) ? -1 : leaderId
 }
 
 /** Empty if the voters cannot be known. */

@@ -10,6 +10,8 @@ import { degradationsOf, type Health, healthOf, type Survey, statusesOf } from '
 const LINK_WAIT_MS = 2000
 const SYNC_WAIT_MS = 3000
 const SLOW_SYNC_MS = 100
+/** The controller's default limit for a probe. It applies here in an outage, when no verdict may ever come. */
+const PROBE_WAIT_MS = 1500
 
 const DISK_ADVICE = 'check the disk or volume, its limits, and the log of the kernel'
 const LINK_ADVICE = 'check the network and the firewalls between the brokers'
@@ -25,12 +27,20 @@ export function degradedCauses(survey: Survey, state: Nodes): { disks: Finding[]
   const verdicts = degradationsOf(survey).filter(each => !out.has(each.brokerId))
   const isOfDisk = ({ cause }: Degradation): boolean => cause.startsWith('disk-')
   const explained = new Set([...out, ...verdicts.filter(each => !isOfDisk(each)).map(each => each.brokerId)])
-  const disks = verdicts.filter(isOfDisk).map(each => ofVerdict(each, survey))
+  const probeLimitMs = out.size > 0 || !state.hasController ? PROBE_WAIT_MS : SYNC_WAIT_MS
+  const hangs = (health: Health | undefined): boolean =>
+    health !== undefined &&
+    (health.oldestSyncMs >= SYNC_WAIT_MS || health.disks.some(each => each.waitMs >= probeLimitMs))
+  // A broker's own measurement is newer than a verdict, which stays as it is while no controller can judge.
+  const isOutdated = ({ brokerId, cause, returnsInMs }: Degradation): boolean =>
+    (cause !== 'disk-hangs' || returnsInMs >= 0) && hangs(healthOf(survey, brokerId))
+  const diskVerdicts = verdicts.filter(each => isOfDisk(each) && !isOutdated(each))
+  const disks = diskVerdicts.map(each => ofVerdict(each, survey))
   const links = verdicts.filter(each => !isOfDisk(each)).map(each => ofVerdict(each, survey))
   for (const { nodeId } of statusesOf(survey)) {
     const health = healthOf(survey, nodeId)
     if (health === undefined) continue
-    if (!verdicts.some(each => each.brokerId === nodeId && isOfDisk(each))) disks.push(...ofDisk(nodeId, health))
+    if (!diskVerdicts.some(each => each.brokerId === nodeId)) disks.push(...ofDisk(nodeId, health, hangs(health)))
     if (!explained.has(nodeId)) links.push(...ofLinks(nodeId, health, explained))
   }
   return { disks, links }
@@ -96,8 +106,8 @@ function slowText(brokerId: BrokerId, health: Health | undefined): string {
   return `the disk of broker ${brokerId} is slow${worst ? `: a sync in ${worst.directory} takes ${worst.medianMs} ms` : ''}`
 }
 
-function ofDisk(nodeId: BrokerId, health: Health): Finding[] {
-  if (health.oldestSyncMs >= SYNC_WAIT_MS) {
+function ofDisk(nodeId: BrokerId, health: Health, isHung: boolean): Finding[] {
+  if (isHung) {
     const text = `${hangText(nodeId, health)}; writes that need it wait`
     return [{ level: 'problem', text, advice: DISK_ADVICE }]
   }

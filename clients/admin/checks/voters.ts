@@ -1,5 +1,5 @@
 // Findings from the controller's own account of the quorum: voters that run but do not follow. Pure.
-import { LOST_CONTACT_MS, type Nodes } from './conditions.ts'
+import { isOut, LOST_CONTACT_MS, type Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
 import type { Survey } from './observations.ts'
 
@@ -42,10 +42,14 @@ export function voterFindings({ quorum }: Survey, { nodes, hasController }: Node
             advice: `check the log and the disk of node ${id}, and the network from it to the controller, node ${quorum.leaderId}`
           }
   )
+  // A voter without a broker sends no status, so nothing else shows that its disk holds up the quorum.
+  const left = currentVoters.length - nodes.filter(each => each.isVoter && isOut(each)).length - silent.length
+  const isBlocked = left - stuck.length <= currentVoters.length / 2
+  const effect = isBlocked ? '; no majority is left to store changes, so no leader can be elected' : ''
   const ofStuck = stuck.map(
     ({ replicaId: id }): Finding => ({
-      level: 'warning',
-      text: `voter ${id} fetches the metadata, but does not keep up: its disk may hang, or it is still catching up`,
+      level: isBlocked ? 'problem' : 'warning',
+      text: `voter ${id} fetches the metadata, but does not keep up: its disk may hang, or it is still catching up${effect}`,
       advice: `check the disk of node ${id}; stop no other voter meanwhile`
     })
   )

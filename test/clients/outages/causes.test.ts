@@ -7,6 +7,7 @@ import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
 import { cutRecordFindings } from '../../../clients/admin/checks/cut-records.ts'
 import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
 import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
+import { voterFindings } from '../../../clients/admin/checks/voters.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 
@@ -118,6 +119,8 @@ const withHealth = (...each: Status['health']): Scene => ({
   probes: {},
   status: Object.fromEntries(each.map((health, index) => [index + 1, { health: [health] }]))
 })
+const JUST_HUNG = { ...WELL, oldestSyncMs: 2000, disks: [{ directory: '/data', waitMs: 2000, medianMs: 2 }] }
+const THIRD_DOWN: Scene = { reach: { 3: 'refused' }, fenced: [3], unheard: { 3: 60_000 }, probes: { 3: ['refused'] } }
 
 const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'a degraded broker is named with its hung disk': [
@@ -125,6 +128,23 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
     /^problem the disk of broker 2 hangs: a sync in \/data has not ended for 4.2 s; it leads only [^\n]*$/
   ],
   'a hung disk is named without a verdict too': [withHealth(WELL, HUNG), /^problem the disk of broker 2 hangs[^\n]*$/],
+  'a short wait for a disk is left to the controller': [withHealth(WELL, JUST_HUNG), /^$/],
+  'with a voter down, a hung disk is named as early as the controller would': [
+    { ...withHealth(WELL, JUST_HUNG), ...THIRD_DOWN },
+    /^problem the disk of broker 2 hangs.*\nwarning broker 3 is down[^\n]*$/
+  ],
+  'a verdict that a disk is well again does not hide that it hangs': [
+    { ...withHealth({ ...WELL, degraded: verdict('disk-hangs', [], 5000) }, HUNG), ...THIRD_DOWN },
+    /^problem the disk of broker 2 hangs.*\nwarning broker 3 is down[^\n]*$/
+  ],
+  'a verdict that a disk is slow does not hide that it hangs': [
+    { ...withHealth({ ...WELL, degraded: verdict('disk-slow') }, HUNG), ...THIRD_DOWN },
+    /^problem the disk of broker 2 hangs.*\nwarning broker 3 is down[^\n]*$/
+  ],
+  'a controller that has resigned is not called cut off because a broker with a hung disk still names it': [
+    { reach: { 3: 'refused' }, probes: { 3: ['refused'] }, withoutController: [1], status: { 2: { health: [HUNG] } } },
+    /^problem 1 of 3 brokers is down: 3; the cluster has no controller.*\nproblem the disk of broker 2 hangs[^\n]*$/
+  ],
   'a broker that the others cannot reach is named once': [
     withHealth({ ...WELL, links: unanswered(2), degraded: verdict('unreachable', [1, 3]) }),
     /^warning broker 2 cannot be reached by brokers 1, 3 \(connection timed out\)[^\n]*$/
@@ -314,6 +334,19 @@ test('a cause comes before worse consequences, and checks that were left out for
 test('a controller that still answers without its majority counts as none', async t => {
   const { hasController, nodes } = nodesOf(surveyOf({ reach: TWO_REFUSED, unheard: { 2: 900, 3: 900 } }))
   t.strictSame([hasController, nodes.some(each => each.isController)], [false, false])
+})
+
+test('a voter that does not keep up is a problem if the majority needs it', async t => {
+  const levelsOf = (scene: Scene) => {
+    const reading = readingOf(scene) as QuorumReading
+    const currentVoters = reading.currentVoters.map(each =>
+      each.replicaId === 2 ? { ...each, logEndOffset: 8, lastCaughtUpTimestamp: NOW_MS - 9000 } : each
+    )
+    const survey = { ...surveyOf(scene), quorum: { ...reading, currentVoters } }
+    return voterFindings(survey, nodesOf(survey)).map(({ level, text }) => `${level} ${text.split(':')[0]}`)
+  }
+  t.strictSame(levelsOf({ unheard: {}, probes: {} }), ['warning voter 2 fetches the metadata, but does not keep up'])
+  t.strictSame(levelsOf(THIRD_DOWN), ['problem voter 2 fetches the metadata, but does not keep up'])
 })
 
 test('a node that returns with an expired certificate before it is fenced has no wrong address', async t => {
