@@ -2,6 +2,7 @@
 import type { Degradation } from '../../../protocol/health.ts'
 import { listed } from '../../../protocol/listing.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
+import { ageText } from '../quantities.ts'
 import { isOut, type Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
 import { degradationsOf, type Health, healthOf, type Survey, statusesOf } from './observations.ts'
@@ -16,7 +17,6 @@ const PROBE_WAIT_MS = 1500
 const DISK_ADVICE = 'check the disk or volume, its limits, and the log of the kernel'
 const LINK_ADVICE = 'check the network and the firewalls between the brokers'
 
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`
 const brokers = (ids: readonly BrokerId[]): string =>
   `broker${ids.length === 1 ? '' : 's'} ${listed(ids.map(String), 8)}`
 
@@ -54,7 +54,7 @@ function ofVerdict(verdict: Degradation, survey: Survey): Finding {
     return {
       level: 'warning',
       text: `broker ${brokerId} has had trouble with ${what}${count > 1 ? ` ${count} times` : ''}, and is well again; ${effect}`,
-      advice: `it returns in ${seconds(returnsInMs)} if it stays well; stop no other broker meanwhile`
+      advice: `it returns in ${ageText(returnsInMs)} if it stays well; stop no other broker meanwhile`
     }
   }
   const { text, advice } = causeOf(verdict, survey)
@@ -97,7 +97,7 @@ function causeOf({ brokerId, cause, peers }: Degradation, survey: Survey): { tex
 function hangText(brokerId: BrokerId, health: Health | undefined): string {
   const [worst] = health?.disks.toSorted((a, b) => b.waitMs - a.waitMs) ?? []
   const where = worst !== undefined && worst.waitMs > 0 ? ` in ${worst.directory}` : ''
-  const detail = health ? `: a sync${where} has not ended for ${seconds(health.oldestSyncMs)}` : ''
+  const detail = health ? `: a sync${where} has not ended for ${ageText(health.oldestSyncMs)}` : ''
   return `the disk of broker ${brokerId} hangs${detail}`
 }
 

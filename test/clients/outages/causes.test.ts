@@ -125,7 +125,7 @@ const THIRD_DOWN: Scene = { reach: { 3: 'refused' }, fenced: [3], unheard: { 3: 
 const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'a degraded broker is named with its hung disk': [
     withHealth({ ...WELL, degraded: verdict('disk-hangs') }, HUNG),
-    /^problem the disk of broker 2 hangs: a sync in \/data has not ended for 4.2 s; it leads only [^\n]*$/
+    /^problem the disk of broker 2 hangs: a sync in \/data has not ended for 4s; it leads only [^\n]*$/
   ],
   'a hung disk is named without a verdict too': [withHealth(WELL, HUNG), /^problem the disk of broker 2 hangs[^\n]*$/],
   'a short wait for a disk is left to the controller': [withHealth(WELL, JUST_HUNG), /^$/],
@@ -155,7 +155,7 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   ],
   'a degraded broker that is well again is named with its wait': [
     withHealth({ ...WELL, degraded: verdict('disk-slow', [], 20_000) }),
-    /^warning broker 2 has had trouble with its disk, and is well again.* -> it returns in 20 s[^\n]*$/
+    /^warning broker 2 has had trouble with its disk, and is well again.* -> it returns in 20s[^\n]*$/
   ],
   'a healthy cluster has no cause': [{ unheard: {}, probes: {} }, /^$/],
   'a controller that has not yet noticed the loss of its majority is not believed': [
