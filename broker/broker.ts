@@ -20,6 +20,7 @@ import type { Services } from './handlers/base/services.ts'
 import { Dispatch } from './handlers/dispatch.ts'
 import { HANDLERS } from './handlers/index.ts'
 import { answerBroker } from './handlers/kafkajs/between-brokers.ts'
+import { sendProducersAway } from './handlers/while-isolated.ts'
 import { ClusterClock } from './health/cluster-clock.ts'
 import { type Limits, limitsOf } from './limits/limits.ts'
 import { brokerNetwork } from './net/broker-network.ts'
@@ -153,7 +154,9 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const isOneOfSeveral = parts.config.get('moldau.brokers') !== '1'
     const isAwaited = parts.config.isBroker && (running.controller.metadataLog.isOnlyVoter || isOneOfSeveral)
     await Promise.race([createFirstTopics({ topics: firstTopics, isAwaited, ...running.services }), parts.cancelled])
-    running.services.measures.connections = listeners.connections
+    const { measures, health } = running.services
+    measures.connections = listeners.connections
+    health.onIsolation(() => sendProducersAway(listeners.connections, health.isolation))
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) =>
       isEnvelope(frame)

@@ -12,7 +12,8 @@ export const ping = api({
   listeners: ['broker'],
   /** `nextInMs`: when the sender will ping again. */
   request: { brokerId: i32, nextInMs: i32 },
-  response: { brokerId: i32, clockMs: i64, padding: bytes }
+  /** `fencedAtOffset`: the end of the receiver's metadata if the sender is fenced there, otherwise -1. */
+  response: { brokerId: i32, clockMs: i64, fencedAtOffset: i64, padding: bytes }
 })
 
 /** The recent times of a repeated operation. */

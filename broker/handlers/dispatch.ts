@@ -28,7 +28,9 @@ import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import type { Handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 import { bodyOf, encodeWithinLimit, refuseUndecoded, whileWaiting } from './request-limits.ts'
+import { whileIsolated } from './while-isolated.ts'
 
+const PRODUCE = 0
 const FETCH = 1
 const API_VERSIONS = 18
 
@@ -54,7 +56,7 @@ export class Dispatch {
 
   /** Returns the response. Throws a MoldauError (or rejects with one) if the connection must be closed. */
   handle(frame: Buffer, connection: Connection): Answer | DeferredRequest {
-    const { clock, quotas, limits, waitingRequests } = this.#services
+    const { clock, quotas, limits, waitingRequests, health } = this.#services
     // A forwarded request counts against the client's quotas at the broker that has received it.
     const meteredSinceMs = quotas.hasClientQuotas && connection.forwardedFor === null ? clock.monotonicMs() : null
     const header = headerOf(frame)
@@ -76,7 +78,8 @@ export class Dispatch {
       return refusal
     }
     const elements = elementsMax - body.elementsLeft
-    const answer = this.#answer(found, header, request, frame, connection, listener, meteredSinceMs)
+    const chosen = health.isolation === 'none' || listener === 'controller' ? found : whileIsolated(found, connection)
+    const answer = this.#answer(chosen, header, request, frame, connection, listener, meteredSinceMs)
     if (elements <= UNCOUNTED_ELEMENTS || listener === 'controller') return answer
     return whileWaiting(answer, () => waitingRequests.add(connection, elements))
   }
@@ -94,6 +97,7 @@ export class Dispatch {
     const arrivedMs = connection.receivedMs
     measures.trafficHistory.advance(arrivedMs)
     connection.clientId = header.clientId
+    connection.hasProduced ||= header.apiKey === PRODUCE
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
     if (connection.mayBeKafkajs && listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)

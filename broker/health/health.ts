@@ -16,6 +16,7 @@ import type { Stalls } from '../runtime/stalls.ts'
 import type { ClusterClock, Peers } from './cluster-clock.ts'
 import { DiskProbe } from './disk-probe.ts'
 import { readFirstClocks } from './first-clocks.ts'
+import { type Isolation, isIsolated, LONG_ISOLATION_MS, type PeerContact } from './isolation.ts'
 import { Pinger, type PingerOptions } from './pinger.ts'
 import { Peak, wholeMs } from './timings.ts'
 
@@ -62,6 +63,10 @@ export class Health {
   readonly #warned = new Set<DiskProbe | Pinger>()
   readonly #onLate = new Set<() => void>()
   readonly #onVerdict = new Set<() => void>()
+  readonly #onIsolation = new Set<() => void>()
+  #isolation: Isolation = 'none'
+  #isolatedSinceMs = 0
+  #heardMs = 0
   #verdict: Verdict = { controllerEpoch: 0, degraded: [] }
   #timer: Timer | null = null
   #stalledMs = 0
@@ -97,6 +102,7 @@ export class Health {
   stop(): void {
     this.#timer?.cancel()
     this.#timer = null
+    this.#isolation = 'none'
     for (const pinger of this.#pingers.values()) pinger.pause()
   }
 
@@ -108,6 +114,15 @@ export class Health {
   /** The listener is called when a broker has become degraded, has returned, or is degraded in another way. */
   onVerdict(listener: () => void): void {
     this.#onVerdict.add(listener)
+  }
+
+  /** The listener is called when `isolation` has changed. */
+  onIsolation(listener: () => void): void {
+    this.#onIsolation.add(listener)
+  }
+
+  get isolation(): Isolation {
+    return this.#isolation
   }
 
   get verdict(): Verdict {
@@ -125,6 +140,7 @@ export class Health {
     const isChanged = textOf(verdict) !== textOf(this.#verdict)
     const before = this.ownDegradation
     this.#verdict = verdict
+    this.#heardMs = this.#o.stalls.awakeMs()
     if (!isChanged) return
     const own = this.ownDegradation
     if (own && own.cause !== before?.cause) this.#o.logger.warn({ cause: own.cause, peers: own.peers }, 'degraded')
@@ -134,7 +150,9 @@ export class Health {
 
   answer({ brokerId, nextInMs }: RequestOf<typeof ping>): ResponseDraft<typeof ping> {
     this.#pingers.get(brokerId)?.pinged(nextInMs)
-    return { brokerId: this.#o.config.nodeId, clockMs: this.clusterClock.ownNow(), padding: PADDING }
+    const { config, metadata } = this.#o
+    const fencedAtOffset = metadata.image.brokers.get(brokerId)?.fenced ? metadata.endOffset : -1
+    return { brokerId: config.nodeId, clockMs: this.clusterClock.ownNow(), fencedAtOffset, padding: PADDING }
   }
 
   get disks(): (Timing & { readonly directory: string })[] {
@@ -196,10 +214,13 @@ export class Health {
     return { ...IDLE, waitMs: Math.max(0, worst('waitMs') - PAGE_CACHE_ALLOWANCE_MS) }
   }
 
-  #peers(): Broker[] {
+  #liveOthers(): Broker[] {
     const { config, metadata } = this.#o
-    const others = [...metadata.image.brokers.values()].filter(each => each.brokerId !== config.nodeId)
-    return others.filter(each => isActive(each) && hasMark(each, KNOWS_HEALTH))
+    return [...metadata.image.brokers.values()].filter(each => each.brokerId !== config.nodeId && isActive(each))
+  }
+
+  #peers(): Broker[] {
+    return this.#liveOthers().filter(each => hasMark(each, KNOWS_HEALTH))
   }
 
   #clockPeers(): Peers {
@@ -230,8 +251,40 @@ export class Health {
     this.#notePauses()
     const hasLateLink = [...this.#pingers.values()].some(each => Math.max(each.waitMs, each.overdueMs) >= LATE_MS)
     if (hasLateLink || this.hasLateDisk) for (const listener of this.#onLate) listener()
+    this.#judgeIsolation()
     if (--this.#ticksToRound > 0) this.#repeatFailedPings()
     else this.#beginRound()
+  }
+
+  #judgeIsolation(): void {
+    const { clock, logger } = this.#o
+    const before = this.#isolation
+    if (before === 'none') this.#isolatedSinceMs = clock.monotonicMs()
+    const duration = clock.monotonicMs() - this.#isolatedSinceMs < LONG_ISOLATION_MS ? 'short' : 'long'
+    this.#isolation = this.#isIsolated() ? duration : 'none'
+    if (this.#isolation === before) return
+    if (before === 'none') logger.warn('isolated')
+    else if (this.#isolation === 'none') logger.info('isolation-ended')
+    for (const listener of this.#onIsolation) listener()
+  }
+
+  #isIsolated(): boolean {
+    const { clock, config, metadata, stalls } = this.#o
+    const progressMs = config.get('moldau.progress.timeout.ms')
+    if (progressMs === 0) return false
+    const sessionMs = config.isGiven('broker.session.timeout.ms') ? config.get('broker.session.timeout.ms') : 0
+    const pingers = new Map(this.#livePingers())
+    const contactOf = ({ brokerId }: Broker): PeerContact => {
+      const { waitMs = 0, isRefused = false, fencedAtOffset = -1 } = pingers.get(brokerId) ?? {}
+      const isOnThisMachine = this.clusterClock.sharesMachine(brokerId)
+      return { waitMs, isRefused, hasFencedThisBroker: fencedAtOffset > metadata.endOffset, isOnThisMachine }
+    }
+    const contacts = {
+      peers: this.#liveOthers().map(contactOf),
+      controllerWaitMs: stalls.awakeMs() - this.#heardMs,
+      pauseMs: this.#peak.at(clock.monotonicMs())
+    }
+    return isIsolated(contacts, Math.max(progressMs, sessionMs))
   }
 
   #beginRound(): void {

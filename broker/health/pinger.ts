@@ -2,7 +2,7 @@
 
 import { isFailure } from '../../protocol/failure.ts'
 import { ping, type Timing } from '../../protocol/health.ts'
-import type { BrokerId } from '../../protocol/types.ts'
+import type { BrokerId, Offset } from '../../protocol/types.ts'
 import type { PeerLink } from '../net/peers.ts'
 import { troubleOf } from '../quorum/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -30,6 +30,10 @@ export class Pinger {
   readonly brokerEpoch: number
   /** Why the last ping has failed; null if it has not. */
   trouble: string | null = null
+  /** Whether the last ping has found no listener. */
+  isRefused = false
+  /** From the last answer. */
+  fencedAtOffset: Offset = -1
   readonly #o: PingerOptions
   readonly #timings = new Timings()
   #link: ReturnType<PingerOptions['openLink']> | null = null
@@ -81,6 +85,7 @@ export class Pinger {
     } catch (error) {
       if (!isFailure(error)) throw error
       if (error.code !== 'ERR_CLOSED') this.trouble = troubleOf(error)
+      this.isRefused = error.code === 'ERR_REFUSED'
       this.#timeoutMs = Math.min(2 * this.#timeoutMs, LONGEST_TIMEOUT_MS)
     } finally {
       this.#isPending = false
@@ -104,6 +109,8 @@ export class Pinger {
     this.#timeoutMs = Math.min(Math.max(SHORTEST_TIMEOUT_MS, 4 * this.#timings.longestMs), LONGEST_TIMEOUT_MS)
     this.#waitsSinceMs = null
     this.trouble = null
+    this.isRefused = false
+    this.fencedAtOffset = answer.fencedAtOffset
     onAnswer(answer.clockMs, roundTripMs)
   }
 

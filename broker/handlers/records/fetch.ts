@@ -166,7 +166,7 @@ function openSession(
   return services.fetchSessions.open(asked, nowMs)
 }
 
-function replicaOf(request: Request): number {
+export function replicaOf(request: Request): number {
   return request.replicaState.replicaId === CONSUMER ? request.replicaId : request.replicaState.replicaId
 }
 

@@ -7,6 +7,7 @@ import { hasMark, KNOWS_KAFKAJS } from '../../../replication/metadata/programs.t
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Controller } from '../../controller/controller.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
+import type { Health } from '../../health/health.ts'
 import type { Network } from '../../net/network.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Quotas } from '../../quotas/quotas.ts'
@@ -33,6 +34,7 @@ export interface Surroundings {
   readonly quotas: Quotas
   readonly controller: Controller
   readonly groups: GroupCoordinator
+  readonly health: Pick<Health, 'isolation'>
   /** Calls this broker's handler of an API. */
   handle(api: Api, request: RequestOf<Api>, context: RequestContext): Answer<Api>
 }

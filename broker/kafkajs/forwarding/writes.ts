@@ -157,6 +157,8 @@ async function advance(
   const nowMs = client.broker.clock.monotonicMs()
   // The leader may have waited long for its followers. That time must not be missing for the search of its copy.
   if (write.copies.length > copyCount) queued.sinceMs = nowMs
+  // No leader can be reached, and an error could make kafkajs drop the batch.
+  if (client.broker.health.isolation === 'short') queued.sinceMs = nowMs
   if (nowMs - queued.sinceMs >= limitMs(client, write, result.errorCode)) {
     queue.delete(queued)
     resolve(result)

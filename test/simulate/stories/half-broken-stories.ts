@@ -15,7 +15,7 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Partition } from '../../../replication/metadata/partition.ts'
 import { pause } from '../../../storage/files/pause.ts'
 
-const TOPIC = 'orders'
+export const TOPIC = 'orders'
 const SEND_EVERY_MS = 100
 const SEND_TIMEOUT_MS = 30_000
 const LIMIT_MS = 60_000
@@ -33,10 +33,16 @@ interface Ack {
   readonly ackedMs: number
 }
 
+/** The longest part of a period that has none of these ascending times. */
+export function longestGapMs(times: readonly number[], fromMs: number, uptoMs: number): number {
+  const all = [fromMs, ...times.filter(ms => ms > fromMs), uptoMs]
+  return Math.round(Math.max(...all.slice(1).map((ms, at) => ms - all[at]!)))
+}
+
 export class Stage {
   readonly world: SimulatedCluster
   readonly #watch: Watch
-  readonly #room: Room
+  readonly room: Room
   readonly #acks: Ack[] = []
 
   /** Returns a cluster that has been at work for some seconds. */
@@ -60,7 +66,7 @@ export class Stage {
     const watched = world.nodes.map(each => new WatchedNode(each))
     const bootstrap = new Map(world.nodes.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
     this.world = world
-    this.#room = { ...world.client('client'), bootstrap }
+    this.room = { ...world.client('client'), bootstrap }
     this.#watch = new Watch({ nodeIds, history: new History(), topics: new Set(), unwatched: new Set(), copies })
     world.afterEach = () => {
       for (const { id } of world.active.splice(0)) if (watched[id - 1]!.isThere) this.#watch.look(watched[id - 1]!)
@@ -68,7 +74,7 @@ export class Stage {
   }
 
   createTopic(name: string): Promise<void> {
-    return createOwnTopic(new Courier(this.#room, 'admin'), name, {}, this.world.nodes.length)
+    return createOwnTopic(new Courier(this.room, 'admin'), name, {}, this.world.nodes.length)
   }
 
   get controller(): SimNode {
@@ -113,12 +119,8 @@ export class Stage {
 
   /** The longest time since `fromMs` in which some partition has acknowledged nothing. */
   longestGapMs(fromMs: number): number {
-    const gaps = this.partitions().flatMap((_, index) => {
-      const acked = this.#acks.filter(each => each.index === index && each.ackedMs > fromMs).map(each => each.ackedMs)
-      const times = [fromMs, ...acked, this.world.nowMs]
-      return times.slice(1).map((ms, at) => ms - times[at]!)
-    })
-    return Math.round(Math.max(...gaps))
+    const timesOf = (index: number) => this.#acks.filter(each => each.index === index).map(each => each.ackedMs)
+    return Math.max(...this.partitions().map((_, index) => longestGapMs(timesOf(index), fromMs, this.world.nowMs)))
   }
 
   /** Of the acknowledged records that were sent since `fromMs`. */
@@ -130,8 +132,8 @@ export class Stage {
 
   /** Has one send at a time at each leader, and does not wait for a former leader. */
   async #write(index: number): Promise<void> {
-    const { clock } = this.#room
-    const courier = new Courier(this.#room, `writer-${index}`)
+    const { clock } = this.room
+    const courier = new Courier(this.room, `writer-${index}`)
     const pending = new Set<number>()
     const send = async (leader: number): Promise<void> => {
       const sentMs = this.world.nowMs
@@ -286,7 +288,8 @@ export async function allSlow(name: keyof typeof SLOWDOWNS, options: StageOption
     for (const { disk } of world.nodes) disk.heal()
     world.network.healAll()
     await world.run(10_000)
-    return [...stage.verdicts, ...(stage.epochs === epochs ? [] : [`${epochs} became ${stage.epochs}`])]
+    const isolations = world.lines.map(each => each.msg).filter(msg => msg === 'isolated')
+    return [...stage.verdicts, ...isolations, ...(stage.epochs === epochs ? [] : [`${epochs} became ${stage.epochs}`])]
   })
 }
 

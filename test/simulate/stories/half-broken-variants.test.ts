@@ -1,6 +1,7 @@
 // Plays the scenes of half-broken-stories.ts in all roles, and again without the rule that each needs.
 import { type Test, test } from 'tap'
 import { one, type Plant } from '../plants/planted.ts'
+import * as application from './application-stories.ts'
 import * as stories from './half-broken-stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
 
@@ -33,7 +34,7 @@ const OTHER: Role = 'a node, towards a third'
 
 const UNDONE: readonly (readonly [what: string, changes: Plant['changes'], name: Name, role: Role])[] = [
   ['probes of the disk', one('broker/health/health.js', 'void probe.run()', ''), 'its disk hangs', OTHER],
-  ['pings', one('broker/health/health.js', 'void pinger.run(', 'void ('), 'no broker reaches its port', OTHER],
+  ['pings', one('broker/health/pinger.js', 'if (this.#isPending)', 'if (true)'), 'no broker reaches its port', OTHER],
   ['the wait for pings', one(CAUSES_FILE, 'link.overdueMs', '0'), 'it reaches no other node', OTHER],
   [
     'the verdict on leaders',
@@ -68,4 +69,30 @@ test('without reading ahead, a node with a hung disk keeps naming itself as the 
 test('if leaderships end only in order, one that waits for the disk keeps them', async t => {
   const planted = await withBug(t, one('broker/broker.js', 'partitions.endLostLeaderships()', 'true'))
   t.equal(await planted.hungDuringCreation({ seed: 1 }), 1)
+})
+
+const CUT_OFF: application.Scene = {
+  seed: 1,
+  name: 'no data of other nodes reaches it',
+  isCoordinator: false,
+  seconds: 32
+}
+
+const applicationWithBug = (t: Test, changes: Plant['changes']) =>
+  storiesWithBug<typeof application>(t, 'application-stories', changes)
+
+test('a kafkajs producer leaves an isolated broker before its request times out', async t => {
+  t.ok((await application.seenByApplication(CUT_OFF)).kafkajsProducerMs < 30_000)
+})
+
+test('if a broker does not notice its isolation, all its clients stay', async t => {
+  const planted = await applicationWithBug(t, one('broker/health/health.js', 'this.#judgeIsolation();', ''))
+  const seen = await planted.seenByApplication(CUT_OFF)
+  t.ok(Math.min(seen.producerMs, seen.kafkajsProducerMs, seen.kafkajsConsumerMs) >= 30_000, JSON.stringify(seen))
+})
+
+test('if forwarding gives up during an isolation, kafkajs loses a record', async t => {
+  const planted = await applicationWithBug(t, one('broker/kafkajs/forwarding/writes.js', "=== 'short'", '=== null'))
+  const seen = await planted.seenByApplication({ ...CUT_OFF, name: 'it reaches no other node', healSeconds: 18 })
+  t.equal(seen.lost, 1)
 })

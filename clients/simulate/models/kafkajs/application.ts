@@ -1,11 +1,11 @@
 // An ordinary application with the real kafkajs on its default settings: plain, idempotent and transactional producers
 // with many records in a send, and a group of two that begins at the ends of the logs.
-import type { Socket } from 'node:net'
 import type * as KafkaJs from 'kafkajs'
 import { pause } from '../../../../storage/files/pause.ts'
 import type { ApplicationHistory } from '../../checkers/application.ts'
 import type { Room } from '../../world/courier.ts'
 import { simulatedRequire } from '../../world/simulated-require.ts'
+import { simulatedKafka } from './client.ts'
 
 export const LIBRARIES = ['kafkajs', 'moldau/kafkajs'] as const
 export type Library = (typeof LIBRARIES)[number]
@@ -105,28 +105,9 @@ export class Application {
   }
 
   #client(clientId: string): KafkaJs.Kafka {
-    const { bootstrap, network, clock } = this.#o.room
-    const socketFactory: KafkaJs.ISocketFactory = ({ host, port, onConnect }) => {
-      const stream = network.connect(host, port)
-      const write = stream.write.bind(stream)
-      const end = stream.end.bind(stream)
-      let hasEnded = false
-      stream.once('connect', () => {
-        if (hasEnded && this.#o.library === 'kafkajs') this.#brokenMs.set(clientId, clock.monotonicMs())
-        onConnect()
-      })
-      return Object.assign(stream, {
-        // kafkajs passes an encoding where a simulated stream takes a callback.
-        write: (bytes: Buffer) => write(bytes),
-        end() {
-          hasEnded = true
-          end()
-        },
-        unref() {}
-      }) as unknown as Socket
-    }
-    const brokers = [...bootstrap.values()].map(({ host, port }) => `${host}:${port}`)
-    return new this.#library.Kafka({ clientId, brokers, socketFactory, logLevel: this.#library.logLevel.NOTHING })
+    return simulatedKafka(this.#library, this.#o.room, clientId, () => {
+      if (this.#o.library === 'kafkajs') this.#brokenMs.set(clientId, this.#o.room.clock.monotonicMs())
+    })
   }
 
   async #keepSending({ name, config, atOnce, longestPauseMs, neverWaits }: Service): Promise<void> {

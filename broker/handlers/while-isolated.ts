@@ -1,0 +1,108 @@
+// What an isolated broker (health/isolation.ts) does in place of the usual handlers, to send its clients to the other
+// brokers. It ends their connections, because after an error code they might ask this broker for its stale metadata.
+// In case it is the others that have failed, it still serves stored records, descriptions, and partitions of its own.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { consumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
+import { fetch } from '../../protocol/messages/fetch.ts'
+import { heartbeat } from '../../protocol/messages/heartbeat.ts'
+import { joinGroup } from '../../protocol/messages/join-group.ts'
+import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
+import { produce } from '../../protocol/messages/produce.ts'
+import { shareFetch } from '../../protocol/messages/share-fetch.ts'
+import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
+import { streamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
+import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
+import type { Uuid } from '../../protocol/types.ts'
+import type { Isolation } from '../health/isolation.ts'
+import type { Answer, Handle } from '../kafkajs/clients/surroundings.ts'
+import type { Connection } from '../net/connection.ts'
+import { CONSUMER } from '../partitions/local-replica.ts'
+import { andThen } from '../runtime/later.ts'
+import type { Handler } from './base/handler.ts'
+import type { Services } from './base/services.ts'
+import { uncommitted } from './groups/offsets.ts'
+import { replicaOf } from './records/fetch.ts'
+
+const ACKS_ALL = -1
+
+interface Call<A extends Api> {
+  readonly connection: Connection
+  readonly services: Services
+  readonly handle: Handle<A>
+}
+
+type Run<A extends Api> = (request: RequestOf<A>, call: Call<A>) => Answer<A>
+
+const rule = <A extends Api>(api: A, run: NoInfer<Run<A>>) => [api.key, run as unknown as Run<Api>] as const
+
+const onProduce = rule(produce, (request, { connection, services, handle }) => {
+  const mayHaveMoved = request.topicData.some(({ name, topicId, partitionData }) =>
+    partitionData.some(each => hasOtherReplica(services, name, topicId, each.index))
+  )
+  const mayWait = request.acks === ACKS_ALL && keepsProducer(connection, services.health.isolation)
+  return mayHaveMoved && !mayWait ? end(connection) : handle(request)
+})
+
+const onFetch = rule(fetch, (request, { connection, services, handle }) => {
+  const mayHaveMoved = request.topics.some(({ topic, topicId, partitions }) =>
+    partitions.some(each => hasOtherReplica(services, topic, topicId, each.partition))
+  )
+  // A request within a session does not name all its partitions.
+  const isIncremental = request.sessionEpoch > 0
+  if (replicaOf(request) !== CONSUMER || !(mayHaveMoved || isIncremental)) return handle(request)
+  return andThen(handle({ ...request, maxWaitMs: 0 }), response => (hasRecords(response) ? response : end(connection)))
+})
+
+/** Nobody could store the acknowledgements of the records. */
+const onShareFetch = rule(shareFetch, (_, { connection }) => end(connection))
+
+/** kafkajs would connect to the same coordinator again. Transactions need no rule, because their requests time out
+ *  with an error after which clients look for the coordinator. */
+const OF_MEMBERS = [joinGroup, heartbeat, consumerGroupHeartbeat, shareGroupHeartbeat, streamsGroupHeartbeat].map(api =>
+  rule(api, () => ({ errorCode: ErrorCode.NOT_COORDINATOR }))
+)
+
+const onOffsetCommit = rule(offsetCommit, ({ topics }) => ({
+  topics: topics.map(each => uncommitted(each, ErrorCode.NOT_COORDINATOR))
+}))
+
+const RULES = new Map([onProduce, onFetch, onShareFetch, onOffsetCommit, ...OF_MEMBERS])
+
+export function whileIsolated(usual: Handler, connection: Connection): Handler {
+  const run = RULES.get(usual.api.key)
+  if (run === undefined) return usual
+  return {
+    ...usual,
+    handle: (request, context, services) => {
+      const handle: Handle<Api> = changed => usual.handle(changed, context, services) as Answer<Api>
+      return run(request, { connection, services, handle }) as ReturnType<Handler['handle']>
+    }
+  }
+}
+
+/** Called when the isolation has changed. Requests that already wait for followers would wait for their time limit. */
+export function sendProducersAway(connections: Iterable<Connection>, isolation: Isolation): void {
+  for (const each of connections) if (each.hasProduced && !keepsProducer(each, isolation)) each.endResponses()
+}
+
+/** kafkajs can drop a failed part of a send, and resolve (kafkajs/README.md). If the isolation ends in time, the part is
+ *  forwarded instead. So its producers are sent away only when their requests are about to fail anyway. */
+function keepsProducer({ mayBeKafkajs }: Connection, isolation: Isolation): boolean {
+  return isolation === 'none' || (isolation === 'short' && mayBeKafkajs)
+}
+
+/** Returns a response that is never sent. */
+function end(connection: Connection): Record<string, never> {
+  connection.endResponses()
+  return {}
+}
+
+/** A request has either the name or the id of a topic. */
+function hasOtherReplica({ metadata, nodeId }: Services, name: string, topicId: Uuid, index: number): boolean {
+  const topic = metadata.image.topicsByName.get(name) ?? metadata.image.topicsById.get(topicId)
+  return topic?.partitions[index]?.isr.some(id => id !== nodeId) === true
+}
+
+function hasRecords({ responses = [] }: ResponseDraft<typeof fetch>): boolean {
+  return responses.some(({ partitions = [] }) => partitions.some(each => (each.records?.length ?? 0) > 0))
+}
