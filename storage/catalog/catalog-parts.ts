@@ -74,6 +74,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
   const cutRecords = new CutRecords({ ...o, openFiles: caches.openFiles, directory, diskSpace, names })
   const opener = new LogOpener({
     ...loaded,
+    logs,
     storage: { files, ...caches, clock, random, policy, settings, diskSpace, journal },
     producerIdExpirationMs: () => settings.producerIdExpirationMs,
     onFailure: (topicPartition, cause) => failure.ofLog(topicPartition, cause),
@@ -97,6 +98,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
         throw error
       }
     },
+    recordFirstSegment: () => checkpoints.firstSegments.write(logs),
     beforeTruncation: (name, to) => checkpoints.lower(name, to, logs),
     keepCut: (topicPartition, from, upto) => cutRecords.begin(topicPartition, from, upto)
   })

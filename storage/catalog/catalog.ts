@@ -385,7 +385,7 @@ export class Catalog {
       if (!isUnmade && (isNew || !known)) await this.parts.opener.make(name, topicId)
       const log = isUnmade
         ? this.parts.opener.openUnmade(topicPartition, topicId, config)
-        : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, isNew)
+        : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, { isNew, isOnlyReplica })
       this.parts.logs.set(name, log)
       this.#unclaimed.delete(name)
       this.#topicIds.delete(name)

@@ -105,13 +105,14 @@ export class Housekeeping {
     await Promise.all([this.cleaner, ...this.#soon, ...this.#later].map(task => task.stop()))
   }
 
-  /** Writes the high watermarks and synced end offsets to their checkpoint files. Does nothing if no high watermark has
+  /** Writes the high watermarks, synced ends and first segments to their files. Does nothing if no high watermark has
    *  changed. */
   async #writeEnds(): Promise<void> {
     const { files, logs } = this.#o
     if (!files.hasNewHighWatermarks) return
     await files.writeSyncedEnds(logs())
     await files.writeHighWatermarks(logs())
+    await files.firstSegments.write(logs())
   }
 
   /** Writes the recovery points to their file after a short delay. Called when a log has rolled or has received much

@@ -28,6 +28,7 @@ export interface LogOpenerOptions {
   readonly directory: string
   readonly storage: SharedStorage
   readonly checkpoints: CatalogFiles
+  readonly logs: ReadonlyMap<string, Log>
   readonly suspects: Suspects
   /** True if the previous process was shut down cleanly. */
   readonly wasStopped: boolean
@@ -40,6 +41,7 @@ export interface LogOpenerOptions {
   readonly onTornTail: (data: object) => void
   readonly onSetAside: (data: object) => void
   readonly recordLogStart: () => Promise<void>
+  readonly recordFirstSegment: () => Promise<void>
   readonly beforeTruncation: (name: string, to: Offset) => Promise<void>
   readonly keepCut: NonNullable<LogOptions['keepCut']>
 }
@@ -58,8 +60,15 @@ export class LogOpener {
   }
 
   /** Opens a log whose directory exists. */
-  async open(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig, isNew: boolean): Promise<Log> {
-    const log = await Log.open(this.optionsOf(topicPartition, topicId, config, isNew))
+  async open(
+    topicPartition: TopicPartition,
+    topicId: Uuid | null,
+    config: LogConfig,
+    { isNew, isOnlyReplica }: { isNew: boolean; isOnlyReplica: boolean }
+  ): Promise<Log> {
+    const { checkpoints, logs } = this.#o
+    const options = this.optionsOf(topicPartition, topicId, config, isNew)
+    const log = await Log.open(options, names => checkpoints.firstSegments.check(options, names, isOnlyReplica, logs))
     const { directory, logEndOffset, truncatedBytes, setAside } = log.state
     if (setAside.length > 0) this.#o.onSetAside({ directory, logEndOffset, files: setAside })
     if (truncatedBytes > 0) this.#o.onTornTail({ directory, logEndOffset, truncatedBytes })
@@ -127,6 +136,7 @@ export class LogOpener {
       onGap: isMetadata ? undefined : () => o.onGap(topicPartition),
       onRecoveryPoint: () => o.onRecoveryPoint(),
       recordLogStart: o.recordLogStart,
+      recordFirstSegment: o.recordFirstSegment,
       keepCut: o.keepCut,
       beforeTruncation: to => o.beforeTruncation(name, to)
     }

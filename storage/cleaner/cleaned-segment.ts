@@ -3,9 +3,10 @@
 // each step, so a crash at any moment leaves either the old segments or the new one (leftovers.ts).
 import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, maxTimestamp } from '../../protocol/records/batch.ts'
+import { deleteLater } from '../log/segment-life.ts'
 import { type FileStage, filePath, SEGMENT_KINDS } from '../log/segments/file-names.ts'
 import { Segment } from '../log/segments/segment.ts'
-import { deleteMarkedFiles, markSegmentDeleted } from '../log/segments/segment-files.ts'
+import { markSegmentDeleted } from '../log/segments/segment-files.ts'
 import type { LogState } from '../log/state/state.ts'
 
 const WRITE_BYTES = 1024 * 1024
@@ -99,13 +100,7 @@ export class CleanedSegment {
       throw error
     }
     if (!isDone) return false
-    const place = this.#place
-    this.#log.options.clock.after(this.#log.config.fileDeleteDelayMs, () => {
-      for (const segment of group) {
-        // Errors are ignored: the next start deletes leftover files, and a broken disk is detected by the next write.
-        deleteMarkedFiles(place, segment).catch(() => {})
-      }
-    })
+    deleteLater(this.#log, group, this.#directory)
     return true
   }
 

@@ -24,7 +24,7 @@ import { readForConsumer } from './state/consumer-read.ts'
 import type { DamagedRange } from './state/damage.ts'
 import type { LogFailure, LogOptions } from './state/options.ts'
 import type { ReadOptions, ReadResult } from './state/read-result.ts'
-import { nothingYet, type Recovered, recover } from './state/recovery.ts'
+import { type FilesCheck, nothingYet, type Recovered, recover } from './state/recovery.ts'
 import { LogState } from './state/state.ts'
 import { adoptEpochs, continues, firstStoredOffset, lacksEpochs, noteRemote, type RemoteEnd } from './tiers.ts'
 import { Truncation } from './truncation.ts'
@@ -58,8 +58,8 @@ export class Log {
 
   /** Opens an existing log. If the log ends below the synced end offset recorded in the checkpoint file, throws
    *  ERR_LOG_CORRUPT and leaves its files unchanged. */
-  static async open(o: LogOptions): Promise<Log> {
-    const recovered = await recover(o)
+  static async open(o: LogOptions, checkFiles?: FilesCheck): Promise<Log> {
+    const recovered = await recover(o, checkFiles)
     const log = new Log(o, recovered)
     if (recovered.needsCheckpoint) await checkpoint(log.state)
     return log

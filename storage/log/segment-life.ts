@@ -7,6 +7,8 @@ import { type NextBatch, Segment } from './segments/segment.ts'
 import { deleteMarkedFiles, markSegmentDeleted } from './segments/segment-files.ts'
 import type { LogState } from './state/state.ts'
 
+const RETRY_MS = 1000
+
 /** Starts a new segment if the active one is too full or too old for this batch. */
 export function rollFor(log: LogState, batch: NextBatch): void {
   orOffline(log, () => {
@@ -99,7 +101,7 @@ function removeZeros(log: LogState, segment: Segment): void {
  *  a crash can bring those segments back, and recovery would truncate the log at an incomplete segment. Then renames
  *  the files to `.deleted`, and deletes them after file.delete.delay.ms, because reads may still use them. */
 export async function retireSegments(log: LogState, removed: readonly Segment[]): Promise<void> {
-  const { files, openFiles, clock } = log.options
+  const { files, openFiles } = log.options
   try {
     await log.writer.flush()
   } catch (error) {
@@ -110,9 +112,33 @@ export async function retireSegments(log: LogState, removed: readonly Segment[])
   const place = { files, openFiles, directory: log.directory }
   for (const segment of removed) markSegmentDeleted(place, segment)
   await log.snapshots.deleteBelow(log.segments.first.baseOffset)
-  clock.after(log.config.fileDeleteDelayMs, () => {
-    // Errors are ignored: the next startup deletes leftover files, and if the disk is broken, the next write reports
-    // it.
-    for (const segment of removed) deleteMarkedFiles(place, segment).catch(() => {})
-  })
+  deleteLater(log, removed, place.directory)
+}
+
+/** Deletes the `.deleted` files of the segments after file.delete.delay.ms. Until the log's first segment is recorded,
+ *  they show that the segments before it are not lost. */
+export function deleteLater(log: LogState, removed: readonly Segment[], directory: string): void {
+  const { files, openFiles, clock } = log.options
+  const place = { files, openFiles, directory }
+  const deleteFiles = async (): Promise<void> => {
+    let recorded: Offset
+    // Retention may remove a compacted segment meanwhile, whose files then have the same names as these.
+    do {
+      // The directory of a closed log may belong to another process by now.
+      if (log.isOffline) return
+      recorded = log.segments.first.baseOffset
+      await log.options.recordFirstSegment?.()
+    } while (recorded === removed[0]?.baseOffset && recorded !== log.segments.first.baseOffset)
+    await Promise.all(removed.map(segment => deleteMarkedFiles(place, segment)))
+  }
+  // Only a shortage of descriptors is retried. The next startup deletes leftover files, and if the disk is broken, the
+  // next write reports it.
+  const deleteAfter = (delayMs: number): void => {
+    clock.after(delayMs, () => {
+      deleteFiles().catch(error => {
+        if (isFailure(error, 'ERR_TOO_MANY_FILES')) deleteAfter(RETRY_MS)
+      })
+    })
+  }
+  deleteAfter(log.config.fileDeleteDelayMs)
 }

@@ -138,6 +138,7 @@ export class Truncation {
 
   async #restartAt(offset: Offset, keeper?: CutKeeper): Promise<void> {
     const log = this.#log
+    await log.options.recordFirstSegment?.()
     // The new segment takes the file of this one.
     const reused = [...log.segments].find(each => each.baseOffset === offset)
     if (reused) await keeper?.copy(reused, 0, offset)

@@ -3,8 +3,8 @@
 // and synced ends in the files are never higher than the actual values. To ensure this, the entries are lowered durably
 // before a log is truncated, and removed before another log gets the same name.
 //
-// Kafka keeps all of these files up to date, except the synced ends. An entry of that file without an active segment
-// marks a foreign log: one that another program may have written last, and that moldau has not checked since.
+// Kafka keeps all of these files up to date, except the first segments and the synced ends. A synced end without an active
+// segment marks a foreign log: one that another program may have written last, and that moldau has not checked since.
 
 import path from 'node:path'
 import { METADATA_TOPIC } from '../../../protocol/constants.ts'
@@ -15,12 +15,14 @@ import type { Log } from '../../log/log.ts'
 import type { LogOptions } from '../../log/state/options.ts'
 import {
   CLEANER_POINTS,
+  FIRST_SEGMENTS,
   HIGH_WATERMARKS,
   LOG_START_OFFSETS,
   type OffsetEntry,
   RECOVERY_POINTS,
   SYNCED_ENDS
 } from './checkpoints.ts'
+import { FirstSegments } from './first-segments.ts'
 import { OffsetCheckpoint } from './offset-checkpoint.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
@@ -35,6 +37,7 @@ interface Cap {
 }
 
 export class CatalogFiles {
+  readonly firstSegments: FirstSegments
   readonly #files: Files
   readonly #directory: string
   readonly #recoveryPoints: OffsetCheckpoint
@@ -54,7 +57,8 @@ export class CatalogFiles {
   constructor(files: Files, directory: string, checkpoints: OffsetCheckpoint[]) {
     this.#files = files
     this.#directory = directory
-    const [recoveryPoints, logStartOffsets, highWatermarks, syncedEnds, cleanerPoints] = checkpoints as [
+    const [recoveryPoints, logStartOffsets, highWatermarks, syncedEnds, cleanerPoints, firstSegments] = checkpoints as [
+      OffsetCheckpoint,
       OffsetCheckpoint,
       OffsetCheckpoint,
       OffsetCheckpoint,
@@ -66,6 +70,7 @@ export class CatalogFiles {
     this.#highWatermarks = highWatermarks
     this.#syncedEnds = syncedEnds
     this.#cleanerPoints = cleanerPoints
+    this.firstSegments = new FirstSegments(files, directory, firstSegments, this.#retained)
     // Keep the recorded synced ends: if a log's directory is missing, its synced end is the only evidence that the log
     // existed.
     this.retain(syncedEnds.names())
@@ -80,7 +85,7 @@ export class CatalogFiles {
       const file = path.join(directory, name)
       return OffsetCheckpoint.load(files, file, error => onDamaged(file, error))
     }
-    const names = [RECOVERY_POINTS, LOG_START_OFFSETS, HIGH_WATERMARKS, SYNCED_ENDS, CLEANER_POINTS]
+    const names = [RECOVERY_POINTS, LOG_START_OFFSETS, HIGH_WATERMARKS, SYNCED_ENDS, CLEANER_POINTS, FIRST_SEGMENTS]
     return new CatalogFiles(files, directory, await Promise.all(names.map(load)))
   }
 
@@ -254,6 +259,7 @@ export class CatalogFiles {
   }
 
   async writeAll(logs: Logs): Promise<void> {
+    await this.firstSegments.write(logs)
     await this.writeLogStartOffsets(logs)
     await this.writeHighWatermarks(logs)
     await this.writeSyncedEnds(logs)

@@ -13,6 +13,8 @@ export const HIGH_WATERMARKS = 'replication-offset-checkpoint'
 export const CLEANER_POINTS = 'cleaner-offset-checkpoint'
 /** For each log, the offset below which everything is synced. Only moldau uses this file; Kafka ignores it. */
 export const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
+/** For each log, the base offset of its first segment (first-segments.ts). Kafka ignores this file too. */
+export const FIRST_SEGMENTS = 'moldau-first-segment-checkpoint'
 export const META_PROPERTIES = 'meta.properties'
 export const PARTITION_METADATA = 'partition.metadata'
 export const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
@@ -21,7 +23,7 @@ const UUID = /^[A-Za-z0-9_-]{22}$/
 
 export interface OffsetEntry extends TopicPartition {
   readonly offset: Offset
-  /** Present only in the SYNCED_ENDS file. The topic id prevents the entry of a deleted topic from being applied to a
+  /** Present only in moldau's own files. The topic id prevents the entry of a deleted topic from being applied to a
    *  new topic with the same name. */
   readonly topicId?: Uuid
   /** The active segment when the entry was written. Present only together with a topic id. */

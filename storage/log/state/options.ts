@@ -109,6 +109,9 @@ export interface LogOptions extends SharedStorage {
   /** Durably writes the current log start offset to its checkpoint file. Without this, deleted records could reappear
    *  after a crash. */
   readonly recordLogStart?: () => Promise<void>
+  /** Durably records which segment is the first, or during a truncation that this is unknown. Called before the files of
+   *  an earlier first segment are deleted, so that the next start does not take them for lost. */
+  readonly recordFirstSegment?: () => Promise<void>
   /** Lowers the recovery point and the synced end in the checkpoint files to `to`. Must not resolve before the lower
    *  values are durable. */
   readonly beforeTruncation?: (to: Offset) => Promise<void>

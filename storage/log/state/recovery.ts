@@ -53,13 +53,18 @@ export interface Recovered {
   readonly gapsEnd: Offset
 }
 
-export async function recover(o: LogOptions): Promise<Recovered> {
+/** Gets the names of a log's files before recovery changes any, and may refuse the log. */
+export type FilesCheck = (names: readonly string[]) => Promise<void>
+
+export async function recover(o: LogOptions, checkFiles?: FilesCheck): Promise<Recovered> {
   if ((await o.files.stat(o.directory)) === null) {
     await o.files.mkdir(o.directory)
     // Also sync the parent directory. Otherwise a crash could lose the log's directory, and with it the whole log.
     await o.files.syncDirectory(path.dirname(o.directory))
   }
-  const names = await settleLeftovers(o.files, o.directory, await o.files.readdir(o.directory))
+  const found = await o.files.readdir(o.directory)
+  await checkFiles?.(found)
+  const names = await settleLeftovers(o.files, o.directory, found)
   const recovery = new Recovery(o, names)
   try {
     return await recovery.run()
