@@ -15,6 +15,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import { leaderHighWatermark, type Quorum, type QuorumTimeouts } from '../../replication/quorum/state.ts'
 import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
+import { withMetadataAdvice } from '../../storage/catalog/damaged-metadata.ts'
 import type { LinkCounts } from '../net/exchange.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -69,7 +70,9 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   /** Loads all metadata from the disk. The metadata becomes visible only when the quorum reports it as committed. */
   static async open(o: MetadataLogOptions): Promise<MetadataLog> {
     const snapshots = new MetadataSnapshots(o.files, o.log.directory, o.logger)
-    const loaded = await loadMetadata(o, snapshots)
+    const loaded = await loadMetadata(o, snapshots).catch(error => {
+      throw withMetadataAdvice(error, o.log.directory)
+    })
     return new MetadataLog(o, new QuorumLog(o.log, snapshots, loaded.voters), loaded)
   }
 

@@ -10,6 +10,7 @@ import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
+import type { SnapshotId } from '../../replication/metadata/batches.ts'
 import { highWatermarkForFetch, type Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'
@@ -212,8 +213,18 @@ export class QuorumServer {
       return told(lost === ErrorCode.NONE ? { ...this.#found(), records } : this.#refusal(lost))
     } catch (error) {
       if (!isFailure(error)) throw error
-      return told(this.#refusal(ErrorCode.UNKNOWN_SERVER_ERROR))
+      const snapshotId = isFailure(error, 'ERR_LOG_CORRUPT') ? this.#snapshotInstead(asked) : null
+      return told(snapshotId ? { ...this.#found(), snapshotId } : this.#refusal(ErrorCode.UNKNOWN_SERVER_ERROR))
     }
+  }
+
+  /** The metadata in memory has what damaged records said, so a snapshot takes the replica past them. It ends beyond the
+   *  replica's log, which therefore loses nothing that it has acknowledged. */
+  #snapshotInstead({ currentLeaderEpoch, fetchOffset }: FetchPartition): SnapshotId | null {
+    const { log, quorum } = this.#o
+    const isLeader = this.#leaderRefusal(currentLeaderEpoch) === ErrorCode.NONE
+    const committed = Math.max(quorum.highWatermark, log.snapshots.latest?.endOffset ?? 0)
+    return isLeader && fetchOffset < committed ? log.snapshots.covering(fetchOffset) : null
   }
 
   /**

@@ -2,15 +2,19 @@
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
+import { ZERO_UUID } from '../../protocol/types.ts'
 import type { CatalogSettings } from '../../storage/catalog/catalog.ts'
 import { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { META_PROPERTIES } from '../../storage/catalog/directory/checkpoints.ts'
+import { METADATA_LOG } from '../../storage/catalog/directory/directory-set.ts'
 import { LOCK_FILE, STATE_DIRECTORY } from '../../storage/catalog/directory/log-directory.ts'
 import { type OpenKeyStore, openLevelStore } from '../../storage/catalog/directory/snapshot-cache.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { bootstrapCheckpoint } from '../controller/open.ts'
+import { bootstrapCheckpoint, wasUsedBefore } from '../controller/open.ts'
 import type { Limits } from '../limits/limits.ts'
+import { quorumSetupOf } from '../quorum/setup.ts'
+import { hasGrowthMark } from '../quorum/stored/growth-mark.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 
@@ -48,6 +52,7 @@ export async function openCatalog({
     nodeId: config.nodeId,
     clusterId: config.get('moldau.cluster.id'),
     isOneOfSeveral: config.hasOtherNodes,
+    mayRefetchMetadata: () => mayRefetchMetadata(files, config),
     clock,
     random,
     openKeyStore,
@@ -70,6 +75,16 @@ export async function openCatalog({
     },
     onOffline
   })
+}
+
+/** A voter must know of other voters and of its own past. Otherwise it would take an empty log for that of a new
+ *  cluster (quorum/load-voters.ts). */
+async function mayRefetchMetadata(files: Files, config: BrokerConfig): Promise<boolean> {
+  if (!config.isController) return true
+  const directory = path.resolve(config.dataDirectory)
+  const isConfiguredAlone = quorumSetupOf(config, ZERO_UUID, []).configuredVoters.length === 1
+  const hasOthers = !isConfiguredAlone || (await hasGrowthMark(files, path.join(directory, METADATA_LOG)))
+  return hasOthers && (await wasUsedBefore(files, directory))
 }
 
 /** True if the directory is formatted, and moldau was not the last to use it. Kafka deletes the lock file at a clean

@@ -77,6 +77,8 @@ export interface CatalogOptions {
   /** True if the cluster has several nodes. In that case a new directory has no cluster id until `adoptClusterId` is
    *  called. */
   readonly isOneOfSeveral?: boolean
+  /** Whether the quorum would notice that the metadata log was removed, and fetch it before this node votes. */
+  readonly mayRefetchMetadata?: () => Promise<boolean>
   readonly clock: StorageClock
   readonly random: { uuid(): Uuid; below(limit: number): number }
   readonly policy: FlushPolicy

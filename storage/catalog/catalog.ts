@@ -18,6 +18,7 @@ import type { Log } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
+import { withMetadataAdvice } from './damaged-metadata.ts'
 import { readTopicId } from './directory/checkpoints.ts'
 import { endUse } from './directory/in-use.ts'
 import { type LogDirectory, markCleanShutdown } from './directory/log-directory.ts'
@@ -371,9 +372,11 @@ export class Catalog {
     isOnlyReplica: boolean
   ): Promise<Log> {
     const name = partitionName(topicPartition)
+    const isMetadata = topicPartition.topic === METADATA_TOPIC
     try {
       const known = this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
       const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
+      if (isMetadata && !known) await this.#forgetRemovedMetadata(name)
       if (isOnlyReplica && (!isNew || known === undefined)) this.#shortLogs.checkComplete(name)
       if (isNew) {
         this.parts.checkpoints.checkNothingLost(name, topicId, known)
@@ -381,7 +384,7 @@ export class Catalog {
         await this.parts.checkpoints.forget(name, this.parts.logs)
       }
       // The quorum state is stored in the directory of the metadata log, so that directory is created immediately.
-      const isUnmade = isNew && topicId !== null && topicPartition.topic !== METADATA_TOPIC
+      const isUnmade = isNew && topicId !== null && !isMetadata
       if (!isUnmade && (isNew || !known)) await this.parts.opener.make(name, topicId)
       const log = isUnmade
         ? this.parts.opener.openUnmade(topicPartition, topicId, config)
@@ -396,8 +399,17 @@ export class Catalog {
     } catch (error) {
       if (isFailure(error, 'ERR_LOG_CORRUPT') || !isFailure(error)) this.refuse(name, asFailure(error))
       else if (isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_NO_SPACE')) await this.parts.failure.lose(error)
-      throw error
+      throw isMetadata ? withMetadataAdvice(error, path.join(this.directory, name)) : error
     }
+  }
+
+  /** Lets the metadata log begin empty if its directory was moved away (damaged-metadata.ts). The directory may exist
+   *  again by now, because it has the lock. */
+  async #forgetRemovedMetadata(name: string): Promise<void> {
+    const { checkpoints, logs, files } = this.parts
+    if (!checkpoints.knows(name) || !(await this.#o.mayRefetchMetadata?.())) return
+    const names = this.#unclaimed.has(name) ? await files.readdir(path.join(this.directory, name)) : []
+    if (!names.some(each => /\.(log|checkpoint)$/.test(each))) await checkpoints.forget(name, logs)
   }
 
   /** Marks a log as unusable: its files are left unchanged, and this process will not open it. */

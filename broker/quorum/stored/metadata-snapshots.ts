@@ -117,9 +117,17 @@ export class MetadataSnapshots {
     return this.#ids.at(-1)
   }
 
-  /** `listener` is called when a snapshot is found to be damaged, so that a new snapshot can be written. */
+  /** `listener` is called when a snapshot or the log is found to be damaged, so that a new snapshot can be written. */
   onDamaged(listener: () => void): void {
     this.#onDamaged = listener
+  }
+
+  /** Returns a snapshot that can replace the unreadable, committed record at `offset`. If there is none, asks for one. */
+  covering(offset: Offset): SnapshotId | null {
+    const { latest } = this
+    if (latest && latest.endOffset > offset) return latest
+    this.#onDamaged()
+    return null
   }
 
   /** Returns null if this snapshot does not exist any more. */

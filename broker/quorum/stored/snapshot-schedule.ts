@@ -33,7 +33,7 @@ export class SnapshotSchedule {
   #lastTimestamp = 0
   #writing: Promise<void> | null = null
   #isHeld = false
-  /** True if a snapshot was found to be damaged. A new snapshot is then written without waiting for the size or time
+  /** True if a snapshot or the log is damaged. A new snapshot is then written without waiting for the size or time
    *  limit. */
   #isNeeded = false
   #timer: Timer | null = null
