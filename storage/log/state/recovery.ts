@@ -17,6 +17,7 @@ import { EPOCHS_FILE, fileName, parseFileName } from '../segments/file-names.ts'
 import { Segment } from '../segments/segment.ts'
 import { rewriteSegment, syncSegment } from '../segments/segment-files.ts'
 import type { RecoveredUnsynced } from '../write/writer.ts'
+import { HeaderOrder } from './header-order.ts'
 import { settleLeftovers } from './leftovers.ts'
 import type { LogOptions } from './options.ts'
 import { RecoveredProducers } from './recovered-producers.ts'
@@ -263,6 +264,7 @@ class Recovery {
         this.#o,
         segment,
         this.#hasIndexes(segment) ? from : segment.baseOffset,
+        this.#orderOf(count),
         (buffer, at, last) => {
           this.#walkedBytes += sizeInBytes(buffer, at)
           if (last < from) return
@@ -289,6 +291,12 @@ class Recovery {
     if (this.#o.syncsLater && !this.#isChanged && end > this.#o.recoveryPoint) return this.#handOver(end)
     await this.#settle(this.#segments.slice(start))
     return end
+  }
+
+  /** Null for a foreign log, in which the recorded offsets prove nothing. */
+  #orderOf(index: number): HeaderOrder | null {
+    const { isForeign, recoveryPoint, syncedEnd } = this.#o
+    return isForeign ? null : new HeaderOrder(recoveryPoint, this.#segments[index + 1]?.baseOffset ?? syncedEnd)
   }
 
   /** Syncs the rebuilt indexes of aborted transactions. This must precede the writing of new producer snapshots: the

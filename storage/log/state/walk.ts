@@ -7,6 +7,8 @@ import {
   baseOffset,
   checkBatch,
   lastOffset,
+  MAGIC,
+  magic,
   maxTimestamp,
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
@@ -14,8 +16,9 @@ import type { Offset } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import type { OpenFiles } from '../../files/open-files.ts'
 import type { LogConfig } from '../segments/config.ts'
-import { positionsIn, slicesOf } from '../segments/scan.ts'
+import { positionsIn, type Slice, slicesOf } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
+import type { HeaderOrder } from './header-order.ts'
 
 /** Reads of at most this size are synchronous. A task in the thread pool would take longer than a read this small, and
  *  startup checks thousands of logs. */
@@ -34,6 +37,7 @@ export async function walkSegment(
   o: WalkOptions,
   segment: Segment,
   from: Offset,
+  order: HeaderOrder | null,
   visit: (buffer: Buffer, at: number, last: Offset) => void
 ): Promise<Offset> {
   const fileSize = segment.sizeInBytes
@@ -41,9 +45,13 @@ export async function walkSegment(
   try {
     const position = resume(o.files, fd, segment, from)
     let expected = segment.baseOffset
-    for await (const { buffer } of slicesOf(o.files, fd, position, fileSize, undefined, SMALL_BYTES)) {
+    for await (const slice of slicesOf(o.files, fd, position, fileSize, undefined, SMALL_BYTES)) {
+      const { buffer } = slice
       for (const at of positionsIn(buffer)) {
-        if (!isSound(buffer, at, expected, segment)) return finish(segment, expected)
+        if (!isValidBatch(buffer, at)) return finish(segment, expected)
+        const isResumed = position > 0 && slice.position + at === position
+        order?.correct(buffer, at, isResumed ? null : expected, () => headerAfter(o.files, fd, slice, at))
+        if (!isInOrder(buffer, at, expected, segment)) return finish(segment, expected)
         const last = lastOffset(buffer, at)
         segment.note(last, maxTimestamp(buffer, at), sizeInBytes(buffer, at), o.config.indexIntervalBytes)
         visit(buffer, at, last)
@@ -54,6 +62,15 @@ export async function walkSegment(
   } finally {
     o.openFiles.unpin(segment.file)
   }
+}
+
+/** The header of the batch that follows the one at `at`, or null if none does. */
+function headerAfter(files: Files, fd: number, { buffer, position }: Slice, at: number): Buffer | null {
+  const next = at + sizeInBytes(buffer, at)
+  const isInSlice = next < buffer.length
+  const header = isInSlice ? buffer.subarray(next) : Buffer.alloc(BATCH_HEADER_BYTES)
+  if (!isInSlice) files.readSync(fd, header, position + next)
+  return magic(header, 0) === MAGIC ? header : null
 }
 
 function finish(segment: Segment, end: Offset): Offset {
@@ -94,8 +111,7 @@ export function isValidBatch(buffer: Buffer, at: number): boolean {
   }
 }
 
-function isSound(buffer: Buffer, at: number, expected: Offset, segment: Segment): boolean {
-  if (!isValidBatch(buffer, at)) return false
+function isInOrder(buffer: Buffer, at: number, expected: Offset, segment: Segment): boolean {
   const last = lastOffset(buffer, at)
   return baseOffset(buffer, at) >= expected && last >= baseOffset(buffer, at) && segment.offsetIndex.canHold(last)
 }
