@@ -13,7 +13,8 @@ import { type CatalogOptions, cachesOf } from './catalog-options.ts'
 import { CutRecords } from './cut-records.ts'
 import { Deletions } from './deletions.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
-import { parseDirectoryName } from './directory/partition-names.ts'
+import { parseDirectoryName, partitionName } from './directory/partition-names.ts'
+import type { ShortLogs } from './directory/short-logs.ts'
 import type { Suspects } from './directory/suspects.ts'
 import { asFailure, DirectoryFailure } from './directory-failure.ts'
 import { Housekeeping } from './housekeeping.ts'
@@ -28,6 +29,7 @@ export interface LoadedDirectory {
   readonly reserveFile: ReserveFile | null
   readonly checkpoints: CatalogFiles
   readonly suspects: Suspects
+  readonly shortLogs: ShortLogs
   /** True if the previous process was shut down cleanly. */
   readonly wasStopped: boolean
 }
@@ -99,6 +101,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
       }
     },
     recordFirstSegment: () => checkpoints.firstSegments.write(logs),
+    recordLoss: topicPartition => loaded.shortLogs.add([partitionName(topicPartition)]),
     beforeTruncation: (name, to) => checkpoints.lower(name, to, logs),
     keepCut: (topicPartition, from, upto) => cutRecords.begin(topicPartition, from, upto)
   })

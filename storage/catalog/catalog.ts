@@ -69,7 +69,7 @@ export class Catalog {
   /** True if a sync failed in an earlier process, and the affected logs were not copied to new files before this
    *  start. */
   readonly hadSuspects: boolean
-  /** True if logs may lack records that were in a lost journal (directory/short-logs.ts). */
+  /** True if logs may lack records after a lost journal or a cut into damage (directory/short-logs.ts). */
   readonly hadShortLogs: boolean
   /** True if no earlier process has stored a log here. */
   readonly wasUnused: boolean
@@ -98,6 +98,7 @@ export class Catalog {
       directoryId: home.directoryId,
       checkpoints,
       suspects,
+      shortLogs: found.shortLogs,
       reserveFile,
       wasStopped
     }
@@ -456,6 +457,7 @@ export class Catalog {
       onRenamed?.()
       await this.parts.checkpoints.forget(name, this.parts.logs)
       await this.parts.suspects.clear(name)
+      await this.#shortLogs.save()
     } catch (error) {
       await this.parts.failure.lose(asFailure(error))
       throw error

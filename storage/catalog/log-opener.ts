@@ -42,6 +42,7 @@ export interface LogOpenerOptions {
   readonly onSetAside: (data: object) => void
   readonly recordLogStart: () => Promise<void>
   readonly recordFirstSegment: () => Promise<void>
+  readonly recordLoss: LogOptions['recordLoss']
   readonly beforeTruncation: (name: string, to: Offset) => Promise<void>
   readonly keepCut: NonNullable<LogOptions['keepCut']>
 }
@@ -137,6 +138,7 @@ export class LogOpener {
       onRecoveryPoint: () => o.onRecoveryPoint(),
       recordLogStart: o.recordLogStart,
       recordFirstSegment: o.recordFirstSegment,
+      recordLoss: isMetadata ? undefined : o.recordLoss,
       keepCut: o.keepCut,
       beforeTruncation: to => o.beforeTruncation(name, to)
     }

@@ -185,12 +185,18 @@ export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
   segment.loadIndexes()
   const found = await locate(log, segment, offset)
   // The records of the range below `offset` are cut too. They may be committed, so this replica must not lead.
-  if (found.damage && found.damage.start.offset < offset) log.options.onReadFailure?.(damageFailure(found.damage))
+  if (found.damage && found.damage.start.offset < offset) await reportLoss(log, damageFailure(found.damage))
   if (found.position === segment.sizeInBytes && found.endOffset < offset && isGapSuspect(log, segment)) {
     const what = `offsets ${found.endOffset} to ${offset - 1} are missing after ${segment.file.path}`
-    log.options.onReadFailure?.(new MoldauError('ERR_LOG_CORRUPT', what))
+    await reportLoss(log, new MoldauError('ERR_LOG_CORRUPT', what))
   }
   return { index, position: found.position, end: found.endOffset, newest: found.newest }
+}
+
+/** The cut removes the damage too, so a start could not find out that records are missing. */
+async function reportLoss({ options }: LogState, error: MoldauError): Promise<void> {
+  options.onReadFailure?.(error)
+  await options.recordLoss?.(options.topicPartition)
 }
 
 export async function performCut(log: LogState, cut: Cut, keeper?: CutKeeper): Promise<void> {

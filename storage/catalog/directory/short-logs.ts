@@ -1,6 +1,7 @@
-// The logs that may lack acknowledged records, because the journal was missing or damaged after a crash. Their names
-// are kept in a file until each has been opened or removed. A log with other replicas is opened, and the broker
-// registers as unclean. The only replica of a partition stays offline until the operator deletes the file.
+// The logs that may lack acknowledged records, because the journal was missing or damaged after a crash, or because
+// a truncation has cut into damaged records. Their names are kept in a file until each has been opened or removed. A
+// log with other replicas is opened, and the broker registers as unclean. The only replica of a partition
+// stays offline until the operator deletes the file.
 import path from 'node:path'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Files } from '../../files/files.ts'
@@ -8,7 +9,8 @@ import type { Files } from '../../files/files.ts'
 /** The name does not begin with `moldau`, so that the file is not deleted together with moldau's caches. */
 export const SHORT_LOGS_FILE = 'records-may-be-lost.txt'
 
-const HEADING = `# After a crash, the journal of this log directory was missing or damaged.
+const HEADING = `# After a crash, the journal of this log directory was missing or damaged,
+# or a log had to be truncated in the middle of damaged records.
 # The partitions below may lack acknowledged records. Those without another replica stay offline.
 # To accept the loss, stop the broker, delete this file, and start the broker.
 `
@@ -18,6 +20,7 @@ export class ShortLogs {
   readonly #file: string
   readonly #names: Set<string>
   #isChanged = false
+  #writing: Promise<void> = Promise.resolve()
 
   constructor(files: Files, directory: string) {
     this.#files = files
@@ -61,7 +64,14 @@ export class ShortLogs {
     if (this.#isChanged) await this.#write()
   }
 
-  async #write(): Promise<void> {
+  /** One write at a time, because they share a temporary file. */
+  #write(): Promise<void> {
+    const written = this.#writing.then(() => this.#writeNow())
+    this.#writing = written.catch(() => {})
+    return written
+  }
+
+  async #writeNow(): Promise<void> {
     this.#isChanged = false
     const lines = [...this.#names].sort().map(name => `${name}\n`)
     if (lines.length > 0)

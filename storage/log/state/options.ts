@@ -112,6 +112,8 @@ export interface LogOptions extends SharedStorage {
   /** Durably records which segment is the first, or during a truncation that this is unknown. Called before the files of
    *  an earlier first segment are deleted, so that the next start does not take them for lost. */
   readonly recordFirstSegment?: () => Promise<void>
+  /** Durably records that the log is about to lose records that may be committed. */
+  readonly recordLoss?: ((topicPartition: TopicPartition) => Promise<void>) | undefined
   /** Lowers the recovery point and the synced end in the checkpoint files to `to`. Must not resolve before the lower
    *  values are durable. */
   readonly beforeTruncation?: (to: Offset) => Promise<void>
