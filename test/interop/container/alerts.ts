@@ -186,6 +186,8 @@ const SCENES: readonly Scene[] = [
   { name: 'a degraded broker', all: { [DEGRADED]: always(1) }, fires: ['MoldauBrokerDegraded'] },
   { name: 'a disk that hangs', first: { moldau_oldest_pending_sync_seconds: always(11) }, fires: ['MoldauDiskHangs'] },
   { name: 'a slow disk', first: { [PROBE]: always(0.2) }, fires: ['MoldauSyncsSlow'] },
+  { name: 'a wrong clock', first: { moldau_clock_offset_seconds: always(-3) }, fires: ['MoldauClockWrong'] },
+  { name: 'clocks that disagree', first: { moldau_clock_doubt_seconds: always(3) }, fires: ['MoldauClockWrong'] },
   { name: 'a cut link', first: { [UNANSWERED]: always(31) }, fires: ['MoldauLinkDown'] },
   { name: 'a refused certificate', first: { [CHANGE_REFUSED]: always(1) }, fires: ['MoldauSecurityChangeRefused'] },
   { name: 'a certificate that arrives before its key', first: { [CHANGE_REFUSED]: lastMinutes(1, 0, 1) }, fires: [] },
