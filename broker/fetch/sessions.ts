@@ -109,6 +109,10 @@ export class FetchSessions {
     return this.#sessions.size
   }
 
+  targetsOf(sessionId: number): Iterable<FetchTarget> {
+    return this.#sessions.get(sessionId)?.targets.values() ?? []
+  }
+
   open(request: SessionRequest, nowMs: number): FetchContext | { errorCode: number } {
     const { sessionId, sessionEpoch } = request
     const found = this.#sessions.get(sessionId)

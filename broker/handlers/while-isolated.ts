@@ -6,6 +6,7 @@ import { consumerGroupHeartbeat } from '../../protocol/messages/consumer-group-h
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../protocol/messages/join-group.ts'
+import { metadata } from '../../protocol/messages/metadata.ts'
 import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
@@ -44,14 +45,19 @@ const onProduce = rule(produce, (request, { connection, services, handle }) => {
 })
 
 const onFetch = rule(fetch, (request, { connection, services, handle }) => {
-  const mayHaveMoved = request.topics.some(({ topic, topicId, partitions }) =>
-    partitions.some(each => hasOtherReplica(services, topic, topicId, each.partition))
+  const named = request.topics.flatMap(({ topic, topicId, partitions }) =>
+    partitions.map(({ partition }) => ({ topic, topicId, partition }))
   )
-  // A request within a session does not name all its partitions.
-  const isIncremental = request.sessionEpoch > 0
-  if (replicaOf(request) !== CONSUMER || !(mayHaveMoved || isIncremental)) return handle(request)
+  const all = [...named, ...services.fetchSessions.targetsOf(request.sessionId)]
+  const mayHaveMoved = all.some(each => hasOtherReplica(services, each.topic ?? '', each.topicId, each.partition))
+  if (replicaOf(request) !== CONSUMER || !mayHaveMoved) return handle(request)
+  // A response without records would tell of a stale end of the log, or make a consumer beyond it reset its position.
   return andThen(handle({ ...request, maxWaitMs: 0 }), response => (hasRecords(response) ? response : end(connection)))
 })
+
+const onMetadata = rule(metadata, (request, { handle }) =>
+  andThen(handle(request), (response): ResponseDraft<typeof metadata> => ({ ...response, isIsolated: true }))
+)
 
 /** Nobody could store the acknowledgements of the records. */
 const onShareFetch = rule(shareFetch, (_, { connection }) => end(connection))
@@ -66,7 +72,7 @@ const onOffsetCommit = rule(offsetCommit, ({ topics }) => ({
   topics: topics.map(each => uncommitted(each, ErrorCode.NOT_COORDINATOR))
 }))
 
-const RULES = new Map([onProduce, onFetch, onShareFetch, onOffsetCommit, ...OF_MEMBERS])
+const RULES = new Map([onProduce, onFetch, onMetadata, onShareFetch, onOffsetCommit, ...OF_MEMBERS])
 
 export function whileIsolated(usual: Handler, connection: Connection): Handler {
   const run = RULES.get(usual.api.key)
@@ -98,8 +104,13 @@ function end(connection: Connection): Record<string, never> {
 }
 
 /** A request has either the name or the id of a topic. */
-function hasOtherReplica({ metadata, nodeId }: Services, name: string, topicId: Uuid, index: number): boolean {
-  const topic = metadata.image.topicsByName.get(name) ?? metadata.image.topicsById.get(topicId)
+function hasOtherReplica(
+  { metadata: { image }, nodeId }: Services,
+  name: string,
+  topicId: Uuid,
+  index: number
+): boolean {
+  const topic = image.topicsByName.get(name) ?? image.topicsById.get(topicId)
   return topic?.partitions[index]?.isr.some(id => id !== nodeId) === true
 }
 

@@ -79,6 +79,8 @@ const WAIT_NOTED_MS = 3000
  *  connection. */
 const ATTEMPTS = 3
 const GROUP = 0
+/** How often the bootstrap broker is asked whether it is isolated, and how often a replacement is looked for. */
+const ISOLATION_CHECK_MS = 2000
 
 export class Remote {
   readonly #o: RemoteOptions
@@ -93,6 +95,8 @@ export class Remote {
   /** The search in progress for a responsive bootstrap broker. `#candidates` are the nodes that it is trying. */
   #search: Promise<void> | null = null
   readonly #candidates = new Set<Node>()
+  #metadataMs = Number.NEGATIVE_INFINITY
+  #leftIsolatedMs = Number.NEGATIVE_INFINITY
 
   private constructor(options: RemoteOptions) {
     this.#o = options
@@ -131,11 +135,14 @@ export class Remote {
   /** Sends a request to any broker. */
   async any<A extends Api>(api: A, request: RequestDraft<A>, options: SendOptions = {}): Promise<ResponseOf<A>> {
     for (let attempt = 1; ; attempt++) {
+      const node = this.#bootstrap as Node
       try {
-        const response = await this.#send(this.#bootstrap as Node, api, request, options)
+        const response = await this.#send(node, api, request, options)
         this.#hasBeenServed ||= api.key !== apiVersions.key
         return response
       } catch (error) {
+        // Another request has replaced the bootstrap broker, and closed its connection.
+        if (isFailure(error, 'ERR_CLOSED') && node !== this.#bootstrap) continue
         if (!isLost(error) || attempt === ATTEMPTS) throw error
         if (!this.#hasBeenServed) await this.#checkNoLoginIsMissing()
         await this.#open()
@@ -193,7 +200,18 @@ export class Remote {
   /** Returns the metadata of these topics, or of all topics if `topics` is null. Never creates a topic. */
   async metadata(topics: readonly string[] | null): Promise<ClusterMetadata> {
     const request = { topics: topics?.map(name => ({ name })) ?? null, allowAutoTopicCreation: false }
+    const response = await this.#askForMetadata(request)
+    if (!response.isIsolated || performance.now() - this.#leftIsolatedMs < ISOLATION_CHECK_MS) return response
+    await this.#open()
+    this.#leftIsolatedMs = performance.now()
+    const second = await this.#askForMetadata(request)
+    if (second.isIsolated) this.noteWait(`${addressText(this.address)} reaches no other broker, and may be out of date`)
+    return second
+  }
+
+  async #askForMetadata(request: RequestDraft<typeof metadata>): Promise<ClusterMetadata> {
     const response = await this.any(metadata, request, { upTo: 12 })
+    if (!response.isIsolated) this.#metadataMs = performance.now()
     for (const { nodeId, host, port } of response.brokers) this.#learn(nodeId, { host, port })
     return response
   }
@@ -231,6 +249,8 @@ export class Remote {
   }
 
   async #findCoordinator(groupId: string): Promise<BrokerId> {
+    // An isolated broker would name a former coordinator for ever.
+    if (performance.now() - this.#metadataMs > ISOLATION_CHECK_MS) await this.metadata([])
     const request = { key: groupId, keyType: GROUP, coordinatorKeys: [groupId] }
     const response = await this.any(findCoordinator, request, { upTo: 4 })
     const found = response.coordinators[0] ?? response

@@ -46,6 +46,8 @@ export const metadata = api({
       topicAuthorizedOperations: i32.since(8).default(-2147483648)
     }),
     clusterAuthorizedOperations: i32.since(8).until(10).default(-2147483648),
-    errorCode: i16.since(13)
+    errorCode: i16.since(13),
+    /** moldau's own: the broker has no contact with the others, so its metadata may be stale. */
+    isIsolated: bool.tag(1000, 9)
   }
 })
