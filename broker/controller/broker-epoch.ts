@@ -25,7 +25,10 @@ export async function storeBrokerEpoch(
 /** Replaces the stored epoch by -1 if a sync failed in an earlier run, or if its journal is lost. Called before any log
  *  is opened, because opening a log deletes the marks of both. */
 export async function forgetIfSuspect(files: Files, catalog: Catalogs): Promise<void> {
-  if (catalog.mayLackRecords) await storeBrokerEpoch(files, catalog.directory, UNKNOWN, false)
+  if (!catalog.mayLackRecords) return
+  // The file also shows that the cluster has run (wasUsedBefore), so a failed first start must not create it.
+  if (await files.stat(path.join(catalog.directory, BROKER_EPOCH_FILE)))
+    await storeBrokerEpoch(files, catalog.directory, UNKNOWN, false)
 }
 
 /**

@@ -8,6 +8,8 @@ export interface QuorumFacts {
   /** True if the metadata directory is new. To start, a node with a new directory has to reach all voters, or a leader
    *  that already has metadata. */
   readonly isFresh: boolean
+  /** True until a controller that has lost its metadata or its vote has caught up. */
+  readonly hasLostMetadata: boolean
   /** Null if no leader is known. */
   readonly leader: VoterAddress | null
   /**

@@ -40,6 +40,8 @@ export interface LoadedVote {
   /** False if an earlier process of this voter may have cast a vote or acknowledged records, and that vote or those
    *  records are now lost. */
   readonly isFormatted: boolean
+  /** True if the directories show that the cluster has run before. The evidence outlasts further restarts. */
+  readonly hadMetadata?: boolean
 }
 
 export interface LoadedVoters {
@@ -147,5 +149,5 @@ export async function loadVote(
   if (stored !== null) await forgetQuorumState(files, log.directory)
   const lost = hasRecords ? 'vote' : 'records'
   if (isFormatted) logger.warn({ directory: log.directory, lost }, 'metadata-quorum-past-lost')
-  return { stored: null, isFormatted: false }
+  return { stored: null, isFormatted: false, hadMetadata: await wasUsedBefore() }
 }

@@ -56,6 +56,7 @@ export interface ParticipantOptions {
   readonly registeredControllers: RegisteredControllers
   readonly stored: StoredVote | null
   readonly isFormatted: boolean
+  readonly hadMetadata?: boolean
   readonly timeouts: QuorumTimeouts
   readonly requestTimeoutMs: () => number
   readonly fetchMaxBytes: () => number
@@ -163,6 +164,7 @@ export class Participant {
     return {
       voters: addresses.ofNodes(this.voters),
       isFresh: quorum.isFresh,
+      hasLostMetadata: quorum.isFresh && quorum.hadMetadata,
       leader: addresses.ofNodes([this.#view.leaderId])[0] ?? null,
       searched: isSelfVoter(quorum) ? null : this.#search.results,
       troubles: peers.troubles

@@ -10,6 +10,10 @@ import type { Logger } from '../runtime/logger.ts'
 /** The state of a broker after its ports are open. At 'entered', the start is complete. */
 export type Stage = 'storage' | 'quorum' | 'logs' | 'registration' | 'unfencing' | 'entered' | 'stopping'
 
+const LOST_METADATA =
+  'this node has lost its metadata or its vote, and needs a majority of the voters that still have theirs; ' +
+  'start those, or stop this node and put __cluster_metadata-0 back in place of the new one'
+
 /** Describes in one line what the start is waiting for. Returns null if the start is complete. `quorum` is null before
  *  the metadata is loaded. */
 export function waitingFor(stage: Stage, quorum: QuorumFacts | null): string | null {
@@ -17,7 +21,7 @@ export function waitingFor(stage: Stage, quorum: QuorumFacts | null): string | n
   if (stage === 'storage' || quorum === null) return 'waiting for the log directory to be opened'
   if (stage === 'logs') return 'waiting for the logs of partitions to be opened'
   const { leader, searched } = quorum
-  if (leader === null) return searched === null ? waitingForLeader(quorum) : searchingForLeader(searched)
+  if (leader === null) return searched === null ? waitingForLeader(quorum) : searchingForLeader(searched, quorum)
   const trouble = quorum.troubles.get(leader.nodeId)
   const who = shown(leader) + (trouble === undefined ? '' : `: ${trouble}`)
   if (stage === 'quorum') return `waiting for the metadata of the quorum's leader, ${who}`
@@ -25,7 +29,7 @@ export function waitingFor(stage: Stage, quorum: QuorumFacts | null): string | n
   return `registered, waiting to be unfenced by the controller, ${who}`
 }
 
-function waitingForLeader({ voters, isFresh, troubles }: QuorumFacts): string {
+function waitingForLeader({ voters, isFresh, hasLostMetadata, troubles }: QuorumFacts): string {
   const missing = voters.flatMap(each => {
     const trouble = troubles.get(each.nodeId)
     return trouble === undefined ? [] : [`${shown(each)}: ${trouble}`]
@@ -36,14 +40,14 @@ function waitingForLeader({ voters, isFresh, troubles }: QuorumFacts): string {
   const needed = isFresh
     ? `a new cluster needs all ${voters.length} voters at its first start`
     : `the quorum needs ${Math.floor(voters.length / 2) + 1} of ${voters.length} voters`
-  return `waiting for the metadata quorum: ${missing.join('; ')}; ${needed}`
+  return `waiting for the metadata quorum: ${missing.join('; ')}; ${hasLostMetadata ? LOST_METADATA : needed}`
 }
 
-function searchingForLeader(searched: ReadonlyMap<string, string>): string {
+function searchingForLeader(searched: ReadonlyMap<string, string>, { hasLostMetadata }: QuorumFacts): string {
   const results = [...searched].map(([address, result]) => `${address}: ${result}`)
   const ways = "KAFKA_INITIAL_CONTROLLERS (moldau.initial.controllers) or 'moldau format'"
   const advice = `this node is not a voter; ${ways} names the first voters of a new cluster`
-  return `waiting for the metadata quorum: ${[...results, advice].join('; ')}`
+  return `waiting for the metadata quorum: ${[...results, hasLostMetadata ? LOST_METADATA : advice].join('; ')}`
 }
 
 function shown(voter: VoterAddress): string {

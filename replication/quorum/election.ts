@@ -79,8 +79,8 @@ function grantsPreVote({ quorum, at }: StepContext, input: VoteRequested): boole
   const isLed = role.kind === 'follower' && role.lastFetchMs !== -1 && at.nowMs < role.lastFetchMs + timeoutMs
   if (isLed && !quorum.isLeaderGone) return false
   // A node with an empty directory may not vote. But it may grant a pre-vote to another node with an empty log, because
-  // that pre-vote only means that this log is empty too.
-  if (quorum.isFresh) return input.lastOffset === 0 && quorum.logEndOffset === 0
+  // that pre-vote only means that this log has always been empty too.
+  if (quorum.isFresh) return !quorum.hadMetadata && input.lastOffset === 0 && quorum.logEndOffset === 0
   return isUpToDate(quorum, input)
 }
 
@@ -111,7 +111,7 @@ function onGranted(context: StepContext, role: Election & { kind: string }, from
   role.granting.add(from)
   role.rejecting.delete(from)
   if (role.kind === 'fresh') {
-    if (role.granting.size === quorum.voterSet.voters.length) becomeVoter(context)
+    if (role.granting.size === quorum.voterSet.voters.length && !quorum.hadMetadata) becomeVoter(context)
   } else if (role.granting.size >= majority(quorum)) {
     if (role.kind === 'prospective') becomeCandidate(context)
     else becomeLeader(context)

@@ -121,6 +121,8 @@ export interface Quorum extends ReplicaKey {
    *  cast and records that it acknowledged. So the node neither votes nor starts a candidacy until it has caught up
    *  with a leader, or has learned that the directories of all voters are empty. */
   isFresh: boolean
+  /** True if this node has lost metadata that it once had. Its cluster is not new, even if all logs are empty. */
+  readonly hadMetadata: boolean
   /** Used only if this node started with an empty directory. Before losing its disk, the node may have voted in an
    *  election that is still running. That election ends at most two election timeouts after this process started.
    *  `heard` has the voters that have responded to this process, `heardLate` those that have responded after the two
@@ -159,6 +161,7 @@ export interface QuorumOptions extends ReplicaKey {
   /** True if the directory has a meta.properties file, which means that an operator has formatted it. The operator
    *  thereby confirms that the node is new and has never voted. */
   readonly isFormatted: boolean
+  readonly hadMetadata?: boolean
 }
 
 export function createQuorum(options: QuorumOptions): Quorum {
@@ -176,6 +179,7 @@ export function createQuorum(options: QuorumOptions): Quorum {
     votedDirectoryId: stored?.votedDirectoryId ?? ZERO_UUID,
     role: { kind: 'absent' },
     isFresh: stored === null && !isFormatted && mayHaveVoted,
+    hadMetadata: options.hadMetadata ?? false,
     heard: new Set(),
     heardLate: new Set(),
     startedMs: 0,

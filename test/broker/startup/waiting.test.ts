@@ -17,6 +17,7 @@ const voters = [
 const facts = (more: Partial<QuorumFacts>, troubles: [number, string][] = []): QuorumFacts => ({
   voters,
   isFresh: false,
+  hasLostMetadata: false,
   leader: null,
   searched: null,
   troubles: new Map(troubles),
@@ -136,4 +137,12 @@ test('a broker is ready when it is registered, unfenced, in contact with a contr
   t.equal(progress.readiness, 'storage-failed')
   progress.stage = 'stopping'
   t.equal(progress.readiness, 'stopping')
+})
+
+test('a voter that has lost its metadata does not speak of a new cluster', async t => {
+  for (const searched of [null, new Map<string, string>()]) {
+    const why = waitingFor('quorum', facts({ isFresh: true, hasLostMetadata: true, searched }))
+    t.match(why, /has lost its metadata.* put __cluster_metadata-0 back/)
+    t.notMatch(why, /new cluster/)
+  }
 })

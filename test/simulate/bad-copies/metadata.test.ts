@@ -59,3 +59,30 @@ test('a voter whose snapshots are all damaged says what to do, and that works', 
   t.strictSame(await start(2), ['up'])
   world.end()
 })
+
+for (const how of ['stop', 'kill'] as const) {
+  test(`voters that have all lost their metadata wait, also after a ${how}, until it is back`, async t => {
+    const { world, start, segmentsOf, bytesOf, logOf } = await payments()
+    const before = bytesOf(1)
+    const ids = [1, 2, 3]
+    const directories = ids.map(id => path.posix.dirname(segmentsOf(id, METADATA_TOPIC)[0]!))
+    const endAll = () => world.until(Promise.all(world.nodes.map(async node => await node[how]())), LIMIT_MS)
+    await endAll()
+    for (const id of ids) await withDisk(world, id, async files => files.rename(directories[id - 1]!, '/kept'))
+    for (let count = 0; count < 2; count++) {
+      for (const node of world.nodes) void node.start()
+      await world.run(10_000)
+      for (const { id, status } of world.nodes) t.strictSame([status, bytesOf(id).equals(before)], ['starting', true])
+      await endAll()
+    }
+    for (const id of ids) {
+      await withDisk(world, id, async files => {
+        await files.removeDirectory(directories[id - 1]!)
+        files.rename('/kept', directories[id - 1]!)
+      })
+    }
+    t.strictSame(await start(...ids), ['up', 'up', 'up'])
+    for (const id of ids) t.equal(logOf(id).logEndOffset, 6)
+    world.end()
+  })
+}
