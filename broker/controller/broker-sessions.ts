@@ -6,8 +6,9 @@
 //
 // If a broker stops responding while no other member of one of its in-sync sets has contacted this controller, the
 // controller delays fencing it (replication/controller/delayed-registration.ts).
-import type { BrokerId, Offset } from '../../protocol/types.ts'
+import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
+import { type Report, reportsRefused } from '../../replication/controller/sick-replicas.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
 import { pause } from '../../storage/files/pause.ts'
 import type { Address } from '../net/network.ts'
@@ -65,6 +66,7 @@ export class BrokerSessions {
   readonly #returned = new Set<BrokerId>()
   /** The full disks that each broker reported in its last heartbeat. */
   readonly #full = new Map<BrokerId, (partition?: Partition) => boolean>()
+  readonly #unreadable = new Map<BrokerId, Report['unreadableReplicas']>()
   readonly #loads = new Map<BrokerId, number>()
   #signs = 0
   #timer: Timer | null = null
@@ -116,6 +118,14 @@ export class BrokerSessions {
     this.#full.set(brokerId, isFull)
   }
 
+  reportedUnreadable(brokerId: BrokerId, replicas: Report['unreadableReplicas']): void {
+    this.#unreadable.set(brokerId, replicas)
+  }
+
+  isRefused(brokerId: BrokerId, topicId: Uuid, partitionId: number): boolean {
+    return reportsRefused(this.#unreadable.get(brokerId) ?? [], topicId, partitionId)
+  }
+
   reportedLoad(brokerId: BrokerId, load: number): void {
     this.#loads.set(brokerId, Math.max(0, load))
   }
@@ -163,6 +173,7 @@ export class BrokerSessions {
     this.#callers.delete(brokerId)
     this.#heard.delete(brokerId)
     this.#full.delete(brokerId)
+    this.#unreadable.delete(brokerId)
     this.#loads.delete(brokerId)
     this.#reachable.delete(brokerId)
     this.#over.delete(brokerId)

@@ -434,6 +434,7 @@ export class Controller implements MachineState<MetadataRecord> {
       if (errorCode === ErrorCode.NONE) {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
         this.#sessions.reportedLoad(brokerId, request.load)
+        this.#sessions.reportedUnreadable(brokerId, request.unreadableReplicas)
         this.#limit.report(brokerId, request.metadataBytesMax)
         this.#sessions.reportedDisk(brokerId, of => isFull(this.#newest.brokers.get(brokerId), request.fullLogDirs, of))
       }

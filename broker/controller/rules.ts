@@ -19,7 +19,7 @@ const SCOPE_OF: Readonly<Record<number, Scope>> = {
 export function rulesOf(
   config: BrokerConfig,
   random: Random,
-  reports: Pick<Rules, 'hasRoom' | 'loadOf'>,
+  reports: Pick<Rules, 'hasRoom' | 'isRefused' | 'loadOf'>,
   voters: Rules['voters'],
   degraded?: Pick<DegradedBrokers, 'has' | 'leavesIsr' | 'peersOf'>
 ): Rules {
@@ -28,6 +28,7 @@ export function rulesOf(
     voters,
     isCombined: config.isBroker,
     hasRoom: (brokerId, partition) => reports.hasRoom(brokerId, partition),
+    isRefused: (brokerId, topicId, partitionId) => reports.isRefused(brokerId, topicId, partitionId),
     isDegraded: brokerId => degraded?.has(brokerId) === true,
     isKeptOutOfIsr: brokerId => degraded?.leavesIsr(brokerId) === true,
     badPeersOf: brokerId => degraded?.peersOf(brokerId) ?? [],

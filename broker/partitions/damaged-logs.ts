@@ -13,8 +13,12 @@ import type { Logger } from '../runtime/logger.ts'
 export interface Sickness {
   /** Log directories with too little free space. */
   readonly fullLogDirs: readonly Uuid[]
-  /** Replicas whose log cannot be read. */
-  readonly unreadableReplicas: readonly { readonly topicId: Uuid; readonly partitions: number[] }[]
+  /** Replicas whose log cannot be read, or could not be opened (`isRefused`). */
+  readonly unreadableReplicas: readonly {
+    readonly topicId: Uuid
+    readonly partitions: number[]
+    readonly isRefused: boolean
+  }[]
 }
 
 export interface DamagedLogsOptions {
@@ -78,14 +82,22 @@ export class DamagedLogs {
 }
 
 export function sicknessOf(catalog: Catalogs, { image }: Pick<MetadataCache, 'image'>): Sickness {
-  const byTopic = new Map<Uuid, number[]>()
-  for (const name of catalog.online.flatMap(each => [...each.parts.unreadable.names, ...each.spellings.blocked])) {
-    const found = parseDirectoryName(name)
-    const topicId = found && image.topicsByName.get(found.topic)?.topicId
-    if (found && topicId) byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), found.partition])
-  }
+  const unreadable = catalog.online.flatMap(each => [...each.parts.unreadable.names, ...each.spellings.blocked])
   return {
     fullLogDirs: catalog.online.filter(each => each.diskSpace.wasLow).map(each => each.directoryId),
-    unreadableReplicas: [...byTopic].map(([topicId, partitions]) => ({ topicId, partitions }))
+    unreadableReplicas: [...reportOf(image, catalog.refusals().keys(), true), ...reportOf(image, unreadable, false)]
   }
+}
+
+function reportOf(image: MetadataImage, names: Iterable<string>, isRefused: boolean): Sickness['unreadableReplicas'] {
+  const byTopic = new Map<Uuid, number[]>()
+  for (const name of names) {
+    const found = parseDirectoryName(name)
+    const topic = found && image.topicsByName.get(found.topic)
+    if (!found || !topic) continue
+    // The only replica stays the leader, so that clients learn of the storage error.
+    if (isRefused && topic.partitions[found.partition]?.replicas.length === 1) continue
+    byTopic.set(topic.topicId, [...(byTopic.get(topic.topicId) ?? []), found.partition])
+  }
+  return [...byTopic].map(([topicId, partitions]) => ({ topicId, partitions, isRefused }))
 }

@@ -173,7 +173,9 @@ export const describeCluster = api({
       /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if
        *  no majority agrees (broker/health/cluster-clock.ts). */
       clock: array({ clockMs: i64, offsetMs: i64, doubtMs: i64 }).tag(1021, 0),
-      integrity: integrity.tag(1030, 0)
+      integrity: integrity.tag(1030, 0),
+      /** The first few logs that could not be opened, by the names of their directories. */
+      refusedLogs: array({ name: text, reason: text }).tag(1031, 0)
     }).tag(1002, 0),
     /** The connections and certificates of the responding broker. Empty unless the request asked for them. */
     details: array({

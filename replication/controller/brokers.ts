@@ -29,7 +29,7 @@ import {
 } from './decision.ts'
 import { featureRefusal } from './features.ts'
 import { partitionChange } from './partition-change.ts'
-import { decideSickReplicas } from './sick-replicas.ts'
+import { decideSickReplicas, withReport } from './sick-replicas.ts'
 import { KNOWS_TIERING, tieredTopics } from './tiering-checks.ts'
 
 export interface Registered extends Outcome {
@@ -215,7 +215,8 @@ export function decideHeartbeat(
   const sick = isFenced ? [] : decideSickReplicas(image, broker, request, rules)
   if (sick.length > 0) return { records: sick, response: stays }
   if (!isFenced || !isCaughtUp) return unchanged
-  return { records: decideUnfence(image, brokerId, rules), response: { ...stays, isFenced: false } }
+  const records = decideUnfence(image, brokerId, withReport(rules, brokerId, request))
+  return { records, response: { ...stays, isFenced: false } }
 }
 
 /** Fences the broker, removes it from all in-sync sets, and elects new leaders for the partitions that it led. */

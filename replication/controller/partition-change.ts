@@ -40,7 +40,7 @@ export function partitionChange(
     partition,
     { ...whole, election, candidates },
     {
-      mayLead: id => isLive(id) && isOnline(image, assigned, id),
+      mayLead: id => isLive(id) && isOnline(image, assigned, id) && !rules.isRefused(id, topic.topicId, partitionId),
       minIsr: minIsrOf(image, configs, rules),
       elrEnabled: isElrEnabled(image),
       directoryOf: image.metadataVersion >= LEVEL_WITH_DIRECTORIES ? id => defaultDirectory(image, id) : null

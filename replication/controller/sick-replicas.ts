@@ -13,13 +13,28 @@ import { isActive, type Rules } from './decision.ts'
 import type { DesiredChange } from './election.ts'
 import { effectiveMinIsr, partitionChange } from './partition-change.ts'
 
-type Report = Pick<RequestOf<typeof brokerHeartbeat>, 'fullLogDirs' | 'unreadableReplicas'>
+export type Report = Pick<RequestOf<typeof brokerHeartbeat>, 'fullLogDirs' | 'unreadableReplicas'>
 
 /** Whether all directories of the broker are full, or the directory with its replica of `partition` is full. */
 export function isFull(broker: Broker | undefined, fullLogDirs: readonly Uuid[], partition?: Partition): boolean {
   if (broker && partition && fullLogDirs.includes(directoryOf(partition, broker.brokerId))) return true
   const logDirs = broker?.logDirs ?? []
   return logDirs.length > 0 && logDirs.every(directory => fullLogDirs.includes(directory))
+}
+
+export function reportsRefused(replicas: Report['unreadableReplicas'], topicId: Uuid, partitionId: number): boolean {
+  return replicas.some(each => each.isRefused && each.topicId === topicId && each.partitions.includes(partitionId))
+}
+
+/** The rules know a broker's previous heartbeat, but its first one may already unfence it. */
+export function withReport(rules: Rules, brokerId: BrokerId, { unreadableReplicas }: Report): Rules {
+  return {
+    ...rules,
+    isRefused: (id, topicId, partitionId) =>
+      id === brokerId
+        ? reportsRefused(unreadableReplicas, topicId, partitionId)
+        : rules.isRefused(id, topicId, partitionId)
+  }
 }
 
 export function decideSickReplicas(
@@ -29,21 +44,23 @@ export function decideSickReplicas(
   rules: Rules
 ): MetadataRecord[] {
   const records: MetadataRecord[] = []
-  const demote = (topic: Topic, id: number, partition: Partition, isUnreadable: boolean): void => {
+  const demote = (topic: Topic, id: number, partition: Partition, isUnreadable: boolean, isRefused = false): void => {
     const isHealthy = healthyFor(image, topic, partition, broker.brokerId, rules)
     const minIsr = () => effectiveMinIsr(image, topic, partition, rules)
-    const desired = demotionOf(partition, { brokerId: broker.brokerId, isUnreadable, isHealthy, minIsr })
-    const record = desired && partitionChange(image, topic, id, desired, rules, isHealthy)
+    const desired = demotionOf(partition, { brokerId: broker.brokerId, isUnreadable, isRefused, isHealthy, minIsr })
+    // A replica on a full disk is a better leader than none.
+    const isOther = (each: BrokerId) => each !== broker.brokerId && isActive(image.brokers.get(each))
+    const record = desired && partitionChange(image, topic, id, desired, rules, isRefused ? isOther : isHealthy)
     if (record) records.push(record)
   }
   const unreadable = new Set<Partition>()
-  for (const { topicId, partitions } of unreadableReplicas) {
+  for (const { topicId, partitions, isRefused } of unreadableReplicas) {
     const topic = image.topicsById.get(topicId)
     for (const id of new Set(partitions)) {
       const partition = topic?.partitions[id]
-      if (topic === undefined || partition === undefined) continue
+      if (topic === undefined || partition === undefined || unreadable.has(partition)) continue
       unreadable.add(partition)
-      demote(topic, id, partition, true)
+      demote(topic, id, partition, true, isRefused)
     }
   }
   if (fullLogDirs.length === 0) return records
@@ -60,6 +77,7 @@ export function decideSickReplicas(
 interface Sick {
   readonly brokerId: BrokerId
   readonly isUnreadable: boolean
+  readonly isRefused: boolean
   readonly isHealthy: (brokerId: BrokerId) => boolean
   readonly minIsr: () => number
 }
@@ -72,12 +90,15 @@ interface Sick {
  *
  *  If fewer healthy replicas remain, the sick replica stays in the set, and stops leading only if its log is
  *  unreadable. A leader with a full disk keeps leading, because with too few healthy replicas a new leader would refuse
- *  writes too. */
+ *  writes too.
+ *
+ *  A refused log serves nothing, so its replica always leaves, even if the partition then has no leader. */
 function demotionOf(
   { isr, leader }: Partition,
-  { brokerId, isUnreadable, isHealthy, minIsr }: Sick
+  { brokerId, isUnreadable, isRefused, isHealthy, minIsr }: Sick
 ): DesiredChange | null {
   if (!isr.includes(brokerId)) return null
+  if (isRefused) return { isr: isr.filter(id => id !== brokerId), uncleanReplicas: [brokerId] }
   const healthy = isr.filter(isHealthy).length
   if (healthy === 0) return null
   if (healthy >= minIsr()) {

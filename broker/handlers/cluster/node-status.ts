@@ -21,6 +21,7 @@ type StatusNeeds = Pick<
 const PROBE_MS = 700
 /** An open console asks every few seconds, and requests to the store cost money. */
 const STORE_AGE_MS = 30_000
+const REFUSED_LOGS_MAX = 5
 
 type Status = Awaited<ReturnType<typeof readStatus>>
 /** Requests that arrive together share one reading, so that callers cannot multiply the connections to controllers. */
@@ -58,6 +59,9 @@ async function readStatus(services: StatusNeeds) {
     certificates: security.certificates().filter(each => each.store === 'key'),
     consoleUrl: console.url,
     integrity: [integrityOf(services)],
+    refusedLogs: [...catalog.refusals()]
+      .slice(0, REFUSED_LOGS_MAX)
+      .map(([name, error]) => ({ name, reason: isFailure(error) ? error.message : String(error) })),
     nameTroubles: names?.troubles ?? [],
     cutRecords,
     health: [

@@ -7,6 +7,7 @@ import { listenerProblem } from '../../remote/what-answers.ts'
 import { bytesText } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
 import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
+import { refusedLogFindings } from './damage.ts'
 import { degradedCauses } from './degraded.ts'
 import { ROOM_ADVICE } from './disks.ts'
 import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } from './expiry.ts'
@@ -27,7 +28,7 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
     ...rejectedByBrokers(survey, state)
   ])
   const degraded = degradedCauses(survey, state)
-  const disks = named('disks', [...degraded.disks, ...fullDisks(survey)])
+  const disks = named('disks', [...degraded.disks, ...fullDisks(survey), ...refusedLogFindings(statusesOf(survey))])
   const names = named('addresses', hostNameCauses(survey, state))
   const ofNodes = [...contact, ...named('addresses', [...degraded.links, ...waitingCauses(state)])]
   // A node that loses its network loses its name servers too, and its own name may go with it. So look-ups explain the

@@ -30,3 +30,18 @@ export function damageFindings(statuses: readonly Pick<Status, 'nodeId' | 'integ
     return findings
   })
 }
+
+export function refusedLogFindings(statuses: readonly Pick<Status, 'nodeId' | 'refusedLogs'>[]): readonly Finding[] {
+  return statuses.flatMap(({ nodeId, refusedLogs }) =>
+    refusedLogs.map(
+      ({ name, reason }): Finding => ({
+        level: 'problem',
+        text: `broker ${nodeId} cannot open its log of ${name}: ${reason.replace(`${name}: `, '')}`,
+        advice:
+          `start the brokers of the other replicas; if none leads then, 'moldau topic elect ${name.replace(/-(?=\d+$)/, ':')} --unclean' ` +
+          `takes the best of their logs, which may lack the newest records, and broker ${nodeId} sets its files aside; ` +
+          'without another replica, restore the log from a back-up'
+      })
+    )
+  )
+}

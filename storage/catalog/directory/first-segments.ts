@@ -80,7 +80,8 @@ export class FirstSegments {
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
         `${name}: the segments with offsets ${start} to ${first - 1} are missing; they are fetched again when another ` +
-          `replica leads; to give them up on all replicas instead, stop the broker and delete ${this.#file}`
+          `replica leads; if none does although all run, use 'moldau topic elect ${entry.topic}:${entry.partition} --unclean'; ` +
+          `only if no replica has them, stop the broker and delete ${this.#file}, which gives them up on all replicas`
       )
     }
     // Recovery deletes the files that explain the difference.

@@ -33,7 +33,8 @@ export function worldOf(...set: string[]) {
   const lines: { msg: string; complaint?: string }[] = []
   const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
   followDynamicConfig(config, metadata, logger)
-  const rules = () => rulesOf(config, systemRandom, { hasRoom: () => true, loadOf: () => 0 }, [])
+  const rules = () =>
+    rulesOf(config, systemRandom, { hasRoom: () => true, isRefused: () => false, loadOf: () => 0 }, [])
   const commit = <T>({ records, response }: Decision<T>): T => {
     metadata.commit(records, metadata.endOffset + records.length)
     return response

@@ -48,6 +48,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     clock: [],
     health: [],
     integrity: [],
+    refusedLogs: [],
     nameTroubles: []
   }
   return {

@@ -32,6 +32,7 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
       voters: [],
       isCombined: true,
       hasRoom: () => true,
+      isRefused: () => false,
       isDegraded: () => false,
       isKeptOutOfIsr: () => false,
       loadOf: () => 0,
@@ -128,6 +129,7 @@ export function heartbeat(
     shutdownOffset?: number
     isFull?: boolean
     unreadable?: readonly string[]
+    isRefused?: boolean
     cordoned?: string[]
   } = {}
 ) {
@@ -144,7 +146,11 @@ export function heartbeat(
     logEnds: null,
     clockMs: 0,
     fullLogDirs: o.isFull ? [directoryOf(brokerId)] : [],
-    unreadableReplicas: (o.unreadable ?? []).map(topicId => ({ topicId, partitions: [0] }))
+    unreadableReplicas: (o.unreadable ?? []).map(topicId => ({
+      topicId,
+      partitions: [0],
+      isRefused: o.isRefused ?? false
+    }))
   }
   const others = { othersOffset: o.othersOffset ?? Number.POSITIVE_INFINITY, shutdownOffset: o.shutdownOffset ?? null }
   return run(on, decideHeartbeat(on.image, request, others, on.rules))

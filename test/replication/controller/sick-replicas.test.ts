@@ -128,3 +128,16 @@ test('after a power failure, a broker stays in the in-sync set if all other in-s
     'below min.insync.replicas the removed broker stays eligible'
   )
 })
+
+test('a leader whose log is refused gives way to an eligible replica, or to none', async t => {
+  for (const [minIsr, leader] of [
+    ['2', 2],
+    ['1', -1]
+  ] as const) {
+    const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': minIsr })
+    fence(on, 2)
+    heartbeat(on, 2)
+    heartbeat(on, 1, { unreadable: [topicIdOf(on)], isRefused: true })
+    shows(t, partition(on), { leader, elr: [] })
+  }
+})

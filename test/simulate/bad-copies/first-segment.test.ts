@@ -1,5 +1,8 @@
 // A replica that has lost its first segment must not pass its log start on to the others.
 import { test } from 'tap'
+import { refusedLogFindings } from '../../../clients/admin/checks/damage.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { LIMIT_MS, payments, withDisk } from './fixture.ts'
 
 for (const how of ['stop', 'kill'] as const) {
@@ -16,3 +19,27 @@ for (const how of ['stop', 'kill'] as const) {
     world.end()
   })
 }
+
+test('a last leader whose log is refused does not lead, and an unclean election takes another log', async t => {
+  const { world, ask, segmentsOf, bytesOf, start } = await payments(200, {}, 1)
+  const before = bytesOf(1)
+  for (const id of [3, 2, 1]) await world.until(world.node(id).stop(), LIMIT_MS)
+  const [first, ...rest] = segmentsOf(1)
+  await withDisk(world, 1, files => files.unlink(first!))
+  await start(1, 2)
+  await start(3)
+  await world.run(8000)
+  t.equal(world.node(1).services!.metadata.image.topicsByName.get('payments')!.partitions[0]!.leader, -1)
+  t.equal(world.heard.get('unclean-election'), undefined)
+  const findings = async () => refusedLogFindings((await ask(describeCluster, 2, { includeStatus: true })).status)
+  const [finding] = await findings()
+  t.match(finding?.text, /^broker 1 cannot open its log of payments-0: the segments .* are missing/)
+  t.match(finding?.advice, 'moldau topic elect payments:0 --unclean')
+  await ask(electLeaders, 2, { electionType: 1, topicPartitions: null, timeoutMs: 9000 })
+  await world.run(8000)
+  for (const id of [1, 2, 3]) t.ok(bytesOf(id).equals(before))
+  const files = world.node(1).disk.filesUnder('/')
+  t.equal(files.filter(each => /-stray\/\d+\.log$/.test(each)).length, rest.length)
+  t.strictSame(await findings(), [])
+  world.end()
+})

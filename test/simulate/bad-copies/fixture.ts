@@ -15,19 +15,19 @@ export const LIMIT_MS = 60_000
 const TOPIC = 'payments'
 
 /** Broker 1 leads six batches of one record. Their synced end is recorded. */
-export async function payments(segmentBytes = 100_000, more: Record<string, number> = {}) {
+export async function payments(segmentBytes = 100_000, more: Record<string, number> = {}, minIsr = 2) {
   const settings = { 'moldau.tail.cache.bytes': 0, 'moldau.log.journal.bytes': 0, ...more }
   const world = new SimulatedCluster({ seed: 3, brokers: 3, settings })
   const client = world.client('client')
   const ask = async <A extends Api>(api: A, version: number, request: RequestDraft<A>) => {
     const connection = await world.until(connect(world.node(1).host, BROKER_PORT, client), LIMIT_MS)
-    await world.until(connection.send(api, version, request), LIMIT_MS).finally(() => connection.destroy())
+    return await world.until(connection.send(api, version, request), LIMIT_MS).finally(() => connection.destroy())
   }
   await world.start()
   const assignments = [{ partitionIndex: 0, brokerIds: [1, 2, 3] }]
   const configs = [
     { name: 'internal.segment.bytes', value: String(segmentBytes) },
-    { name: 'min.insync.replicas', value: '2' }
+    { name: 'min.insync.replicas', value: String(minIsr) }
   ]
   const topics = [{ name: TOPIC, numPartitions: -1, replicationFactor: -1, assignments, configs }]
   await ask(createTopics, 7, { topics, timeoutMs: 9000 })
@@ -45,6 +45,7 @@ export async function payments(segmentBytes = 100_000, more: Record<string, numb
   }
   return {
     world,
+    ask,
     segmentsOf,
     logOf: (id: number, topic = TOPIC) => world.node(id).services!.catalog.get({ topic, partition: 0 })!,
     bytesOf: (id: number) => Buffer.concat(segmentsOf(id).map(file => world.node(id).disk.read(file)!)),
