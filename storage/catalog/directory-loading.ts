@@ -9,6 +9,7 @@ import { ReservingFiles } from '../files/reserving-files.ts'
 import { hasVersion1Journal } from '../journal/journal-directory.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { CatalogFiles } from './directory/catalog-files.ts'
+import { dropStaleFirstSegments, markUpkeep } from './directory/first-segments.ts'
 import { beginUse, wasLeftInUse } from './directory/in-use.ts'
 import {
   explained,
@@ -60,11 +61,12 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
   const { files, onEvent } = o
   const { path: directory, directoryId } = home
   const suspects = await Suspects.load(files, [directory, ...(o.markPlaces ?? [])], directoryId)
+  const names = await files.readdir(directory)
+  await dropStaleFirstSegments(files, directory, names)
   const checkpoints = await CatalogFiles.load(files, directory, (file, error) =>
     onEvent('warn', 'checkpoint-damaged', { file, err: error })
   )
   const shortLogs = new ShortLogs(files, directory)
-  const names = await files.readdir(directory)
   const cleanShutdown = wasLeftInUse(names) ? null : await readCleanShutdown(files, directory)
   const past = { wasStopped: cleanShutdown !== null, wasLeftInUse: wasLeftInUse(names) }
   const wasUnused = home.isNew || (!past.wasStopped && (await holdsNoLog(files, directory, names)))
@@ -77,6 +79,7 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
     onEvent('error', 'journal-lost', { directory, reason, logs: short.length, listedIn: shortLogs.file })
   }
   await beginUse(files, directory)
+  await markUpkeep(files, directory)
   await replayJournal({ ...o, ...past, directory, directoryId, names, suspects, onShort })
   return {
     names,

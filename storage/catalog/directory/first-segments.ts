@@ -8,15 +8,40 @@ import { METADATA_TOPIC } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { type Files, isOutOfSpace } from '../../files/files.ts'
+import { IN_USE_DIRECTORY } from '../../journal/journal-directory.ts'
 import type { Log } from '../../log/log.ts'
 import { LeaderEpochs } from '../../log/segments/epochs.ts'
 import { EPOCHS_FILE, parseFileName } from '../../log/segments/file-names.ts'
 import type { LogOptions } from '../../log/state/options.ts'
 import { FIRST_SEGMENTS, type OffsetEntry } from './checkpoints.ts'
+import { wasLeftInUse } from './in-use.ts'
 import type { OffsetCheckpoint } from './offset-checkpoint.ts'
 import { partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
+
+/** Shows that the process which uses the directory keeps the file up to date. A clean stop of any release removes it. */
+const UPKEEP_MARK = path.join(IN_USE_DIRECTORY, 'first-segments')
+
+/** Deletes the file after the crash of a release that does not write it, because the last retention of that release may
+ *  show in no other file. `names` are the entries of the log directory. */
+export async function dropStaleFirstSegments(files: Files, directory: string, names: readonly string[]): Promise<void> {
+  if (!names.includes(FIRST_SEGMENTS) || !wasLeftInUse(names)) return
+  if (await files.stat(path.join(directory, UPKEEP_MARK))) return
+  await files.unlink(path.join(directory, FIRST_SEGMENTS))
+  await files.syncDirectory(directory)
+}
+
+/** A full disk goes without the mark, which costs only the check after a crash. */
+export async function markUpkeep(files: Files, directory: string): Promise<void> {
+  const mark = path.join(directory, UPKEEP_MARK)
+  try {
+    if (!(await files.stat(mark))) files.close(files.open(mark, 'create'), true)
+    await files.syncDirectory(path.dirname(mark))
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error
+  }
+}
 
 export class FirstSegments {
   readonly #files: Files

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { FIRST_SEGMENTS } from '../../../storage/catalog/directory/checkpoints.ts'
+import { beginUse } from '../../../storage/catalog/directory/in-use.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { EPOCHS_FILE, fileName } from '../../../storage/log/segments/file-names.ts'
 import { sampleConfig } from '../sample-config.ts'
@@ -92,4 +93,30 @@ test('retention by an older release is no loss', async t => {
   rmSync(`${first}.deleted`)
   writeFileSync(file, before)
   t.equal(await restart(), 1)
+})
+
+test('retention by an older release that has crashed before it recorded anything is no loss', async t => {
+  const { life, catalog, restart, first } = await recorded()
+  await catalog.close({ brokerEpoch: 1 })
+  await beginUse(life.files, life.directory)
+  rmSync(first)
+  t.strictSame([await restart(), await restart()], [1, 1])
+})
+
+test('retention frees space twice in a row on a full disk', async t => {
+  const { life, catalog, log, restart, file } = await recorded()
+  life.files.fault = operation => (operation === 'writeFileAtomically' ? 'ENOSPC' : null)
+  for (const offset of [0, 1]) {
+    log.advanceLogStartOffset(offset + 1)
+    log.deleteOldSegments(3, 0)
+    await settle(life)
+    await life.clock.advance(10)
+    await settle(life)
+    const segment = join(log.directory, fileName(offset, 'log'))
+    t.strictSame([segment, `${segment}.deleted`, file].filter(existsSync), [])
+  }
+  t.notOk(catalog.isOffline)
+  life.files.fault = null
+  await life.kill(catalog)
+  t.equal(await restart(), 2)
 })
