@@ -13,7 +13,10 @@ for (const [what, batch, byte, bit] of [
   test(`all replicas keep their records if the next leader recovers ${what}`, async t => {
     const { world, segmentsOf, logOf, bytesOf, start } = await payments()
     const before = bytesOf(2)
-    for (const id of [3, 2, 1]) world.node(id).kill()
+    // Broker 3 leaves the in-sync set first, so that broker 2 is the next leader.
+    world.node(3).kill()
+    await world.run(2000)
+    for (const id of [2, 1]) world.node(id).kill()
     const damaged = Buffer.from(before)
     damaged[(batch * before.length) / 6 + byte]! ^= bit
     await withDisk(world, 2, files => files.writeFileAtomically(segmentsOf(2)[0]!, damaged))
