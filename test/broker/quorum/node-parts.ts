@@ -45,7 +45,7 @@ export const HANDLERS = [
 /** Returns the services that request handlers can use before the metadata log is open. The other services for the
  *  quorum are added later. */
 export function servicesOf(parts: Pick<Services, 'config' | 'logger' | 'clock'>) {
-  return { ...parts, measures: new Measures(), quotas: { hasClientQuotas: false } } as {
+  return { ...parts, measures: new Measures(), quotas: { hasClientQuotas: false }, health: { isolation: 'none' } } as {
     -readonly [K in keyof Services]: Services[K]
   }
 }
