@@ -28,7 +28,7 @@ async function forward(waitMs: number, copies: readonly object[]) {
     const found = api === offsetForLeaderEpoch ? { leaderEpoch: 0, endOffset: 5 } : { offset: 5 }
     return { topics: [{ partitions: [{ errorCode: ErrorCode.NONE, ...found }] }] }
   }
-  const broker = { nodeId: 1, clock, metadata: { image: { topicsByName } } }
+  const broker = { nodeId: 1, clock, metadata: { image: { topicsByName } }, health: { isolation: 'none' } }
   const client = { broker, ask, canReach: () => true, forwarded: new Map() } as unknown as Client
   const records = buildBatch({ records: [{ timestamp: 0, key: null, value: null }] })
   const request = { transactionalId: null, acks: -1, timeoutMs: 30_000 }
