@@ -72,6 +72,13 @@ export class DamagedLogs {
     return leader !== NO_LEADER && leader !== nodeId && !isr.includes(nodeId) && !elr.includes(nodeId)
   }
 
+  /** The partition with this directory name, if its log may be replaced. */
+  replaceableOf({ topicsByName }: MetadataImage, name: string): [Topic, number][] {
+    const found = parseDirectoryName(name)
+    const topic = found && topicsByName.get(found.topic)
+    return found && topic && this.isReplaceable(topic, found.partition) ? [[topic, found.partition]] : []
+  }
+
   /** Renames the damaged log's files instead of deleting them (storage/README.md, rule 4). */
   async setAside(topic: Topic, index: number): Promise<void> {
     const { catalog, logger } = this.#o

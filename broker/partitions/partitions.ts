@@ -189,6 +189,12 @@ export class Partitions {
     await this.#applied()
   }
 
+  /** Called when a log has become unreadable. If its replica is out of sync already, no change of the metadata follows. */
+  replaceIfOutOfSync(name: string): void {
+    const replaceable = (): [Topic, number][] => this.#damaged.replaceableOf(this.#options.metadata.image, name)
+    if (replaceable().length > 0 && !this.#stopped) this.#enqueue(() => this.#placeAll(replaceable()))
+  }
+
   /** Called when directories were removed. A partition whose name differs only in case may have waited for that. */
   #placeUnblocked(): void {
     const unblocked = this.#damaged.takeUnblocked(this.#options.metadata.image)

@@ -11,6 +11,8 @@ export class UnreadableLogs {
   readonly #names = new Set<string>()
   /** Called for each damaged range that is found. */
   onDamage: (topicPartition: TopicPartition) => void = () => {}
+  /** Called when a log is added to `names`. */
+  onUnreadable: (name: string) => void = () => {}
   /** See LogOptions.onGap. */
   onGap: (topicPartition: TopicPartition) => boolean = () => false
 
@@ -20,7 +22,9 @@ export class UnreadableLogs {
   }
 
   note(name: string, { cause }: MoldauError): void {
-    if (!PASSING.has((cause as { code?: unknown } | undefined)?.code)) this.#names.add(name)
+    if (this.#names.has(name) || PASSING.has((cause as { code?: unknown } | undefined)?.code)) return
+    this.#names.add(name)
+    this.onUnreadable(name)
   }
 
   /** Called when the log is removed, so that a new log with the same name does not count as unreadable. */

@@ -202,6 +202,11 @@ export class Log {
     return this.state.damage.ranges
   }
 
+  /** For damage that only a new copy of the whole log can mend. */
+  reportUnreadable(error: MoldauError): void {
+    this.state.options.onReadFailure?.(error)
+  }
+
   /** The gaps between segments that stop readers, because records may be lost there. */
   get gaps(): readonly DamagedRange[] {
     return this.state.gaps.ranges

@@ -85,8 +85,8 @@ export async function rewrite(
 }
 
 /** Reports the log as unreadable, so that it is set aside and fetched again in whole. */
-export function askForWholeLog({ state }: Log, range: DamagedRange): void {
-  state.options.onReadFailure?.(damageFailure(range))
+export function askForWholeLog(log: Log, range: DamagedRange): void {
+  log.reportUnreadable(damageFailure(range))
 }
 
 /** Only a closed segment below the recovery point can be replaced (storage/README.md, rules 3 and 11). */

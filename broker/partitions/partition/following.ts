@@ -7,7 +7,7 @@
 import { hasSegments } from '../../../protocol/cluster/remote-log.ts'
 import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isBug, isFailure } from '../../../protocol/failure.ts'
+import { isBug, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { fetch } from '../../../protocol/messages/fetch.ts'
 import { BATCH_HEADER_BYTES, baseOffset } from '../../../protocol/records/batch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
@@ -57,6 +57,7 @@ export class Following {
   /** Called when the result of `ask` may have changed. Set by the replica fetcher. */
   onChange: () => void = () => {}
   #hasEnded = false
+  #hasWrongEpoch = false
   #cutting: Promise<void> | null = null
   /** Number of log start offset updates that are not synced to disk yet. */
   #startsUnderWay = 0
@@ -109,6 +110,7 @@ export class Following {
     const { log } = this.#o
     const { records, errorCode, highWatermark, logStartOffset, divergingEpoch } = answer
     const diverges = divergingEpoch.epoch >= 0
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#checkLastEpoch(position)
     this.#records = records
     this.#step({
       kind: 'answered',
@@ -124,6 +126,15 @@ export class Following {
     })
     // The caller reuses the buffer after this call, so records that wait for a truncation are copied.
     this.#records = this.#cutting === null || records === null ? null : Buffer.from(records)
+  }
+
+  /** No checksum covers an epoch. The leader finds no point of divergence for one that has not begun, so only a new copy
+   *  of the log can catch up. */
+  #checkLastEpoch({ lastFetchedEpoch }: FetchPosition): void {
+    if (lastFetchedEpoch <= this.leaderEpoch || this.#hasWrongEpoch) return
+    this.#hasWrongEpoch = true
+    const what = `the log ends in leader epoch ${lastFetchedEpoch}, but the partition is only in epoch ${this.leaderEpoch}`
+    this.#o.log.reportUnreadable(new MoldauError('ERR_LOG_CORRUPT', what))
   }
 
   /** Null unless the follower could have a use for the remote log. */

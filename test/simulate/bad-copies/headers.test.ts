@@ -29,3 +29,16 @@ for (const [what, batch, byte, bit] of [
     world.end()
   })
 }
+
+test('a follower that recovers too high a last epoch fetches its log again', async t => {
+  const { world, segmentsOf, bytesOf, start } = await payments()
+  const damaged = Buffer.from(bytesOf(2))
+  world.node(2).kill()
+  damaged[(5 * damaged.length) / 6 + 15]! ^= 64
+  await withDisk(world, 2, files => files.writeFileAtomically(segmentsOf(2)[0]!, damaged))
+  await start(2)
+  await world.run(15_000)
+  t.ok(bytesOf(2).equals(bytesOf(1)))
+  t.equal(world.node(1).services?.metadata.image.topicsByName.get('payments')?.partitions[0]?.isr.length, 3)
+  world.end()
+})
