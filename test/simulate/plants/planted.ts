@@ -319,7 +319,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a broker that cannot read its log stays the leader',
     expected: ['available'],
-    changes: one('replication/controller/sick-replicas.js', 'demote(topic, id, partition, true);', ''),
+    changes: one('replication/controller/sick-replicas.js', 'demote(topic, id, partition, true, isRefused);', ''),
     kinds: ['unreadable-disk']
   },
   {
