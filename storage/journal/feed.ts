@@ -38,6 +38,7 @@ export class Feed implements Source {
   /** The end of the newest entry that is not released, or null if there is none. */
   #entriesEnd: Offset | null = null
   #released: Promise<void> = Promise.resolve()
+  #pendingReleases = 0
   #isSubmitted = false
   journaledBytes = 0
 
@@ -56,6 +57,11 @@ export class Feed implements Source {
   /** True if the journal has entries of this log, or is about to get one. */
   get isInJournal(): boolean {
     return this.#isSubmitted || this.#entriesEnd !== null
+  }
+
+  /** True while a start would still restore entries that were released. */
+  get isReleasing(): boolean {
+    return this.#pendingReleases > 0
   }
 
   /** Called after each write to a segment file. Each buffer is one batch. */
@@ -108,7 +114,12 @@ export class Feed implements Source {
       this.#entriesEnd = null
       this.#journal.forget(this)
     }
-    this.#released = this.#journal.release(this.#name.partition, end).catch(error => {
+    this.#pendingReleases++
+    const onDurable = (): void => {
+      this.#pendingReleases--
+    }
+    this.#released = this.#journal.release(this.#name.partition, end).then(onDurable, error => {
+      this.#pendingReleases--
       this.#owner.onFailed(error)
       throw new MoldauError('ERR_LOG_OFFLINE', 'the journal has failed', { cause: error })
     })

@@ -310,7 +310,7 @@ export class LogWriter {
    *  name their log by its directory. Returns null if there is nothing to wait for. */
   pauseJournal(): Promise<unknown> | null {
     this.#isJournalPaused = true
-    return this.#feed?.isInJournal ? this.flush() : null
+    return this.#feed?.isInJournal || this.#feed?.isReleasing ? this.flush() : null
   }
 
   /** The next write uses the journal of the directory in which the log is then. */
