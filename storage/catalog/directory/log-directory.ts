@@ -4,7 +4,7 @@
 
 import path from 'node:path'
 import { METADATA_TOPIC } from '../../../protocol/constants.ts'
-import { type FailureCode, isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { type FailureCode, ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import {
@@ -161,6 +161,10 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
     if (stat !== null && !stat.isDirectory)
       throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
+    // An interrupted first start may have created the directory without syncing its parent. If somebody else has created
+    // it, the parent need not be readable.
+    if (o.files.sizeOf(state) !== null && o.files.sizeOf(path.join(directory, META_PROPERTIES)) === null)
+      await o.files.syncDirectory(path.dirname(directory)).catch(ignoreFailure)
     await o.files.mkdir(state)
     // The store is opened while the directory is still being synced. That is safe, because the store is only a cache.
     const named = stat === null ? o.files.syncDirectory(path.dirname(directory)) : null

@@ -132,3 +132,15 @@ test(`crashes lose no published record and restore no deleted one, with ${SEEDS}
   }
   t.ok(restored > SEEDS, `${restored} starts restored records from the journal`)
 })
+
+test('a log directory survives a power loss although its first start was interrupted', async t => {
+  for (let steps = 0; steps < 8; steps++) {
+    const machine = new Machine()
+    await machine.agenda.happens(machine.open(), steps)
+    await new Promise(resolve => setImmediate(resolve))
+    machine.end('kill')
+    await machine.start()
+    await machine.append([await machine.log(0)], 'first')
+    t.strictSame(await machine.valuesAfter('drop'), ['first'], `killed after ${steps} steps`)
+  }
+})
