@@ -12,6 +12,7 @@ import {
   readRequest
 } from '../../protocol/frame.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
+import type { produce } from '../../protocol/messages/produce.ts'
 import type { Api, Listener, RequestOf } from '../../protocol/schema.ts'
 import type { KafkajsContext } from '../kafkajs/clients/client.ts'
 import { UNCOUNTED_ELEMENTS } from '../limits/waiting-requests.ts'
@@ -28,7 +29,7 @@ import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import type { Handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 import { bodyOf, encodeWithinLimit, refuseUndecoded, whileWaiting } from './request-limits.ts'
-import { whileIsolated } from './while-isolated.ts'
+import { isReplicated, whileIsolated } from './while-isolated.ts'
 
 const PRODUCE = 0
 const FETCH = 1
@@ -97,7 +98,8 @@ export class Dispatch {
     const arrivedMs = connection.receivedMs
     measures.trafficHistory.advance(arrivedMs)
     connection.clientId = header.clientId
-    connection.hasProduced ||= header.apiKey === PRODUCE
+    if (header.apiKey === PRODUCE)
+      connection.hasReplicatedWrites ||= isReplicated(request as RequestOf<typeof produce>, this.#services)
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
     if (connection.mayBeKafkajs && listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)

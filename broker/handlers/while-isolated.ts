@@ -18,6 +18,7 @@ import type { Isolation } from '../health/isolation.ts'
 import type { Answer, Handle } from '../kafkajs/clients/surroundings.ts'
 import type { Connection } from '../net/connection.ts'
 import { CONSUMER } from '../partitions/local-replica.ts'
+import { recordBytesOf } from '../quotas/metered-request.ts'
 import { andThen } from '../runtime/later.ts'
 import type { Handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
@@ -37,11 +38,8 @@ type Run<A extends Api> = (request: RequestOf<A>, call: Call<A>) => Answer<A>
 const rule = <A extends Api>(api: A, run: NoInfer<Run<A>>) => [api.key, run as unknown as Run<Api>] as const
 
 const onProduce = rule(produce, (request, { connection, services, handle }) => {
-  const mayHaveMoved = request.topicData.some(({ name, topicId, partitionData }) =>
-    partitionData.some(each => hasOtherReplica(services, name, topicId, each.index))
-  )
   const mayWait = request.acks === ACKS_ALL && keepsProducer(connection, services.health.isolation)
-  return mayHaveMoved && !mayWait ? end(connection) : handle(request)
+  return isReplicated(request, services) && !mayWait ? end(connection) : handle(request)
 })
 
 const onFetch = rule(fetch, (request, { connection, services, handle }) => {
@@ -52,7 +50,9 @@ const onFetch = rule(fetch, (request, { connection, services, handle }) => {
   const mayHaveMoved = all.some(each => hasOtherReplica(services, each.topic ?? '', each.topicId, each.partition))
   if (replicaOf(request) !== CONSUMER || !mayHaveMoved) return handle(request)
   // A response without records would tell of a stale end of the log, or make a consumer beyond it reset its position.
-  return andThen(handle({ ...request, maxWaitMs: 0 }), response => (hasRecords(response) ? response : end(connection)))
+  return andThen(handle({ ...request, maxWaitMs: 0 }), response =>
+    recordBytesOf(response) > 0 ? response : end(connection)
+  )
 })
 
 const onMetadata = rule(metadata, (request, { handle }) =>
@@ -88,7 +88,7 @@ export function whileIsolated(usual: Handler, connection: Connection): Handler {
 
 /** Called when the isolation has changed. Requests that already wait for followers would wait for their time limit. */
 export function sendProducersAway(connections: Iterable<Connection>, isolation: Isolation): void {
-  for (const each of connections) if (each.hasProduced && !keepsProducer(each, isolation)) each.endResponses()
+  for (const each of connections) if (each.hasReplicatedWrites && !keepsProducer(each, isolation)) each.endResponses()
 }
 
 /** kafkajs can drop a failed part of a send, and resolve (kafkajs/README.md). If the isolation ends in time, the part is
@@ -103,6 +103,13 @@ function end(connection: Connection): Record<string, never> {
   return {}
 }
 
+/** True if another broker could take over one of the request's partitions. */
+export function isReplicated({ topicData }: RequestOf<typeof produce>, services: Services): boolean {
+  return topicData.some(({ name, topicId, partitionData }) =>
+    partitionData.some(each => hasOtherReplica(services, name, topicId, each.index))
+  )
+}
+
 /** A request has either the name or the id of a topic. */
 function hasOtherReplica(
   { metadata: { image }, nodeId }: Services,
@@ -112,8 +119,4 @@ function hasOtherReplica(
 ): boolean {
   const topic = image.topicsByName.get(name) ?? image.topicsById.get(topicId)
   return topic?.partitions[index]?.isr.some(id => id !== nodeId) === true
-}
-
-function hasRecords({ responses = [] }: ResponseDraft<typeof fetch>): boolean {
-  return responses.some(({ partitions = [] }) => partitions.some(each => (each.records?.length ?? 0) > 0))
 }

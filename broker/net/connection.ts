@@ -69,7 +69,8 @@ export class Connection {
   forwardedFor: Caller | null = null
   /** False after a request that kafkajs would not send. */
   mayBeKafkajs = true
-  hasProduced = false
+  /** True after a write to a partition that another broker could take over. */
+  hasReplicatedWrites = false
   /** If true, this side stays open after the peer has closed its side, until the broker stops. */
   staysHalfOpen = false
   /** The client id of the latest request. */
