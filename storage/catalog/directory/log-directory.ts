@@ -131,7 +131,7 @@ export async function formatAhead(
     if (stat !== null && !stat.isDirectory)
       throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     await o.files.mkdir(directory)
-    if (stat === null) await o.files.syncDirectory(path.dirname(directory))
+    await (stat === null ? o.files.syncDirectory(path.dirname(directory)) : syncParentIfUnformatted(o.files, directory))
     const found = await readMeta(o.files, directory)
     if (found === null) await refuseForeignContent(o.files, directory, false)
     else refuseForeignOwner(o, directory, found)
@@ -161,10 +161,7 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
     if (stat !== null && !stat.isDirectory)
       throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
-    // An interrupted first start may have created the directory without syncing its parent. If somebody else has created
-    // it, the parent need not be readable.
-    if (o.files.sizeOf(state) !== null && o.files.sizeOf(path.join(directory, META_PROPERTIES)) === null)
-      await o.files.syncDirectory(path.dirname(directory)).catch(ignoreFailure)
+    if (o.files.sizeOf(state) !== null) await syncParentIfUnformatted(o.files, directory)
     await o.files.mkdir(state)
     // The store is opened while the directory is still being synced. That is safe, because the store is only a cache.
     const named = stat === null ? o.files.syncDirectory(path.dirname(directory)) : null
@@ -178,6 +175,13 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
   } catch (error) {
     throw explained(error, directory)
   }
+}
+
+/** An interrupted process may have created the directory without syncing its parent. If somebody else has created it,
+ *  the parent need not be readable. */
+async function syncParentIfUnformatted(files: Files, directory: string): Promise<void> {
+  if (files.sizeOf(path.join(directory, META_PROPERTIES)) !== null) return
+  await files.syncDirectory(path.dirname(directory)).catch(ignoreFailure)
 }
 
 function removedAtClose(store: KeyStore, files: Files, directory: string): KeyStore {
