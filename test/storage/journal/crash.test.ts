@@ -3,9 +3,11 @@
 // completed truncation or removal has deleted.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
+import { formatAhead } from '../../../storage/catalog/directory/log-directory.ts'
 import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { byForm } from '../../form.ts'
+import { topicId } from '../catalog/fixture.ts'
 import { Machine, put, valuesOf } from './fixture.ts'
 
 const SEEDS = Number(process.env.SEEDS ?? byForm({ short: 20, long: 60 }))
@@ -139,6 +141,20 @@ test('a log directory survives a power loss although its first start was interru
     await machine.agenda.happens(machine.open(), steps)
     await new Promise(resolve => setImmediate(resolve))
     machine.end('kill')
+    await machine.start()
+    await machine.append([await machine.log(0)], 'first')
+    t.strictSame(await machine.valuesAfter('drop'), ['first'], `killed after ${steps} steps`)
+  }
+})
+
+test('a log directory survives a power loss although its first formatting was interrupted', async t => {
+  for (let steps = 0; steps < 4; steps++) {
+    const machine = new Machine()
+    const format = () => formatAhead({ ...machine.options, clusterId: topicId(7) })
+    await machine.agenda.happens(format(), steps)
+    await new Promise(resolve => setImmediate(resolve))
+    machine.end('kill')
+    await machine.agenda.settled(format())
     await machine.start()
     await machine.append([await machine.log(0)], 'first')
     t.strictSame(await machine.valuesAfter('drop'), ['first'], `killed after ${steps} steps`)
