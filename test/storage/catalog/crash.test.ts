@@ -82,7 +82,8 @@ class Story {
       settings,
       tailCacheBytes: 1 << 14,
       bootstrapCheckpoint: () => Buffer.from('x'),
-      openKeyStore: this.#stores.open,
+      // A process that has ended still runs up to its next system call, and must not take the lock of its successor.
+      openKeyStore: (...paths) => (files === this.#files ? this.#stores.open(...paths) : new Promise(() => {})),
       onEvent: () => {},
       // A process that has ended may still report its failure, which is ignored.
       onOffline: error => {
