@@ -200,13 +200,18 @@ export class Remote {
   /** Returns the metadata of these topics, or of all topics if `topics` is null. Never creates a topic. */
   async metadata(topics: readonly string[] | null): Promise<ClusterMetadata> {
     const request = { topics: topics?.map(name => ({ name })) ?? null, allowAutoTopicCreation: false }
-    const response = await this.#askForMetadata(request)
+    let response = await this.#askForMetadata(request)
     if (!response.isIsolated || performance.now() - this.#leftIsolatedMs < ISOLATION_CHECK_MS) return response
-    await this.#open()
+    // A broker may be known under several names.
+    for (const asked = new Set<string>(); response.isIsolated && !asked.has(addressText(this.address)); ) {
+      asked.add(addressText(this.address))
+      await this.#open(asked)
+      response = await this.#askForMetadata(request)
+    }
     this.#leftIsolatedMs = performance.now()
-    const second = await this.#askForMetadata(request)
-    if (second.isIsolated) this.noteWait(`${addressText(this.address)} reaches no other broker, and may be out of date`)
-    return second
+    if (response.isIsolated)
+      this.noteWait(`${addressText(this.address)} reaches no other broker, and may be out of date`)
+    return response
   }
 
   async #askForMetadata(request: RequestDraft<typeof metadata>): Promise<ClusterMetadata> {
@@ -279,19 +284,21 @@ export class Remote {
   }
 
   /** Requests that fail at the same time share one search, so that only one new connection is opened. */
-  #open(): Promise<void> {
-    this.#search ??= this.#findBootstrap().finally(() => {
+  #open(isolated: Iterable<string> = []): Promise<void> {
+    this.#search ??= this.#findBootstrap(isolated).finally(() => {
       this.#search = null
     })
     return this.#search
   }
 
-  async #findBootstrap(): Promise<void> {
+  async #findBootstrap(isolated: Iterable<string>): Promise<void> {
     const advertised = [...this.#nodes.values()].map(each => each.address)
     const addresses = new Map([...this.#o.addresses, ...advertised].map(each => [addressText(each), each]))
     // The broker that has just failed is tried last, because it may hang.
-    if (this.#bootstrap !== null && addresses.delete(addressText(this.address)))
-      addresses.set(addressText(this.address), this.address)
+    for (const text of this.#bootstrap === null ? [] : [...isolated, addressText(this.address)]) {
+      const address = addresses.get(text)
+      if (address !== undefined && addresses.delete(text)) addresses.set(text, address)
+    }
     const attempts: Promise<Node>[] = []
     try {
       for (const address of addresses.values()) {

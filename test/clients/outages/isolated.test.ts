@@ -9,8 +9,8 @@ test('requests for metadata and for a coordinator leave an isolated bootstrap br
   const cluster = await startCluster({ settings: { 'offsets.topic.num.partitions': 1 } })
   t.teardown(() => cluster.stop())
   const { port, broker } = cluster.node(1)
-  const connect = async (): Promise<Remote> => {
-    const remote = await Remote.connect({ addresses: [{ host: '127.0.0.1', port }] })
+  const connect = async (hosts = ['127.0.0.1']): Promise<Remote> => {
+    const remote = await Remote.connect({ addresses: hosts.map(host => ({ host, port })) })
     t.teardown(() => remote.close())
     return remote
   }
@@ -29,5 +29,7 @@ test('requests for metadata and for a coordinator leave an isolated bootstrap br
   const second = await connect()
   await describe(second)
   t.not(second.address.port, port)
+  const underTwoNames = await connect(['localhost', '127.0.0.1'])
+  t.equal((await underTwoNames.metadata([])).isIsolated, false)
   cluster.heal()
 })
