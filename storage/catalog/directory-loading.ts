@@ -78,8 +78,7 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
     await checkpoints.discountJournal(short)
     onEvent('error', 'journal-lost', { directory, reason, logs: short.length, listedIn: shortLogs.file })
   }
-  await beginUse(files, directory)
-  await markUpkeep(files, directory)
+  await beginUse(files, directory, () => markUpkeep(files, directory))
   await replayJournal({ ...o, ...past, directory, directoryId, names, suspects, onShort })
   return {
     names,

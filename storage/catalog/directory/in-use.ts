@@ -14,9 +14,10 @@ export function wasLeftInUse(names: readonly string[]): boolean {
 }
 
 /** Also deletes the clean-shutdown file, so that the next start does not find it if this process crashes
- *  (LogManager.loadLogs). */
-export async function beginUse(files: Files, directory: string): Promise<void> {
+ *  (LogManager.loadLogs). `addMarks` writes what the next start must find in that case. */
+export async function beginUse(files: Files, directory: string, addMarks?: () => Promise<void>): Promise<void> {
   await files.mkdir(path.join(directory, IN_USE_DIRECTORY))
+  await addMarks?.()
   await files.unlink(path.join(directory, CLEAN_SHUTDOWN))
   await files.syncDirectory(directory)
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { FIRST_SEGMENTS } from '../../../storage/catalog/directory/checkpoints.ts'
 import { beginUse } from '../../../storage/catalog/directory/in-use.ts'
+import { IN_USE_DIRECTORY } from '../../../storage/journal/journal-directory.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { EPOCHS_FILE, fileName } from '../../../storage/log/segments/file-names.ts'
 import { sampleConfig } from '../sample-config.ts'
@@ -101,6 +102,16 @@ test('retention by an older release that has crashed before it recorded anything
   await beginUse(life.files, life.directory)
   rmSync(first)
   t.strictSame([await restart(), await restart()], [1, 1])
+})
+
+test('an interrupted start is not taken for the crash of an older release', async t => {
+  const { life, catalog, restart, first } = await recorded()
+  await catalog.close({ brokerEpoch: 1 })
+  rmSync(first)
+  life.files.fault = (_, file) => (file.endsWith(join(IN_USE_DIRECTORY, 'first-segments')) ? 'EIO' : null)
+  await t.rejects(life.begin())
+  life.files.fault = () => null
+  t.match(await restart(), 'offsets 0 to 0 are missing')
 })
 
 test('retention frees space twice in a row on a full disk', async t => {
