@@ -122,8 +122,12 @@ export class BrokerSessions {
     this.#unreadable.set(brokerId, replicas)
   }
 
+  unreadableOf(brokerId: BrokerId): Report['unreadableReplicas'] {
+    return this.#unreadable.get(brokerId) ?? []
+  }
+
   isRefused(brokerId: BrokerId, topicId: Uuid, partitionId: number): boolean {
-    return reportsRefused(this.#unreadable.get(brokerId) ?? [], topicId, partitionId)
+    return reportsRefused(this.unreadableOf(brokerId), topicId, partitionId)
   }
 
   reportedLoad(brokerId: BrokerId, load: number): void {

@@ -45,7 +45,7 @@ import { decideDemotions } from '../../replication/controller/health/demotions.t
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
 import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
-import { isFull } from '../../replication/controller/sick-replicas.ts'
+import { decideAfterRefusals, isFull } from '../../replication/controller/sick-replicas.ts'
 import { decideStoreChanges } from '../../replication/controller/store-state.ts'
 import {
   type AdmitsPartitions,
@@ -424,6 +424,7 @@ export class Controller implements MachineState<MetadataRecord> {
     const { brokerId } = request
     const wasFenced = this.#newest.brokers.get(brokerId)?.fenced
     const health = this.#health
+    const unreadable = this.#sessions.unreadableOf(brokerId)
     health?.reported(request)
     this.#stepDownIfBehind()
     const response = await this.decide((image, rules) => {
@@ -445,6 +446,8 @@ export class Controller implements MachineState<MetadataRecord> {
       if (shouldShutDown) this.#sessions.remove(brokerId)
       return decision
     })
+    if (unreadable.length > 0)
+      await this.decide((image, rules) => ({ records: decideAfterRefusals(image, unreadable, rules), response: null }))
     if (response.errorCode === ErrorCode.NONE && response.isFenced !== wasFenced) {
       logger.info({ brokerId }, response.isFenced ? 'broker-fenced' : 'broker-unfenced')
     }

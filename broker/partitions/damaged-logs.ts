@@ -3,17 +3,17 @@
 // and the log is fetched again from its leader.
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
+import { NO_LEADER, RECOVERING, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { parseDirectoryName, partitionName } from '../../storage/catalog/directory/partition-names.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { Partition } from './partition/partition.ts'
 
 /** Problems that a live broker reports to the controller, so that other replicas take over. */
 export interface Sickness {
   /** Log directories with too little free space. */
   readonly fullLogDirs: readonly Uuid[]
-  /** Replicas whose log cannot be read, or could not be opened (`isRefused`). */
+  /** Replicas whose log cannot be read, or must not lead because it could not be opened or was replaced (`isRefused`). */
   readonly unreadableReplicas: readonly {
     readonly topicId: Uuid
     readonly partitions: number[]
@@ -29,6 +29,8 @@ export interface DamagedLogsOptions {
 
 export class DamagedLogs {
   readonly #o: DamagedLogsOptions
+  /** The partitions whose logs were replaced, by directory name. */
+  readonly #replaced = new Map<string, Partition>()
 
   constructor(o: DamagedLogsOptions) {
     this.#o = o
@@ -49,13 +51,11 @@ export class DamagedLogs {
   }
 
   /** Returns the partitions that were blocked, and can be opened now. */
-  takeUnblocked({ topicsByName }: MetadataImage): [Topic, number][] {
-    const names = this.#o.catalog.online.flatMap(each => each.spellings.takeUnblocked())
-    return names.flatMap((name): [Topic, number][] => {
-      const found = parseDirectoryName(name) as TopicPartition
-      const topic = topicsByName.get(found.topic)
-      return topic ? [[topic, found.partition]] : []
-    })
+  takeUnblocked(image: MetadataImage): [Topic, number][] {
+    return partitionsNamed(
+      image,
+      this.#o.catalog.online.flatMap(each => each.spellings.takeUnblocked())
+    )
   }
 
   /** True if the log is damaged and other replicas have all records: another broker leads, and this broker is neither
@@ -73,10 +73,42 @@ export class DamagedLogs {
   }
 
   /** The partition with this directory name, if its log may be replaced. */
-  replaceableOf({ topicsByName }: MetadataImage, name: string): [Topic, number][] {
-    const found = parseDirectoryName(name)
-    const topic = found && topicsByName.get(found.topic)
-    return found && topic && this.isReplaceable(topic, found.partition) ? [[topic, found.partition]] : []
+  replaceableOf(image: MetadataImage, name: string): [Topic, number][] {
+    return partitionsNamed(image, [name]).filter(each => this.isReplaceable(...each))
+  }
+
+  noteReplaced(partition: Partition): void {
+    partition.isFetchedAgain = true
+    this.#replaced.set(partitionName(partition.topicPartition), partition)
+  }
+
+  /** Called when the log is removed. */
+  forget(topicPartition: TopicPartition): void {
+    this.#replaced.delete(partitionName(topicPartition))
+  }
+
+  /** True if the controller takes a replaced log for complete. The last fetches of the damaged log may have brought the
+   *  replica back into the in-sync set, which this broker learns only later. As the leader, it would make the other
+   *  replicas cut their records. Only an unclean election accepts that. */
+  isWronglyTrusted({ name, partitions }: Topic, index: number): boolean {
+    const registered = partitions[index]
+    if (this.#replaced.size === 0 || registered === undefined) return false
+    if (!this.#replaced.get(partitionName({ topic: name, partition: index }))?.isFetchedAgain) return false
+    const { isr, elr, lastKnownElr, leaderRecoveryState } = registered
+    return leaderRecoveryState !== RECOVERING && [...isr, ...elr, ...lastKnownElr].includes(this.#o.nodeId)
+  }
+
+  sicknessIn(image: MetadataImage): Sickness {
+    const { catalog } = this.#o
+    const unreadable = catalog.online.flatMap(each => [...each.parts.unreadable.names, ...each.spellings.blocked])
+    const refused = [
+      ...partitionsNamed(image, [...catalog.refusals().keys()]),
+      ...partitionsNamed(image, [...this.#replaced.keys()]).filter(each => this.isWronglyTrusted(...each))
+    ]
+    return {
+      fullLogDirs: catalog.online.filter(each => each.diskSpace.wasLow).map(each => each.directoryId),
+      unreadableReplicas: [...reportOf(refused, true), ...reportOf(partitionsNamed(image, unreadable), false)]
+    }
   }
 
   /** Renames the damaged log's files instead of deleting them (storage/README.md, rule 4). */
@@ -88,23 +120,21 @@ export class DamagedLogs {
   }
 }
 
-export function sicknessOf(catalog: Catalogs, { image }: Pick<MetadataCache, 'image'>): Sickness {
-  const unreadable = catalog.online.flatMap(each => [...each.parts.unreadable.names, ...each.spellings.blocked])
-  return {
-    fullLogDirs: catalog.online.filter(each => each.diskSpace.wasLow).map(each => each.directoryId),
-    unreadableReplicas: [...reportOf(image, catalog.refusals().keys(), true), ...reportOf(image, unreadable, false)]
-  }
+/** `names` are those of directories. Unknown topics are left out. */
+function partitionsNamed({ topicsByName }: MetadataImage, names: readonly string[]): [Topic, number][] {
+  return names.flatMap((name): [Topic, number][] => {
+    const found = parseDirectoryName(name)
+    const topic = found && topicsByName.get(found.topic)
+    return found && topic ? [[topic, found.partition]] : []
+  })
 }
 
-function reportOf(image: MetadataImage, names: Iterable<string>, isRefused: boolean): Sickness['unreadableReplicas'] {
+function reportOf(replicas: readonly [Topic, number][], isRefused: boolean): Sickness['unreadableReplicas'] {
   const byTopic = new Map<Uuid, number[]>()
-  for (const name of names) {
-    const found = parseDirectoryName(name)
-    const topic = found && image.topicsByName.get(found.topic)
-    if (!found || !topic) continue
+  for (const [{ topicId, partitions }, index] of replicas) {
     // The only replica stays the leader, so that clients learn of the storage error.
-    if (isRefused && topic.partitions[found.partition]?.replicas.length === 1) continue
-    byTopic.set(topic.topicId, [...(byTopic.get(topic.topicId) ?? []), found.partition])
+    if (isRefused && partitions[index]?.replicas.length === 1) continue
+    byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), index])
   }
   return [...byTopic].map(([topicId, partitions]) => ({ topicId, partitions, isRefused }))
 }

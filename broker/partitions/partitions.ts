@@ -15,7 +15,7 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { inSlices } from '../runtime/slices.ts'
-import { DamagedLogs } from './damaged-logs.ts'
+import { DamagedLogs, type Sickness } from './damaged-logs.ts'
 import { ReplicaDirectories } from './directories/directories.ts'
 import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
@@ -59,7 +59,7 @@ export class Partitions {
   readonly #preparations: Preparations
   #work: Promise<void> = Promise.resolve()
   #removals: Promise<unknown> = Promise.resolve()
-  /** Open partitions that the metadata took from this broker before it had caught up. */
+  /** Open or refused partitions that the metadata took from this broker before it had caught up. */
   readonly #removedEarly: [topicId: Uuid, index: number][] = []
   #stopped = false
   readonly #fetchers: ReplicaFetchers | null = null
@@ -187,6 +187,10 @@ export class Partitions {
     await this.directories.setAsideStrays()
     this.#placeUnblocked()
     await this.#applied()
+  }
+
+  get sickness(): Sickness {
+    return this.#damaged.sicknessIn(this.#options.metadata.image)
   }
 
   /** Called when a log has become unreadable. If its replica is out of sync already, no change of the metadata follows. */
@@ -392,9 +396,18 @@ export class Partitions {
     if (leaderEpoch < partition.leaderEpoch) return
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
-    else if (leader === nodeId) await this.#roles.lead(partition, registered)
+    else if (leader === nodeId) await this.#lead(partition, topic, index)
     else if (leader === NO_LEADER || !replication) this.#roles.resign(partition, leaderEpoch, leader)
     else await this.#roles.follow(partition, registered)
+  }
+
+  async #lead(partition: Partition, topic: Topic, index: number): Promise<void> {
+    const registered = topic.partitions[index]!
+    // The next heartbeat makes the controller elect another replica.
+    if (this.#damaged.isWronglyTrusted(topic, index))
+      return this.#roles.resign(partition, registered.leaderEpoch, NO_LEADER)
+    partition.isFetchedAgain = false
+    await this.#roles.lead(partition, registered)
   }
 
   #mayLeadAlone(): boolean {
@@ -406,9 +419,12 @@ export class Partitions {
     const partition = this.get(topic.topicId, index)
     const registered = topic.partitions[index]
     if (this.#damaged.isBlocked(topic.name, index)) this.#discard([{ topic: topic.name, partition: index }])
-    if (partition === undefined || registered === undefined) return
+    if (registered === undefined || (partition === undefined && !this.#damaged.isRefused(topic.name, index))) return
     // Later metadata may have given the replica back, and the files may be from that time.
     if (!this.directories.isCaughtUp) return void this.#removedEarly.push([topic.topicId, index])
+    // The topic id of a refused log has not been checked, so its files are kept.
+    if (partition === undefined)
+      return await this.#options.catalog.remove({ topic: topic.name, partition: index }, 'stray')
     this.#roles.resign(partition, registered.leaderEpoch, registered.leader)
     this.#open.drop(topic.topicId, index)
     this.#roles.dropped(topic.name, index)
@@ -426,6 +442,7 @@ export class Partitions {
    *  the same name waits for the deletion. */
   #discard(removed: readonly TopicPartition[]): void {
     const { catalog, logger } = this.#options
+    for (const each of removed) this.#damaged.forget(each)
     const removals = removed.map(each => catalog.remove(each))
     this.#removals = Promise.all([this.#removals, ...removals]).then(
       () => this.#placeUnblocked(),
@@ -443,7 +460,9 @@ export class Partitions {
       await this.#released(open)
     }
     await this.#damaged.setAside(topic, index)
-    return await this.#open.open(topic, index)
+    const partition = await this.#open.open(topic, index)
+    if (partition !== null) this.#damaged.noteReplaced(partition)
+    return partition
   }
 
   async #deleteTopic({ topicId, name, partitions: { length } }: Topic): Promise<void> {

@@ -33,7 +33,6 @@ import { WaitingRequests } from '../limits/waiting-requests.ts'
 import { Mirrors } from '../mirror/mirrors.ts'
 import type { Network } from '../net/network.ts'
 import { countedReplication } from '../partitions/counted-replication.ts'
-import { sicknessOf } from '../partitions/damaged-logs.ts'
 import { logEndsOf } from '../partitions/log-ends.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { Quotas } from '../quotas/quotas.ts'
@@ -281,7 +280,7 @@ function registrationOf(
     metadataBytesMax: limits.metadata.maxBytes,
     load: recentLoad(measures, clock),
     directories: partitions.directories,
-    sickness: () => sicknessOf(catalog, metadata),
+    sickness: () => partitions.sickness,
     logEndsOf: asked => logEndsOf(partitions, metadata.image, asked),
     health,
     metadataEndOffset: () => metadata.endOffset,

@@ -7,7 +7,7 @@ import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.t
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
-import { directoryOf, type Partition, type Topic } from '../metadata/partition.ts'
+import { directoryOf, NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isActive, type Rules } from './decision.ts'
 import type { DesiredChange } from './election.ts'
@@ -74,6 +74,26 @@ export function decideSickReplicas(
   return records
 }
 
+/** Holds an election for the partitions without a leader whose logs a broker has refused in its `earlier` heartbeat. Such
+ *  a log may have been fetched again, and be the only one in sync, before the next heartbeat says so. */
+export function decideAfterRefusals(
+  image: MetadataImage,
+  earlier: Report['unreadableReplicas'],
+  rules: Rules
+): MetadataRecord[] {
+  const changes = new Map<Partition, MetadataRecord>()
+  for (const { topicId, partitions } of earlier.filter(each => each.isRefused)) {
+    const topic = image.topicsById.get(topicId)
+    for (const id of partitions) {
+      const partition = topic?.partitions[id]
+      if (topic === undefined || partition?.leader !== NO_LEADER) continue
+      const record = partitionChange(image, topic, id, {}, rules)
+      if (record) changes.set(partition, record)
+    }
+  }
+  return [...changes.values()]
+}
+
 interface Sick {
   readonly brokerId: BrokerId
   readonly isUnreadable: boolean
@@ -94,10 +114,10 @@ interface Sick {
  *
  *  A refused log serves nothing, so its replica always leaves, even if the partition then has no leader. */
 function demotionOf(
-  { isr, leader }: Partition,
+  { isr, elr, leader }: Partition,
   { brokerId, isUnreadable, isRefused, isHealthy, minIsr }: Sick
 ): DesiredChange | null {
-  if (!isr.includes(brokerId)) return null
+  if (!isr.includes(brokerId)) return isRefused && elr.includes(brokerId) ? { uncleanReplicas: [brokerId] } : null
   if (isRefused) return { isr: isr.filter(id => id !== brokerId), uncleanReplicas: [brokerId] }
   const healthy = isr.filter(isHealthy).length
   if (healthy === 0) return null

@@ -141,3 +141,12 @@ test('a leader whose log is refused gives way to an eligible replica, or to none
     shows(t, partition(on), { leader, elr: [] })
   }
 })
+
+test('a replica whose log is refused does not stay eligible', async t => {
+  const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
+  fence(on, 2)
+  heartbeat(on, 2)
+  shows(t, partition(on), { elr: [2] })
+  heartbeat(on, 2, { unreadable: [topicIdOf(on)], isRefused: true })
+  shows(t, partition(on), { leader: 1, isr: [1], elr: [] })
+})

@@ -5,6 +5,7 @@ import { SimProcess } from '../../../clients/simulate/world/process.ts'
 import { Dice } from '../../../clients/simulate/world/random.ts'
 import { Trace } from '../../../clients/simulate/world/trace.ts'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
+import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -49,6 +50,13 @@ export async function payments(segmentBytes = 100_000, more: Record<string, numb
     segmentsOf,
     logOf: (id: number, topic = TOPIC) => world.node(id).services!.catalog.get({ topic, partition: 0 })!,
     bytesOf: (id: number) => Buffer.concat(segmentsOf(id).map(file => world.node(id).disk.read(file)!)),
+    registeredAt: (id: number) => world.node(id).services!.metadata.image.topicsByName.get(TOPIC)!.partitions[0]!,
+    async reassign(...replicas: number[]): Promise<void> {
+      const moved = [{ name: TOPIC, partitions: [{ partitionIndex: 0, replicas }] }]
+      await ask(alterPartitionReassignments, 0, { timeoutMs: 9000, topics: moved })
+      await world.run(3000)
+    },
+    stop: (id: number) => world.until(world.node(id).stop(), LIMIT_MS),
     start: (...ids: number[]) => world.until(Promise.all(ids.map(id => world.node(id).start())), LIMIT_MS)
   }
 }
