@@ -1,9 +1,9 @@
 // Handles logs of this broker that cannot be opened or read. Heartbeats report a damaged log to the controller until
 // another replica has taken over. If other replicas have all records, the damaged files are kept under another name,
 // and the log is fetched again from its leader.
-import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { NO_LEADER, RECOVERING, type Topic } from '../../replication/metadata/partition.ts'
+import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { parseDirectoryName, partitionName } from '../../storage/catalog/directory/partition-names.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -13,10 +13,11 @@ import type { Partition } from './partition/partition.ts'
 export interface Sickness {
   /** Log directories with too little free space. */
   readonly fullLogDirs: readonly Uuid[]
-  /** Replicas whose log cannot be read, or must not lead because it could not be opened or was replaced (`isRefused`). */
+  /** Replicas whose log cannot be read, or could not be opened (`isRefused`). */
   readonly unreadableReplicas: readonly {
     readonly topicId: Uuid
     readonly partitions: number[]
+    readonly leaderEpochs: LeaderEpoch[]
     readonly isRefused: boolean
   }[]
 }
@@ -25,12 +26,11 @@ export interface DamagedLogsOptions {
   readonly nodeId: number
   readonly catalog: Catalogs
   readonly logger: Logger
+  readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
 export class DamagedLogs {
   readonly #o: DamagedLogsOptions
-  /** The partitions whose logs were replaced, by directory name. */
-  readonly #replaced = new Map<string, Partition>()
 
   constructor(o: DamagedLogsOptions) {
     this.#o = o
@@ -59,7 +59,10 @@ export class DamagedLogs {
   }
 
   /** True if the log is damaged and other replicas have all records: another broker leads, and this broker is neither
-   *  in the in-sync set nor eligible to lead. This broker may then start with an empty log. */
+   *  in the in-sync set nor eligible to lead. This broker may then start with an empty log.
+   *
+   *  The metadata must have a later leader epoch than the damaged log. In its own epoch, the last fetch of that log may
+   *  still bring the replica back into the in-sync set, and the empty log could then win an election. */
   isReplaceable(topic: Topic, index: number): boolean {
     const { nodeId, catalog } = this.#o
     const registered = topic.partitions[index]
@@ -68,47 +71,38 @@ export class DamagedLogs {
       return names.size > 0 && names.has(partitionName({ topic: topic.name, partition: index }))
     })
     if (registered === undefined || !(isUnreadable || this.isRefused(topic.name, index))) return false
-    const { leader, isr, elr } = registered
+    const { leader, leaderEpoch, isr, elr } = registered
+    if (leaderEpoch <= this.#leaderEpochOf(topic.topicId, index)) return false
     return leader !== NO_LEADER && leader !== nodeId && !isr.includes(nodeId) && !elr.includes(nodeId)
   }
 
-  /** The partition with this directory name, if its log may be replaced. */
-  replaceableOf(image: MetadataImage, name: string): [Topic, number][] {
-    return partitionsNamed(image, [name]).filter(each => this.isReplaceable(...each))
-  }
-
-  noteReplaced(partition: Partition): void {
-    partition.isFetchedAgain = true
-    this.#replaced.set(partitionName(partition.topicPartition), partition)
-  }
-
-  /** Called when the log is removed. */
-  forget(topicPartition: TopicPartition): void {
-    this.#replaced.delete(partitionName(topicPartition))
-  }
-
-  /** True if the controller takes a replaced log for complete. The last fetches of the damaged log may have brought the
-   *  replica back into the in-sync set, which this broker learns only later. As the leader, it would make the other
-   *  replicas cut their records. Only an unclean election accepts that. */
-  isWronglyTrusted({ name, partitions }: Topic, index: number): boolean {
-    const registered = partitions[index]
-    if (this.#replaced.size === 0 || registered === undefined) return false
-    if (!this.#replaced.get(partitionName({ topic: name, partition: index }))?.isFetchedAgain) return false
-    const { isr, elr, lastKnownElr, leaderRecoveryState } = registered
-    return leaderRecoveryState !== RECOVERING && [...isr, ...elr, ...lastKnownElr].includes(this.#o.nodeId)
+  #leaderEpochOf(topicId: Uuid, index: number): LeaderEpoch {
+    return this.#o.openPartition(topicId, index)?.leaderEpoch ?? -1
   }
 
   sicknessIn(image: MetadataImage): Sickness {
     const { catalog } = this.#o
     const unreadable = catalog.online.flatMap(each => [...each.parts.unreadable.names, ...each.spellings.blocked])
-    const refused = [
-      ...partitionsNamed(image, [...catalog.refusals().keys()]),
-      ...partitionsNamed(image, [...this.#replaced.keys()]).filter(each => this.isWronglyTrusted(...each))
-    ]
     return {
       fullLogDirs: catalog.online.filter(each => each.diskSpace.wasLow).map(each => each.directoryId),
-      unreadableReplicas: [...reportOf(refused, true), ...reportOf(partitionsNamed(image, unreadable), false)]
+      unreadableReplicas: [
+        ...this.#reportOf(image, [...catalog.refusals().keys()], true),
+        ...this.#reportOf(image, unreadable, false)
+      ]
     }
+  }
+
+  #reportOf(image: MetadataImage, names: readonly string[], isRefused: boolean): Sickness['unreadableReplicas'] {
+    const byTopic = new Map<Uuid, number[]>()
+    for (const [{ topicId, partitions }, index] of partitionsNamed(image, names)) {
+      // The only replica stays the leader, so that clients learn of the storage error.
+      if (isRefused && partitions[index]?.replicas.length === 1) continue
+      byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), index])
+    }
+    return [...byTopic].map(([topicId, partitions]) => {
+      const leaderEpochs = partitions.map(index => this.#leaderEpochOf(topicId, index))
+      return { topicId, partitions, leaderEpochs, isRefused }
+    })
   }
 
   /** Renames the damaged log's files instead of deleting them (storage/README.md, rule 4). */
@@ -127,14 +121,4 @@ function partitionsNamed({ topicsByName }: MetadataImage, names: readonly string
     const topic = found && topicsByName.get(found.topic)
     return found && topic ? [[topic, found.partition]] : []
   })
-}
-
-function reportOf(replicas: readonly [Topic, number][], isRefused: boolean): Sickness['unreadableReplicas'] {
-  const byTopic = new Map<Uuid, number[]>()
-  for (const [{ topicId, partitions }, index] of replicas) {
-    // The only replica stays the leader, so that clients learn of the storage error.
-    if (isRefused && partitions[index]?.replicas.length === 1) continue
-    byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), index])
-  }
-  return [...byTopic].map(([topicId, partitions]) => ({ topicId, partitions, isRefused }))
 }

@@ -73,7 +73,6 @@ export class Partitions {
   constructor(options: PartitionsOptions) {
     this.#options = options
     this.deadlines = new Deadlines(options.clock)
-    this.#damaged = new DamagedLogs(options)
     const { nodeId, config, clock, logger, replication } = options
     if (replication) {
       this.#fetchers = new ReplicaFetchers({ nodeId, config, clock, logger, ...replication })
@@ -82,6 +81,7 @@ export class Partitions {
     }
     const lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
     const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
+    this.#damaged = new DamagedLogs(withOpen)
     this.directories = new ReplicaDirectories(withOpen)
     this.moves = new DirectoryMoves(withOpen, this.directories)
     const homeOf = (topic: Topic, index: number) => this.directories.homeOf(topic, index)
@@ -191,12 +191,6 @@ export class Partitions {
 
   get sickness(): Sickness {
     return this.#damaged.sicknessIn(this.#options.metadata.image)
-  }
-
-  /** Called when a log has become unreadable. If its replica is out of sync already, no change of the metadata follows. */
-  replaceIfOutOfSync(name: string): void {
-    const replaceable = (): [Topic, number][] => this.#damaged.replaceableOf(this.#options.metadata.image, name)
-    if (replaceable().length > 0 && !this.#stopped) this.#enqueue(() => this.#placeAll(replaceable()))
   }
 
   /** Called when directories were removed. A partition whose name differs only in case may have waited for that. */
@@ -396,18 +390,9 @@ export class Partitions {
     if (leaderEpoch < partition.leaderEpoch) return
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
-    else if (leader === nodeId) await this.#lead(partition, topic, index)
+    else if (leader === nodeId) await this.#roles.lead(partition, registered)
     else if (leader === NO_LEADER || !replication) this.#roles.resign(partition, leaderEpoch, leader)
     else await this.#roles.follow(partition, registered)
-  }
-
-  async #lead(partition: Partition, topic: Topic, index: number): Promise<void> {
-    const registered = topic.partitions[index]!
-    // The next heartbeat makes the controller elect another replica.
-    if (this.#damaged.isWronglyTrusted(topic, index))
-      return this.#roles.resign(partition, registered.leaderEpoch, NO_LEADER)
-    partition.isFetchedAgain = false
-    await this.#roles.lead(partition, registered)
   }
 
   #mayLeadAlone(): boolean {
@@ -442,7 +427,6 @@ export class Partitions {
    *  the same name waits for the deletion. */
   #discard(removed: readonly TopicPartition[]): void {
     const { catalog, logger } = this.#options
-    for (const each of removed) this.#damaged.forget(each)
     const removals = removed.map(each => catalog.remove(each))
     this.#removals = Promise.all([this.#removals, ...removals]).then(
       () => this.#placeUnblocked(),
@@ -460,9 +444,7 @@ export class Partitions {
       await this.#released(open)
     }
     await this.#damaged.setAside(topic, index)
-    const partition = await this.#open.open(topic, index)
-    if (partition !== null) this.#damaged.noteReplaced(partition)
-    return partition
+    return await this.#open.open(topic, index)
   }
 
   async #deleteTopic({ topicId, name, partitions: { length } }: Topic): Promise<void> {

@@ -65,7 +65,6 @@ export class Repairs {
     this.#o = options
     this.scrub = new Scrub({ ...options, knownDamage: () => this.damage })
     for (const { parts } of options.catalog.members) {
-      parts.unreadable.onUnreadable = name => this.#o.partitions.replaceIfOutOfSync(name)
       parts.unreadable.onDamage = found => {
         this.counts.found++
         this.#found(found)

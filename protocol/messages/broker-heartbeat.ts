@@ -23,8 +23,14 @@ export const brokerHeartbeat = api({
     /** Directories whose disk has less free space than moldau.disk.reserve.bytes. They accept no records from
      *  clients. */
     fullLogDirs: array(uuid).tag(1000, 0),
-    /** Replicas whose log cannot be read from the disk. `isRefused`: the log is not even open, so it cannot lead. */
-    unreadableReplicas: array({ topicId: uuid, partitions: array(i32), isRefused: bool.tag(1000, 0) }).tag(1001, 0),
+    /** Replicas whose log cannot be read from the disk. `isRefused`: the log is not even open, so it cannot lead.
+     *  `leaderEpochs`: for each partition, the epoch that must end before the broker replaces the log, or -1. */
+    unreadableReplicas: array({
+      topicId: uuid,
+      partitions: array(i32),
+      isRefused: bool.tag(1000, 0),
+      leaderEpochs: array(i32).tag(1001, 0)
+    }).tag(1001, 0),
     /** The broker's recent client traffic, in bytes per second (broker/runtime/load.ts). */
     load: i64.tag(1002, 0),
     /** The memory that the broker has for the metadata and its replicas (broker/limits/limits.ts). */

@@ -49,7 +49,7 @@ export interface Rules {
   /** False while the broker reports that all its disks are full, or that the disk with its replica of `partition` is
    *  full. */
   hasRoom(brokerId: BrokerId, partition?: Partition): boolean
-  /** True while the broker reports that it could not open its log of the partition, or has replaced it. */
+  /** True while the broker reports that it could not open its log of the partition. */
   isRefused(brokerId: BrokerId, topicId: Uuid, partitionId: number): boolean
   /** True while the broker makes no progress, or has not been well for long enough (health/). It is to lead nothing
    *  that another broker can lead. */

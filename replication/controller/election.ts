@@ -21,6 +21,8 @@ export interface DesiredChange {
   /** Brokers whose replica is empty while other replicas have records. None of these brokers may remain the last known
    *  leader. */
   readonly emptyReplicas?: readonly BrokerId[]
+  /** Begins a new leader epoch even if the leader stays. */
+  readonly raisesEpoch?: boolean
   readonly election?: Election
   /** The replicas that an unclean election may take, the best log first. Omitted: the last known leader, then all
    *  replicas in the order of the assignment. */
@@ -92,8 +94,8 @@ export function changePartition(
       elr = []
       if (partition.leaderRecoveryState !== RECOVERING) change.leaderRecoveryState = RECOVERING
     }
-  } else if (partition.replicas.some(id => !target.replicas.includes(id))) {
-    // Raise the leader epoch, because this change removes replicas. The removed replicas know only the old epoch, so
+  } else if (desired.raisesEpoch || partition.replicas.some(id => !target.replicas.includes(id))) {
+    // Raise the leader epoch also if this change removes replicas. The removed replicas know only the old epoch, so
     // their requests are then refused. Setting `leader` in the record raises the epoch, even if the leader is the same.
     change.leader = partition.leader
   }

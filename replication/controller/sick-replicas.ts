@@ -5,7 +5,7 @@
 import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { BrokerId, Uuid } from '../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
 import { directoryOf, NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
@@ -44,23 +44,32 @@ export function decideSickReplicas(
   rules: Rules
 ): MetadataRecord[] {
   const records: MetadataRecord[] = []
-  const demote = (topic: Topic, id: number, partition: Partition, isUnreadable: boolean, isRefused = false): void => {
+  const demote = (topic: Topic, id: number, partition: Partition, log: LogReport): void => {
     const isHealthy = healthyFor(image, topic, partition, broker.brokerId, rules)
     const minIsr = () => effectiveMinIsr(image, topic, partition, rules)
-    const desired = demotionOf(partition, { brokerId: broker.brokerId, isUnreadable, isRefused, isHealthy, minIsr })
+    const desired = demotionOf(partition, { brokerId: broker.brokerId, ...log, isHealthy, minIsr })
     // A replica on a full disk is a better leader than none.
     const isOther = (each: BrokerId) => each !== broker.brokerId && isActive(image.brokers.get(each))
-    const record = desired && partitionChange(image, topic, id, desired, rules, isRefused ? isOther : isHealthy)
+    const record =
+      desired &&
+      partitionChange(
+        image,
+        topic,
+        id,
+        desired,
+        rules,
+        log.isRefused || !partition.isr.includes(broker.brokerId) ? isOther : isHealthy
+      )
     if (record) records.push(record)
   }
   const unreadable = new Set<Partition>()
-  for (const { topicId, partitions, isRefused } of unreadableReplicas) {
+  for (const { topicId, partitions, leaderEpochs, isRefused } of unreadableReplicas) {
     const topic = image.topicsById.get(topicId)
-    for (const id of new Set(partitions)) {
+    for (const [at, id] of partitions.entries()) {
       const partition = topic?.partitions[id]
       if (topic === undefined || partition === undefined || unreadable.has(partition)) continue
       unreadable.add(partition)
-      demote(topic, id, partition, true, isRefused)
+      demote(topic, id, partition, { isUnreadable: true, isRefused, leaderEpoch: leaderEpochs[at] ?? -1 })
     }
   }
   if (fullLogDirs.length === 0) return records
@@ -68,7 +77,7 @@ export function decideSickReplicas(
     // Internal topics are skipped, because they can still be written on a full disk, using the disk's reserved space.
     if (INTERNAL_TOPICS.has(topic.name)) continue
     for (const [id, partition] of topic.partitions.entries()) {
-      if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) demote(topic, id, partition, false)
+      if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) demote(topic, id, partition, READABLE)
     }
   }
   return records
@@ -94,10 +103,17 @@ export function decideAfterRefusals(
   return [...changes.values()]
 }
 
-interface Sick {
-  readonly brokerId: BrokerId
+interface LogReport {
   readonly isUnreadable: boolean
   readonly isRefused: boolean
+  /** The epoch that must end before the broker replaces the log, or -1. */
+  readonly leaderEpoch: LeaderEpoch
+}
+
+const READABLE: LogReport = { isUnreadable: false, isRefused: false, leaderEpoch: -1 }
+
+interface Sick extends LogReport {
+  readonly brokerId: BrokerId
   readonly isHealthy: (brokerId: BrokerId) => boolean
   readonly minIsr: () => number
 }
@@ -106,7 +122,7 @@ interface Sick {
  *
  *  If at least min.insync.replicas healthy replicas remain, the sick replica leaves the in-sync set and stops leading.
  *  If its log is unreadable, the replica does not become an eligible leader replica either, because its broker will
- *  fetch the whole log again.
+ *  fetch the whole log again. It does so only in a new leader epoch, which voids any proposal to add the replica.
  *
  *  If fewer healthy replicas remain, the sick replica stays in the set, and stops leading only if its log is
  *  unreadable. A leader with a full disk keeps leading, because with too few healthy replicas a new leader would refuse
@@ -114,16 +130,20 @@ interface Sick {
  *
  *  A refused log serves nothing, so its replica always leaves, even if the partition then has no leader. */
 function demotionOf(
-  { isr, elr, leader }: Partition,
-  { brokerId, isUnreadable, isRefused, isHealthy, minIsr }: Sick
+  { replicas, isr, elr, leader, leaderEpoch }: Partition,
+  { brokerId, isUnreadable, isRefused, isHealthy, minIsr, leaderEpoch: reportedEpoch }: Sick
 ): DesiredChange | null {
-  if (!isr.includes(brokerId)) return isRefused && elr.includes(brokerId) ? { uncleanReplicas: [brokerId] } : null
+  const raisesEpoch = leaderEpoch === reportedEpoch
+  if (!isr.includes(brokerId)) {
+    const mayReplace = leader !== NO_LEADER && replicas.includes(brokerId) && !elr.includes(brokerId)
+    return mayReplace && raisesEpoch ? { raisesEpoch } : null
+  }
   if (isRefused) return { isr: isr.filter(id => id !== brokerId), uncleanReplicas: [brokerId] }
   const healthy = isr.filter(isHealthy).length
   if (healthy === 0) return null
   if (healthy >= minIsr()) {
     const others = isr.filter(id => id !== brokerId)
-    return isUnreadable ? { isr: others, uncleanReplicas: [brokerId] } : { isr: others }
+    return isUnreadable ? { isr: others, uncleanReplicas: [brokerId], raisesEpoch } : { isr: others }
   }
   return isUnreadable && leader === brokerId ? {} : null
 }

@@ -11,8 +11,6 @@ export class UnreadableLogs {
   readonly #names = new Set<string>()
   /** Called for each damaged range that is found. */
   onDamage: (topicPartition: TopicPartition) => void = () => {}
-  /** Called when a log is added to `names`. */
-  onUnreadable: (name: string) => void = () => {}
   /** See LogOptions.onGap. */
   onGap: (topicPartition: TopicPartition) => boolean = () => false
 
@@ -22,9 +20,7 @@ export class UnreadableLogs {
   }
 
   note(name: string, { cause }: MoldauError): void {
-    if (this.#names.has(name) || PASSING.has((cause as { code?: unknown } | undefined)?.code)) return
-    this.#names.add(name)
-    this.onUnreadable(name)
+    if (!PASSING.has((cause as { code?: unknown } | undefined)?.code)) this.#names.add(name)
   }
 
   /** Called when the log is removed, so that a new log with the same name does not count as unreadable. */

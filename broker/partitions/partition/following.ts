@@ -43,8 +43,6 @@ export interface FollowingOptions {
   readonly store: { isPreferred(): boolean; readEnd(): Promise<RemoteEnd | null> } | null
   readonly onHighWatermark: () => void
   readonly onLogStart: () => void
-  /** Called after each step in which the log has all that the leader has reported as committed. */
-  readonly onCaughtUp?: () => void
   /** Called before the error of a step is rethrown. */
   readonly onStepFailed: (error: unknown) => void
 }
@@ -180,9 +178,7 @@ export class Following {
       throw error
     }
     for (const effect of effects) this.#perform(effect)
-    const { failures, leaderHighWatermark, log } = this.#follower
-    if (failures === 0) this.backoffFailures = 0
-    if (leaderHighWatermark >= 0 && log.logEndOffset >= leaderHighWatermark) this.#o.onCaughtUp?.()
+    if (this.#follower.failures === 0) this.backoffFailures = 0
   }
 
   #perform(effect: Effect): void {

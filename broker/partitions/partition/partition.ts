@@ -92,8 +92,6 @@ export class Partition {
   #mirror: string | null = null
   /** Where the log ended when this leader last aborted the transactions of a mirror. */
   mirrorEndOffset: Offset = 0
-  /** True from the replacement of a damaged log until the new one has caught up. */
-  isFetchedAgain = false
 
   constructor(options: PartitionOptions) {
     this.topicPartition = options.log.topicPartition
@@ -313,9 +311,6 @@ export class Partition {
       store: store && { isPreferred: () => store.isPreferred, readEnd: () => store.readEnd(this) },
       onHighWatermark: () => this.#advanced(following.highWatermark),
       onLogStart: () => this.consumers.wake(),
-      onCaughtUp: () => {
-        this.isFetchedAgain = false
-      },
       onStepFailed: error => this.#stepFailed(error)
     })
     this.#following = following

@@ -130,6 +130,7 @@ export function heartbeat(
     isFull?: boolean
     unreadable?: readonly string[]
     isRefused?: boolean
+    leaderEpochs?: number[]
     cordoned?: string[]
   } = {}
 ) {
@@ -149,6 +150,7 @@ export function heartbeat(
     unreadableReplicas: (o.unreadable ?? []).map(topicId => ({
       topicId,
       partitions: [0],
+      leaderEpochs: o.leaderEpochs ?? [],
       isRefused: o.isRefused ?? false
     }))
   }

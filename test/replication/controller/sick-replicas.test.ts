@@ -142,11 +142,16 @@ test('a leader whose log is refused gives way to an eligible replica, or to none
   }
 })
 
-test('a replica whose log is refused does not stay eligible', async t => {
-  const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
-  fence(on, 2)
-  heartbeat(on, 2)
-  shows(t, partition(on), { elr: [2] })
-  heartbeat(on, 2, { unreadable: [topicIdOf(on)], isRefused: true })
-  shows(t, partition(on), { leader: 1, isr: [1], elr: [] })
+test('the leader epoch of an unreadable log ends once, when its replica is neither in sync nor eligible', async t => {
+  const on = withTopic([1, 2, 3], [1, 2, 3], { 'min.insync.replicas': '2' })
+  const report = (brokerId: number, epoch: number) =>
+    heartbeat(on, brokerId, { unreadable: [topicIdOf(on)], leaderEpochs: [epoch] })
+  for (const epoch of [0, 0, 1, 1]) {
+    report(2, epoch)
+    shows(t, partition(on), { leader: 1, isr: [1, 3], leaderEpoch: epoch + 1 })
+  }
+  fence(on, 3)
+  heartbeat(on, 3)
+  report(3, 2)
+  shows(t, partition(on), { leader: 1, elr: [3], leaderEpoch: 2 })
 })

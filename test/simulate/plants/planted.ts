@@ -319,7 +319,11 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a broker that cannot read its log stays the leader',
     expected: ['available'],
-    changes: one('replication/controller/sick-replicas.js', 'demote(topic, id, partition, true, isRefused);', ''),
+    changes: one(
+      'replication/controller/sick-replicas.js',
+      'demote(topic, id, partition, { isUnreadable: true, isRefused, leaderEpoch: leaderEpochs[at] ?? -1 });',
+      ''
+    ),
     kinds: ['unreadable-disk']
   },
   {
