@@ -122,12 +122,13 @@ export class BrokerSessions {
     this.#unreadable.set(brokerId, replicas)
   }
 
-  unreadableOf(brokerId: BrokerId): Report['unreadableReplicas'] {
-    return this.#unreadable.get(brokerId) ?? []
+  /** True if the broker's last heartbeat has named a refused log, or has gone to another controller. */
+  mayHaveRefused(brokerId: BrokerId): boolean {
+    return this.#unreadable.get(brokerId)?.some(each => each.isRefused) ?? true
   }
 
   isRefused(brokerId: BrokerId, topicId: Uuid, partitionId: number): boolean {
-    return reportsRefused(this.unreadableOf(brokerId), topicId, partitionId)
+    return reportsRefused(this.#unreadable.get(brokerId) ?? [], topicId, partitionId)
   }
 
   reportedLoad(brokerId: BrokerId, load: number): void {

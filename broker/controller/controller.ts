@@ -24,6 +24,7 @@ import { decideAlterPartition } from '../../replication/controller/alter-partiti
 import {
   decideFence,
   decideHeartbeat,
+  decideMissedElections,
   decideRegisterBroker,
   decideUnregisterBroker
 } from '../../replication/controller/brokers.ts'
@@ -45,7 +46,7 @@ import { decideDemotions } from '../../replication/controller/health/demotions.t
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
 import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
-import { decideAfterRefusals, isFull } from '../../replication/controller/sick-replicas.ts'
+import { isFull } from '../../replication/controller/sick-replicas.ts'
 import { decideStoreChanges } from '../../replication/controller/store-state.ts'
 import {
   type AdmitsPartitions,
@@ -424,7 +425,8 @@ export class Controller implements MachineState<MetadataRecord> {
     const { brokerId } = request
     const wasFenced = this.#newest.brokers.get(brokerId)?.fenced
     const health = this.#health
-    const unreadable = this.#sessions.unreadableOf(brokerId)
+    const mayHaveRefused = this.#sessions.mayHaveRefused(brokerId)
+    let hasMissedElections = false
     health?.reported(request)
     this.#stepDownIfBehind()
     const response = await this.decide((image, rules) => {
@@ -436,6 +438,7 @@ export class Controller implements MachineState<MetadataRecord> {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
         this.#sessions.reportedLoad(brokerId, request.load)
         this.#sessions.reportedUnreadable(brokerId, request.unreadableReplicas)
+        hasMissedElections = mayHaveRefused && decideMissedElections(image, brokerId, rules).length > 0
         this.#limit.report(brokerId, request.metadataBytesMax)
         this.#sessions.reportedDisk(brokerId, of => isFull(this.#newest.brokers.get(brokerId), request.fullLogDirs, of))
       }
@@ -446,8 +449,8 @@ export class Controller implements MachineState<MetadataRecord> {
       if (shouldShutDown) this.#sessions.remove(brokerId)
       return decision
     })
-    if (unreadable.length > 0)
-      await this.decide((image, rules) => ({ records: decideAfterRefusals(image, unreadable, rules), response: null }))
+    if (hasMissedElections)
+      await this.decide((image, rules) => ({ records: decideMissedElections(image, brokerId, rules), response: null }))
     if (response.errorCode === ErrorCode.NONE && response.isFenced !== wasFenced) {
       logger.info({ brokerId }, response.isFenced ? 'broker-fenced' : 'broker-unfenced')
     }

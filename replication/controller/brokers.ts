@@ -238,6 +238,18 @@ function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): 
   return records
 }
 
+/** Elects a live broker where no other leads. It may have been passed over for a refused log that it had already fetched
+ *  again. No other broker is considered, because a new controller does not know their refusals yet. */
+export function decideMissedElections(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
+  const records: MetadataRecord[] = []
+  if (!isActive(image.brokers.get(brokerId))) return records
+  for (const [topic, id, { leader, isr, elr }] of partitionsOf(image)) {
+    if (leader === NO_LEADER && [...isr, ...elr].includes(brokerId))
+      pushChange(records, image, topic, id, {}, rules, each => each === brokerId)
+  }
+  return records
+}
+
 /** Whether all directories of the broker have failed. A broker without a working directory is fenced. */
 function hasNoOnlineDirectory({ logDirs }: Broker, offline: readonly Uuid[]): boolean {
   return logDirs.length > 0 && logDirs.every(directory => offline.includes(directory))

@@ -83,26 +83,6 @@ export function decideSickReplicas(
   return records
 }
 
-/** Holds an election for the partitions without a leader whose logs a broker has refused in its `earlier` heartbeat. Such
- *  a log may have been fetched again, and be the only one in sync, before the next heartbeat says so. */
-export function decideAfterRefusals(
-  image: MetadataImage,
-  earlier: Report['unreadableReplicas'],
-  rules: Rules
-): MetadataRecord[] {
-  const changes = new Map<Partition, MetadataRecord>()
-  for (const { topicId, partitions } of earlier.filter(each => each.isRefused)) {
-    const topic = image.topicsById.get(topicId)
-    for (const id of partitions) {
-      const partition = topic?.partitions[id]
-      if (topic === undefined || partition?.leader !== NO_LEADER) continue
-      const record = partitionChange(image, topic, id, {}, rules)
-      if (record) changes.set(partition, record)
-    }
-  }
-  return [...changes.values()]
-}
-
 interface LogReport {
   readonly isUnreadable: boolean
   readonly isRefused: boolean
