@@ -1,13 +1,23 @@
 // Handles logs of this broker that cannot be opened or read. Heartbeats report a damaged log to the controller until
 // another replica has taken over. If other replicas have all records, the damaged files are kept under another name,
 // and the log is fetched again from its leader.
+
+import { backoffMs } from '../../protocol/backoff.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { parseDirectoryName, partitionName } from '../../storage/catalog/directory/partition-names.ts'
+import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Partition } from './partition/partition.ts'
+
+/** A disk that takes writes but fails all reads would otherwise fill up with logs that were set aside. */
+const FIRST_PAUSE_MS = 1000
+const PAUSE_MS_MAX = 3_600_000
+/** A replacement within this time after the pause doubles the next pause. */
+const REPEATED_MS = 10_000
 
 /** Problems that a live broker reports to the controller, so that other replicas take over. */
 export interface Sickness {
@@ -25,12 +35,15 @@ export interface Sickness {
 export interface DamagedLogsOptions {
   readonly nodeId: number
   readonly catalog: Catalogs
+  readonly clock: Clock
   readonly logger: Logger
   readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
 export class DamagedLogs {
   readonly #o: DamagedLogsOptions
+  /** The recent replacements, by directory name. No new leader epoch is requested before `untilMs`. */
+  readonly #pauses = new Map<string, { readonly count: number; readonly untilMs: number }>()
 
   constructor(o: DamagedLogsOptions) {
     this.#o = o
@@ -58,12 +71,24 @@ export class DamagedLogs {
     )
   }
 
-  /** True if the log is damaged and other replicas have all records: another broker leads, and this broker is neither
-   *  in the in-sync set nor eligible to lead. This broker may then start with an empty log.
-   *
-   *  The metadata must have a later leader epoch than the damaged log. In its own epoch, the last fetch of that log may
-   *  still bring the replica back into the in-sync set, and the empty log could then win an election. */
+  /** True if this broker may start with an empty log. The metadata must have a later leader epoch than the damaged log. In
+   *  its own epoch, the last fetch of that log may still bring the replica back into the in-sync set, and the empty log
+   *  could then win an election. */
   isReplaceable(topic: Topic, index: number): boolean {
+    return (
+      this.#isDispensable(topic, index) &&
+      topic.partitions[index]!.leaderEpoch > this.#leaderEpochOf(topic.topicId, index)
+    )
+  }
+
+  /** True if the log is to fetch nothing until it is replaced. It would join the in-sync set, only to be removed again. */
+  awaitsReplacement(topic: Topic, index: number, minIsr: number): boolean {
+    return this.#isDispensable(topic, index) && topic.partitions[index]!.isr.length >= minIsr
+  }
+
+  /** True if the log is damaged and other replicas have all records: another broker leads, and this broker is neither
+   *  in the in-sync set nor eligible to lead. */
+  #isDispensable(topic: Topic, index: number): boolean {
     const { nodeId, catalog } = this.#o
     const registered = topic.partitions[index]
     const isUnreadable = catalog.online.some(({ parts }) => {
@@ -71,8 +96,7 @@ export class DamagedLogs {
       return names.size > 0 && names.has(partitionName({ topic: topic.name, partition: index }))
     })
     if (registered === undefined || !(isUnreadable || this.isRefused(topic.name, index))) return false
-    const { leader, leaderEpoch, isr, elr } = registered
-    if (leaderEpoch <= this.#leaderEpochOf(topic.topicId, index)) return false
+    const { leader, isr, elr } = registered
     return leader !== NO_LEADER && leader !== nodeId && !isr.includes(nodeId) && !elr.includes(nodeId)
   }
 
@@ -93,16 +117,29 @@ export class DamagedLogs {
   }
 
   #reportOf(image: MetadataImage, names: readonly string[], isRefused: boolean): Sickness['unreadableReplicas'] {
-    const byTopic = new Map<Uuid, number[]>()
-    for (const [{ topicId, partitions }, index] of partitionsNamed(image, names)) {
-      // The only replica stays the leader, so that clients learn of the storage error.
-      if (isRefused && partitions[index]?.replicas.length === 1) continue
-      byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), index])
-    }
-    return [...byTopic].map(([topicId, partitions]) => {
-      const leaderEpochs = partitions.map(index => this.#leaderEpochOf(topicId, index))
+    const nowMs = this.#o.clock.monotonicMs()
+    // The only replica stays the leader, so that clients learn of the storage error.
+    const replicas = partitionsNamed(image, names).filter(
+      ([topic, index]) => !isRefused || topic.partitions[index]?.replicas.length !== 1
+    )
+    return [...groupedBy(replicas, ([topic]) => topic)].map(([{ name, topicId }, ofTopic]) => {
+      const partitions = ofTopic.map(([, index]) => index)
+      const leaderEpochs = partitions.map(partition => {
+        const pause = this.#pauses.get(partitionName({ topic: name, partition }))
+        return pause !== undefined && nowMs < pause.untilMs ? -1 : this.#leaderEpochOf(topicId, partition)
+      })
       return { topicId, partitions, leaderEpochs, isRefused }
     })
+  }
+
+  #beginPause(name: string): void {
+    const nowMs = this.#o.clock.monotonicMs()
+    for (const [each, { untilMs }] of this.#pauses) if (nowMs > untilMs + REPEATED_MS) this.#pauses.delete(each)
+    const last = this.#pauses.get(name)
+    // A change of the leader has caused this replacement.
+    if (last !== undefined && nowMs < last.untilMs) return
+    const count = (last?.count ?? 0) + 1
+    this.#pauses.set(name, { count, untilMs: nowMs + backoffMs(count, FIRST_PAUSE_MS, PAUSE_MS_MAX) })
   }
 
   /** Renames the damaged log's files instead of deleting them (storage/README.md, rule 4). */
@@ -110,6 +147,7 @@ export class DamagedLogs {
     const { catalog, logger } = this.#o
     const leader = topic.partitions[index]?.leader
     logger.warn({ topic: topic.name, partition: index, leader }, 'damaged-log-fetched-again')
+    this.#beginPause(partitionName({ topic: topic.name, partition: index }))
     await catalog.remove({ topic: topic.name, partition: index }, 'stray')
   }
 }

@@ -389,9 +389,10 @@ export class Partitions {
     // response.
     if (leaderEpoch < partition.leaderEpoch) return
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
+    const waits = this.#damaged.awaitsReplacement(topic, index, partition.log.config.minInsyncReplicas)
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
     else if (leader === nodeId) await this.#roles.lead(partition, registered)
-    else if (leader === NO_LEADER || !replication) this.#roles.resign(partition, leaderEpoch, leader)
+    else if (leader === NO_LEADER || !replication || waits) this.#roles.resign(partition, leaderEpoch, leader)
     else await this.#roles.follow(partition, registered)
   }
 

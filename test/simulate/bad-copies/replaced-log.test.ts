@@ -47,7 +47,7 @@ for (const replicas of [
 }
 
 test('an unreadable log is not replaced in a leader epoch in which it has fetched', async t => {
-  const { world, logOf, registeredAt } = await payments(200)
+  const { world, logOf, stop, registeredAt } = await payments(200)
   const { partitions } = world.node(2).services!
   logOf(2).reportUnreadable(UNREADABLE)
   // Like the controller of an earlier release, this one removes the replica from the in-sync set and keeps the epoch.
@@ -55,7 +55,25 @@ test('an unreadable log is not replaced in a leader epoch in which it has fetche
   Object.defineProperty(partitions, 'sickness', { value: { fullLogDirs: [], unreadableReplicas } })
   t.ok(await world.waitFor(() => !registeredAt(2).isr.includes(2), LIMIT_MS))
   await world.run(3000)
+  const { partitionEpoch } = registeredAt(3)
+  await world.run(3000)
+  t.equal(registeredAt(3).partitionEpoch, partitionEpoch, 'the replica does not come and go')
   t.equal(world.heard.get('damaged-log-fetched-again'), undefined)
+  await stop(1)
+  await world.run(100)
+  t.equal(world.heard.get('damaged-log-fetched-again'), 1)
+  world.end()
+})
+
+test('a log that is unreadable again at once is replaced after growing pauses', async t => {
+  const { world, logOf, registeredAt } = await payments(200)
+  for (let ms = 0; ms < 14_000; ms += 100) {
+    logOf(2)?.reportUnreadable(UNREADABLE)
+    await world.run(100)
+  }
+  t.equal(world.heard.get('damaged-log-fetched-again'), 4)
+  await world.run(8000)
+  t.equal(registeredAt(1).isr.length, 3)
   world.end()
 })
 
