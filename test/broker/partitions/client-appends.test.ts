@@ -2,6 +2,7 @@
 // within a partition is kept.
 
 import { test } from 'tap'
+import { appendFromClient } from '../../../broker/partitions/client-appends.ts'
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -25,32 +26,37 @@ const to = (topic: string, records: Buffer, acks = -1) => ({
   topicData: [{ name: topic, partitionData: [{ index: 0, records }] }]
 })
 
-test("a producer's large and small batches are appended in order, and do not delay other partitions", async t => {
+test("a producer's large and small batches are appended in order", async t => {
   const world = await worldOf(t)
-  for (const topic of ['a', 'b']) await world.create(topic)
+  await world.create('a')
   const client = await world.connect()
   const sizes = [10, 5 * MIB, 20, 8 * MIB, 30]
-  const order: string[] = []
   const sent = sizes.map((size, index) => {
     const producer = { producerId: 7, producerEpoch: 0, baseSequence: index }
     return client.send(produce, 9, to('a', batchOf(world, size, producer)))
   })
-  const all = Promise.all(sent).then(responses => {
-    order.push('a')
-    return responses
-  })
-  t.equal((await world.produceBatch('b', batchOf(world, 10))).errorCode, 0)
-  order.push('b')
-  const offsets = (await all).map(response => response.responses[0]?.partitionResponses[0])
+  const offsets = (await Promise.all(sent)).map(response => response.responses[0]?.partitionResponses[0])
   shows(
     t,
     offsets,
     sizes.map((_, baseOffset) => ({ errorCode: 0, baseOffset }))
   )
-  t.strictSame(order, ['b', 'a'])
   const { records } = await world.fetch('a', 1, { partitionMaxBytes: 1 })
   const [record] = decodeRecords(records as Buffer, 0)
   t.equal(record?.value?.length, 5 * MIB, 'the large record is stored unchanged')
+})
+
+test('a large batch does not delay other partitions', async t => {
+  const world = await worldOf(t)
+  for (const topic of ['a', 'b']) await world.create(topic)
+  const [a, b] = ['a', 'b'].map(topic => world.broker.services.partitions.locate(topic, null, 0).partition!)
+  const appends = [
+    appendFromClient(a!, batchOf(world, 5 * MIB), world.clock),
+    appendFromClient(b!, batchOf(world, 10), world.clock)
+  ]
+  t.strictSame([a!.logEndOffset, b!.logEndOffset], [0, 1])
+  await Promise.all(appends)
+  t.equal(a!.logEndOffset, 1)
 })
 
 test('a large invalid batch is refused with the same error as a small invalid batch', async t => {
