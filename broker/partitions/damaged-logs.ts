@@ -16,8 +16,8 @@ import type { Partition } from './partition/partition.ts'
 /** A disk that takes writes but fails all reads would otherwise fill up with logs that were set aside. */
 const FIRST_PAUSE_MS = 1000
 const PAUSE_MS_MAX = 3_600_000
-/** A replacement within this time after the pause doubles the next pause. */
-const REPEATED_MS = 10_000
+/** A replacement within this time after the pause doubles the next pause. A large log takes long to fetch and to fail. */
+const REPEATED_MS = 3_600_000
 
 /** Problems that a live broker reports to the controller, so that other replicas take over. */
 export interface Sickness {
@@ -68,6 +68,13 @@ export class DamagedLogs {
     return partitionsNamed(
       image,
       this.#o.catalog.online.flatMap(each => each.spellings.takeUnblocked())
+    )
+  }
+
+  unreadableIn(image: MetadataImage): [Topic, number][] {
+    return partitionsNamed(
+      image,
+      this.#o.catalog.online.flatMap(each => [...each.parts.unreadable.names])
     )
   }
 

@@ -369,6 +369,9 @@ export class Partitions {
         }
       })()
     )
+    // Whether a damaged log fetches depends on min.insync.replicas.
+    const unreadable = delta.configs.length > 0 ? this.#damaged.unreadableIn(image) : []
+    if (unreadable.length > 0) await this.#placeAll(unreadable)
     if (delta.brokers.size > 0) await this.#eligibleChanged()
     if (delta.brokers.size > 0) this.#fetchers?.brokersChanged(delta.brokers)
     await this.#enter()

@@ -13,7 +13,7 @@ import type { Api, RequestDraft } from '../../../protocol/schema.ts'
 import type { Files } from '../../../storage/files/files.ts'
 
 export const LIMIT_MS = 60_000
-const TOPIC = 'payments'
+export const TOPIC = 'payments'
 
 /** Broker 1 leads six batches of one record. Their synced end is recorded. */
 export async function payments(segmentBytes = 100_000, more: Record<string, number> = {}, minIsr = 2) {

@@ -1,7 +1,8 @@
 // A follower replaces its unreadable log only while it cannot be elected. Its own metadata may be out of date.
 import { test } from 'tap'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { LIMIT_MS, payments } from './fixture.ts'
+import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
+import { LIMIT_MS, payments, TOPIC } from './fixture.ts'
 
 const UNREADABLE = new MoldauError('ERR_STORAGE', 'read: EIO')
 
@@ -62,6 +63,21 @@ test('an unreadable log is not replaced in a leader epoch in which it has fetche
   await stop(1)
   await world.run(100)
   t.equal(world.heard.get('damaged-log-fetched-again'), 1)
+  world.end()
+})
+
+test('a log that waits for its replacement fetches again when min.insync.replicas needs it', async t => {
+  const { world, ask, logOf, registeredAt } = await payments(200)
+  const { partitions } = world.node(2).services!
+  logOf(2).reportUnreadable(UNREADABLE)
+  const unreadableReplicas = partitions.sickness.unreadableReplicas.map(each => ({ ...each, leaderEpochs: [] }))
+  Object.defineProperty(partitions, 'sickness', { value: { fullLogDirs: [], unreadableReplicas } })
+  await world.run(6000)
+  t.equal(registeredAt(1).isr.length, 2)
+  const configs = [{ name: 'min.insync.replicas', configOperation: 0, value: '3' }]
+  await ask(incrementalAlterConfigs, 1, { resources: [{ resourceType: 2, resourceName: TOPIC, configs }] })
+  await world.run(3000)
+  t.equal(registeredAt(1).isr.length, 3)
   world.end()
 })
 
