@@ -18,8 +18,14 @@ export interface CallOptions {
   readonly openLink: (brokerId: BrokerId) => Link
 }
 
-/** Sends the items in one request, and returns their results in the same order. */
-type Send<Item, Result> = (link: Link, items: Item[]) => Promise<readonly Result[]>
+export interface CallKind<Item, Result> {
+  /** Sends the items in one request. The returned function finds an item's result by its key, never by its position:
+   *  Apache Kafka answers in the order of completion or of a hash table. */
+  send(link: Link, items: Item[]): Promise<(item: Item) => Result | undefined>
+  /** What identifies an item in the response. Items with equal keys go into separate requests. Omitted if they may
+   *  share a result. */
+  keyOf?(item: Item): string | number
+}
 
 interface Call<Item, Result> {
   readonly item: Item
@@ -31,14 +37,14 @@ const ITEMS_MAX = 32
 
 export class BrokerCalls<Item, Result> {
   readonly #o: CallOptions
-  readonly #send: Send<Item, Result>
+  readonly #kind: CallKind<Item, Result>
   readonly #links = new Map<BrokerId, Link>()
   #queued = new Map<BrokerId, Call<Item, Result>[]>()
   #isClosed = false
 
-  constructor(options: CallOptions, send: Send<Item, Result>) {
+  constructor(options: CallOptions, kind: CallKind<Item, Result>) {
     this.#o = options
-    this.#send = send
+    this.#kind = kind
     // A call that was repeated shortly before the failover would otherwise wait for a second timeout.
     options.metadata.onBrokerLost(brokerId => {
       this.#links.get(brokerId)?.close()
@@ -63,19 +69,28 @@ export class BrokerCalls<Item, Result> {
     const queued = this.#queued
     this.#queued = new Map()
     for (const [brokerId, calls] of queued) {
-      for (let at = 0; at < calls.length; at += ITEMS_MAX) void this.#request(brokerId, calls.slice(at, at + ITEMS_MAX))
+      const request = new Map<unknown, Call<Item, Result>>()
+      for (const call of calls) {
+        const key = this.#kind.keyOf?.(call.item) ?? call
+        if (request.size === ITEMS_MAX || request.has(key)) {
+          void this.#request(brokerId, [...request.values()])
+          request.clear()
+        }
+        request.set(key, call)
+      }
+      void this.#request(brokerId, [...request.values()])
     }
   }
 
   async #request(brokerId: BrokerId, calls: readonly Call<Item, Result>[]): Promise<void> {
     const items = calls.map(({ item }) => item)
-    let results: readonly Result[] = []
+    let resultOf = (_item: Item): Result | undefined => undefined
     try {
-      if (!this.#isClosed) results = await this.#send(this.#linkTo(brokerId), items)
+      if (!this.#isClosed) resultOf = await this.#kind.send(this.#linkTo(brokerId), items)
     } catch (error) {
       if (!isFailure(error)) throw error
     }
-    for (const [index, { resolve }] of calls.entries()) resolve(results[index] ?? null)
+    for (const { item, resolve } of calls) resolve(resultOf(item) ?? null)
   }
 
   #linkTo(brokerId: BrokerId): Link {

@@ -1,5 +1,6 @@
 // The two APIs that change settings.
 import { ResourceType } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
@@ -94,7 +95,12 @@ interface Alteration<R> {
   readonly settle: (resource: R) => Outcome | null | Promise<Outcome | null>
   readonly decide: (asked: readonly R[]) => Promise<readonly Outcome[]>
   /** Forwards resources to the active controller. If this node is the active controller, `here` is called instead. */
-  readonly forward: (asked: R[], here: () => Promise<Answers>) => Promise<{ readonly responses: readonly Outcome[] }>
+  readonly forward: (asked: R[], here: () => Promise<Answers>) => Promise<Answers>
+}
+
+const NO_RESULT: Outcome = {
+  errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
+  errorMessage: 'the controller gave no result for this resource'
 }
 
 /** Collects the results of this broker and of the controller. */
@@ -112,7 +118,19 @@ async function alter<R extends Named>(
   if (asked.length === 0) return { responses: inOrder(resources, here, []) }
   const answer = async () => ({ responses: inOrder(asked, [], await decide(asked)) })
   const { responses } = listener === 'controller' ? await answer() : await forward(asked, answer)
-  return { responses: inOrder(resources, here, responses) }
+  // A controller of Apache Kafka answers in any order, and only once for a resource that is named twice.
+  const outcomes = new Map(responses.map(each => [keyOf(each), each]))
+  return {
+    responses: inOrder(
+      resources,
+      here,
+      asked.map(each => outcomes.get(keyOf(each)) ?? NO_RESULT)
+    )
+  }
+}
+
+function keyOf({ resourceType, resourceName }: Named): string {
+  return `${resourceType} ${resourceName}`
 }
 
 /** Returns the same result for all resources. */

@@ -16,7 +16,7 @@ export class EndOffsets {
 
   constructor(partitions: Partitions, options: CallOptions) {
     this.#partitions = partitions
-    this.#calls = new BrokerCalls(options, ask)
+    this.#calls = new BrokerCalls(options, { send: ask })
   }
 
   /** Returns null if the partition has no leader, or if the leader does not respond. */
@@ -32,7 +32,7 @@ export class EndOffsets {
   }
 }
 
-async function ask(link: Link, items: readonly TopicPartition[]): Promise<(Offset | null)[]> {
+async function ask(link: Link, items: readonly TopicPartition[]): Promise<(item: TopicPartition) => Offset | null> {
   // Remove duplicates, which occur if several groups are described. ListOffsets refuses a partition that is named
   // twice.
   const topics = Array.from(new Set(items.map(({ topic }) => topic)), name => {
@@ -40,10 +40,10 @@ async function ask(link: Link, items: readonly TopicPartition[]): Promise<(Offse
     return { name, partitions: Array.from(indexes, partitionIndex => ({ partitionIndex, timestamp: LATEST })) }
   })
   const response = await link.send(listOffsets, VERSION, { replicaId: CONSUMER, topics })
-  return items.map(({ topic, partition }) => {
+  return ({ topic, partition }) => {
     const found = response.topics
       .find(({ name }) => name === topic)
       ?.partitions.find(each => each.partitionIndex === partition)
     return found?.errorCode === ErrorCode.NONE ? found.offset : null
-  })
+  }
 }

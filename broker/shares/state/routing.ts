@@ -36,12 +36,15 @@ interface Item {
 
 export class Routing {
   readonly #o: RoutingOptions
-  readonly #calls: BrokerCalls<Item, OperationResult | null>
+  readonly #calls: BrokerCalls<Item, OperationResult>
   #creation: Promise<unknown> | null = null
 
   constructor(options: RoutingOptions) {
     this.#o = options
-    this.#calls = new BrokerCalls(options, (link, items) => this.#send(link, items))
+    this.#calls = new BrokerCalls(options, {
+      keyOf: item => coordinatorKeyOf(item.key),
+      send: (link, items) => this.#send(link, items)
+    })
   }
 
   /** Resolves with null if there is no coordinator, or if it does not respond. */
@@ -67,23 +70,31 @@ export class Routing {
 
   /** Sends one request for each group and kind of operation, because a request cannot mix groups or kinds of
    *  operations. */
-  async #send(link: Link, items: readonly Item[]): Promise<(OperationResult | null)[]> {
+  async #send(link: Link, items: readonly Item[]): Promise<(item: Item) => OperationResult | undefined> {
     const results = new Map<Item, OperationResult>()
     const request = async (alike: Item[]): Promise<void> => {
       const { key, operation } = alike[0]!
       const api = APIS[operation.kind]
-      const response = await link.send(api, api.versions[1], { groupId: key.groupId, topics: alike.map(topicOf) })
-      for (const [index, item] of alike.entries()) {
-        const result = response.results[index]?.partitions[0]
+      const response = await link.send(api, api.versions[1], { groupId: key.groupId, topics: topicsOf(alike) })
+      for (const item of alike) {
+        const result = response.results
+          .find(each => each.topicId === item.key.topicId)
+          ?.partitions.find(each => each.partition === item.key.partition)
         if (result && !this.#o.denials.note(api.name, result.errorCode)) results.set(item, { ...DONE, ...result })
       }
     }
     const requests = groupedBy(items, item => `${item.operation.kind} ${item.key.groupId}`)
     await Promise.all(Array.from(requests.values(), request))
-    return items.map(item => results.get(item) ?? null)
+    return item => results.get(item)
   }
 }
 
-function topicOf({ key: { topicId, partition }, operation }: Item) {
-  return { topicId, partitions: [{ ...operation.fields, partition }] }
+function topicsOf(items: readonly Item[]) {
+  return Array.from(
+    groupedBy(items, item => item.key.topicId),
+    ([topicId, some]) => ({
+      topicId,
+      partitions: some.map(({ key, operation }) => ({ ...operation.fields, partition: key.partition }))
+    })
+  )
 }

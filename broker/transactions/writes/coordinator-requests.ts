@@ -28,10 +28,14 @@ export class CoordinatorRequests {
 
   constructor(options: AdditionParts & CallOptions) {
     this.#o = options
-    this.#calls = new BrokerCalls(options, async (link, transactions) => {
-      const { errorCode, resultsByTransaction } = await link.send(addPartitionsToTxn, VERSION, { transactions })
-      options.denials.note(addPartitionsToTxn.name, errorCode)
-      return resultsByTransaction.map(({ topicResults }) => topicResults)
+    this.#calls = new BrokerCalls(options, {
+      keyOf: addition => addition.transactionalId,
+      async send(link, transactions) {
+        const { errorCode, resultsByTransaction } = await link.send(addPartitionsToTxn, VERSION, { transactions })
+        options.denials.note(addPartitionsToTxn.name, errorCode)
+        return addition =>
+          resultsByTransaction.find(each => each.transactionalId === addition.transactionalId)?.topicResults
+      }
     })
   }
 
@@ -60,11 +64,10 @@ export class CoordinatorRequests {
     const { transactionalId, producerId, producerEpoch, verifyOnly } = writer
     const topics = Array.from(byTopic, ([name, asked]) => ({ name, partitions: asked.map(each => each.partition) }))
     const result = await this.#send({ transactionalId, producerId, producerEpoch, verifyOnly, topics })
-    let topicIndex = 0
-    for (const asked of byTopic.values()) {
-      const results = result?.[topicIndex++]?.resultsByPartition
-      for (const [index, { done }] of asked.entries())
-        done(results?.[index]?.partitionErrorCode ?? ErrorCode.NETWORK_EXCEPTION)
+    const results = new Map(result?.map(each => [each.name, each.resultsByPartition]))
+    for (const [name, asked] of byTopic) {
+      const codes = new Map(results.get(name)?.map(each => [each.partitionIndex, each.partitionErrorCode]))
+      for (const { partition, done } of asked) done(codes.get(partition) ?? ErrorCode.NETWORK_EXCEPTION)
     }
   }
 

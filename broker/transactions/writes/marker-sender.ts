@@ -22,10 +22,13 @@ export class MarkerSender {
 
   constructor(options: MarkerSenderOptions) {
     this.#o = options
-    this.#calls = new BrokerCalls(options, async (link, markers) => {
-      const response = await link.send(writeTxnMarkers, VERSION, { markers })
-      options.denials.note(writeTxnMarkers.name, response.markers[0]?.topics[0]?.partitions[0]?.errorCode)
-      return response.markers.map(({ topics }) => topics)
+    this.#calls = new BrokerCalls(options, {
+      keyOf: marker => marker.producerId,
+      async send(link, markers) {
+        const response = await link.send(writeTxnMarkers, VERSION, { markers })
+        options.denials.note(writeTxnMarkers.name, response.markers[0]?.topics[0]?.partitions[0]?.errorCode)
+        return marker => response.markers.find(each => each.producerId === marker.producerId)?.topics
+      }
     })
   }
 
@@ -37,10 +40,11 @@ export class MarkerSender {
       response: this.#sendTo(leader, marker, topics)
     }))
     for (const { topics, response } of attempts) {
-      const result = await response
-      for (const [t, { name, partitionIndexes }] of topics.entries()) {
-        for (const [p, index] of partitionIndexes.entries()) {
-          if (isDone(result?.[t]?.partitions[p]?.errorCode)) continue
+      const results = new Map((await response)?.map(each => [each.name, each.partitions]))
+      for (const { name, partitionIndexes } of topics) {
+        const codes = new Map(results.get(name)?.map(each => [each.partitionIndex, each.errorCode]))
+        for (const index of partitionIndexes) {
+          if (isDone(codes.get(index))) continue
           missing.set(name, (missing.get(name) ?? new Set<number>()).add(index))
         }
       }

@@ -43,9 +43,12 @@ function callAndChange(change: { fenced: 1; inControlledShutdown?: 1 }) {
     return links.at(-1)!
   }
   const denials = new PeerDenials({ clock, logger: createLogger({ level: 'silent' }) })
-  const calls = new BrokerCalls({ clock, metadata, denials, openLink }, async link => [
-    await link.send(apiVersions, 0, {})
-  ])
+  const calls = new BrokerCalls<string, object>(
+    { clock, metadata, denials, openLink },
+    {
+      send: link => link.send(apiVersions, 0, {}).then(response => () => response)
+    }
+  )
   const call = () => {
     const result = calls.call(BROKER.brokerId, 'item')
     clock.endTurn()

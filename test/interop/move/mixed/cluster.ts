@@ -1,7 +1,8 @@
 // A cluster under an exactly-once load, whose nodes run either program. It is changed in steps. After each step, every
 // broker must be in sync, lead its partitions and reach the controller, and the load must go on.
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clientNetwork } from '../../../../broker/security/client-network.ts'
 import { Remote } from '../../../../clients/remote/remote.ts'
@@ -15,8 +16,8 @@ import { findCoordinator } from '../../../../protocol/messages/find-coordinator.
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import { initProducerId } from '../../../../protocol/messages/init-producer-id.ts'
 import { unregisterBroker } from '../../../../protocol/messages/unregister-broker.ts'
-import type { Api, RequestDraft } from '../../../../protocol/schema.ts'
-import { kafkaJars } from '../../../../scripts/kafka/java-program.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
+import { kafkaJars, launchJava } from '../../../../scripts/kafka/java-program.ts'
 import { run } from '../../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../../scripts/kafka/tools.ts'
 import { errorsIn } from '../../../broker/rights/users.ts'
@@ -66,6 +67,7 @@ export class MixedCluster {
   readonly mixedControllers = new Set<Program>()
   /** The longest silences of all steps. */
   readonly longestMs = { producer: 0, copy: 0 }
+  readonly #tools: Tools
   readonly #home: string
   readonly #setup: Setup
   readonly #groups = new MovedGroups()
@@ -75,6 +77,7 @@ export class MixedCluster {
   constructor(tools: Tools, home: string, setup: Setup) {
     const format = [...(setup.format ?? []), ...(setup.isSecured ? FIRST_USERS : [])]
     this.nodes = new MovedNodes(tools.program, home, { ...setup, format })
+    this.#tools = tools
     this.#home = home
     this.#setup = setup
   }
@@ -90,14 +93,14 @@ export class MixedCluster {
   }
 
   /** Starts Apache Kafka on all nodes, and the load. */
-  async start(tools: Tools): Promise<void> {
+  async start(): Promise<void> {
     const { nodes } = this
     const { spares = [], hasLinks, hasDisks, groupProtocol = 'classic', hasShareConsumer = false } = this.#setup
     const first = nodes.ids.filter(nodeId => !spares.includes(nodeId))
     mkdirSync(this.#home, { recursive: true })
     await nodes.configure(this.#nodeSettings(), hasLinks ? (nodeId, port) => this.links.proxy(nodeId, port) : undefined)
     if (hasDisks) for (const nodeId of nodes.ids) await this.disks.create(nodes.folderOf(nodeId))
-    const [jars] = await Promise.all([kafkaJars(tools), nodes.format(first)])
+    const [jars] = await Promise.all([kafkaJars(this.#tools), nodes.format(first)])
     for (const nodeId of first) nodes.startNode(nodeId, 'kafka')
     await this.inSync()
     await this.#prepare()
@@ -163,6 +166,20 @@ export class MixedCluster {
     })
     await this.nodes.endNode(from, 'SIGTERM')
     await this.#send(to, unregisterBroker, { brokerId: from })
+  }
+
+  /** Runs a Java program to its end, with the bootstrap servers as its first argument. It must succeed. */
+  async runJava(name: string, ...words: string[]): Promise<string> {
+    const output = join(this.#home, `${name}.out`)
+    const child = launchJava(name, await kafkaJars(this.#tools), [this.nodes.bootstrap, ...words], { output })
+    const [code] = await once(child, 'exit')
+    const text = readFileSync(output, 'utf8').trim()
+    assert.equal(code, 0, text.slice(-2000))
+    return text
+  }
+
+  ask<A extends Api>(nodeId: number, api: A, request: RequestDraft<A>): Promise<ResponseOf<A>> {
+    return this.#with(nodeId, 'admin', remote => remote.any(api, request))
   }
 
   async activeController(): Promise<number> {
@@ -280,7 +297,7 @@ export class MixedCluster {
   async #continueGroups(): Promise<void> {
     if (!this.#setup.hasGroups) return
     await this.#groups.continueWith((api, request) =>
-      Promise.all(this.brokers.map(nodeId => this.#with(nodeId, 'admin', remote => remote.any(api, request))))
+      Promise.all(this.brokers.map(nodeId => this.ask(nodeId, api, request)))
     )
   }
 
@@ -309,7 +326,7 @@ export class MixedCluster {
   /** A request that is repeated may be carried out twice. */
   async #send<A extends Api>(nodeId: number, api: A, request: RequestDraft<A>): Promise<void> {
     await until(`${api.name} through broker ${nodeId}`, LIMIT_MS, async () => {
-      const errors = errorsIn(await this.#with(nodeId, 'admin', remote => remote.any(api, request)))
+      const errors = errorsIn(await this.ask(nodeId, api, request))
       if (errors.some(name => PASSING.includes(name))) return undefined
       const others = errors.filter(name => name !== 'TOPIC_ALREADY_EXISTS')
       assert.deepEqual(others, [], `${api.name} through broker ${nodeId}: ${others}`)

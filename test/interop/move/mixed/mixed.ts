@@ -2,12 +2,11 @@
 // record may be lost or doubled. `--check NAME` runs one variant.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import type { Tools } from '../../../../scripts/kafka/tools.ts'
 import type { Suite } from '../../frame/suite.ts'
 import { noTools } from '../../java/tools.ts'
 import { MixedCluster, type Setup, seconds } from './cluster.ts'
 import { whyNoDisks } from './disks.ts'
-import { byRoles, cutLinks, inAndBack, kills, newBrokers, powerLosses, type Scene } from './scenes.ts'
+import { byRoles, combinedRequests, cutLinks, inAndBack, kills, newBrokers, powerLosses, type Scene } from './scenes.ts'
 
 interface Variant extends Setup {
   readonly scene: Scene
@@ -44,6 +43,7 @@ const VARIANTS: Record<string, Variant> = {
   'TLS with 4.4': { ...NEWEST, ...SECURED },
   'TLS with 3.9': { ...NEWEST, ...SECURED, kafkaVersion: '3.9.1' },
   groups: { ...NEWEST, ...GROUPS },
+  'combined requests': { ...NEWEST, scene: combinedRequests },
   'kill -9': { ...NEWEST, kafkaVersion: '3.9.1', scene: kills },
   'cut links': { ...NEWEST, hasLinks: true, scene: cutLinks },
   'power loss': { ...NEWEST, hasDisks: true, scene: powerLosses },
@@ -72,14 +72,14 @@ export const mixed: Suite = {
       const obstacle = variant.hasDisks && checks.wants(name) ? whyNoDisks() : null
       const cluster = new MixedCluster(tools, join(scratch, name.replace(/\W+/g, '-')), variant)
       if (obstacle !== null) checks.skip(name, obstacle)
-      else await checks.check(name, () => play(name, cluster, tools, variant.scene), { limitMs: 900_000 })
+      else await checks.check(name, () => play(name, cluster, variant.scene), { limitMs: 900_000 })
       await cluster.close()
     }
   }
 }
 
-async function play(name: string, cluster: MixedCluster, tools: Tools, scene: Scene): Promise<void> {
-  await cluster.start(tools)
+async function play(name: string, cluster: MixedCluster, scene: Scene): Promise<void> {
+  await cluster.start()
   await scene(cluster)
   const records = await cluster.load.finish()
   cluster.nodes.checkRunning()

@@ -1,6 +1,11 @@
 // What happens to a cluster that begins with Apache Kafka on all nodes.
+import assert from 'node:assert/strict'
+import { ResourceType } from '../../../../protocol/constants.ts'
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import type { Program } from '../move-nodes.ts'
 import type { MixedCluster } from './cluster.ts'
+import { COPY, PARTITIONS, SOURCE } from './load.ts'
 
 export type Scene = (cluster: MixedCluster) => Promise<void>
 
@@ -33,6 +38,30 @@ export function byRoles(...roles: ('broker' | 'controller')[]): Scene {
       for (const role of roles) await replaceAll(cluster, program, cluster.nodes.withRole(role))
       await cluster.load.verify()
     }
+  }
+}
+
+/** Kafka answers the entries of a request in any order. A broker of moldau sends such requests to Kafka's coordinators,
+ *  leaders and controller. */
+export async function combinedRequests(cluster: MixedCluster): Promise<void> {
+  const active = await cluster.activeController()
+  const nodeId = cluster.nodes.ids.find(each => each !== active) as number
+  await cluster.replace(nodeId, 'moldau')
+  const output = await cluster.runJava('BusyTransactions', 'plain', String(PARTITIONS), '15')
+  assert.match(output, /^[1-9]\d* committed records$/m)
+  for (const names of [
+    [SOURCE, COPY],
+    [COPY, SOURCE],
+    [SOURCE, COPY, SOURCE]
+  ]) {
+    const resources = names.map(resourceName => ({
+      resourceType: ResourceType.TOPIC,
+      resourceName,
+      configs: [{ name: 'retention.ms', value: resourceName === COPY ? '-1' : 'wrong' }]
+    }))
+    const { responses } = await cluster.ask(nodeId, incrementalAlterConfigs, { resources })
+    const changed = responses.filter(each => each.errorCode === ErrorCode.NONE).map(each => each.resourceName)
+    assert.deepEqual(changed, [COPY])
   }
 }
 
