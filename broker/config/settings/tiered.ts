@@ -42,6 +42,17 @@ const storeSettings = {
     'Whether the metadata service of an EC2 instance is asked for credentials if there are no others.',
     LIVE
   ),
+  'moldau.remote.store.encryption': word(
+    'auto',
+    ['auto', 'AES256', 'aws:kms', 'aws:kms:dsse'],
+    "The server-side encryption that uploads ask for. auto: aws:kms if a key is named, else the bucket's default.",
+    LIVE
+  ),
+  'moldau.remote.store.encryption.key.id': text(
+    '',
+    'The id, ARN or alias of the KMS key for server-side encryption.',
+    LIVE
+  ),
   'moldau.remote.store.request.timeout.ms': int(
     60000,
     'The time limit of a request to the store, with its body and all its attempts. An attempt is repeated after a third of this time without progress.',

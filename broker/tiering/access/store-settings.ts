@@ -1,11 +1,11 @@
 // All that the settings of a broker say about its store.
 import { parseEndpoint, parseStoreUrl, type StoreAddress, urlOf } from '../../../storage/store/address.ts'
-import type { CredentialOptions } from '../../../storage/store/s3/credential-sources.ts'
+import type { S3Options } from '../../../storage/store/s3/bucket-client.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 
 export const STORE = 'moldau.remote.store'
 
-export interface StoreSettings extends Pick<CredentialOptions, 'keys' | 'asksInstance'> {
+export interface StoreSettings extends Pick<S3Options, 'keys' | 'asksInstance' | 'encryption'> {
   readonly address: StoreAddress
   readonly timeoutMs: number
 }
@@ -27,6 +27,7 @@ export function storeSettingsOf(config: Pick<BrokerConfig, 'get'>, url: string):
   const region = config.get(`${STORE}.region`)
   const style = config.get(`${STORE}.path.style`)
   const authorityFile = config.get(`${STORE}.ssl.truststore.location`)
+  const encryption = config.get(`${STORE}.encryption`)
   const ofSettings = {
     ...(endpoint && { endpoint: parseEndpoint(endpoint) }),
     ...(region && { region }),
@@ -41,6 +42,7 @@ export function storeSettingsOf(config: Pick<BrokerConfig, 'get'>, url: string):
       sessionToken: config.get(`${STORE}.session.token`) ?? undefined
     },
     asksInstance: config.get(`${STORE}.instance.metadata.enable`),
+    encryption: { algorithm: encryption === 'auto' ? '' : encryption, keyId: config.get(`${STORE}.encryption.key.id`) },
     timeoutMs: config.get(`${STORE}.request.timeout.ms`)
   }
 }

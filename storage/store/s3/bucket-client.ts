@@ -1,19 +1,23 @@
 // Signs the requests for one bucket, repeats those that may succeed later, and says why the others have failed.
 import { createHash } from 'node:crypto'
 import aws4 from 'aws4'
+import { backoffMs } from '../../../protocol/backoff.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { pause } from '../../files/pause.ts'
 import { Turns } from '../../files/turns.ts'
 import type { S3Address } from '../address.ts'
 import { type Call, type CallOptions, storeFailure } from '../calls.ts'
 import { type CredentialOptions, type Credentials, findCredentials } from './credential-sources.ts'
 import { RenewedCredentials } from './credentials.ts'
 import { type Authorities, type HttpAnswer, HttpClient, slicesOf } from './http-client.ts'
-import { DEFAULT_REGION, locationOf } from './location.ts'
+import { DEFAULT_REGION, locationOf, regionIn } from './location.ts'
 import { textOf } from './xml.ts'
 
 export interface S3Options extends CallOptions, CredentialOptions {
   readonly random: { below(limit: number): number }
   readonly authorities: Authorities
+  /** The algorithm of server-side encryption, and the id of its key. Empty for those of the bucket. */
+  readonly encryption: { readonly algorithm: string; readonly keyId: string }
   /** Called for each request that is repeated. */
   readonly onRetry?: () => void
 }
@@ -32,17 +36,35 @@ export interface S3Request<T> {
 
 const ATTEMPTS = 5
 const FIRST_PAUSE_MS = 50
+const PAUSE_MS_MAX = 4000
 const ANSWER_BYTES_MAX = 2 ** 30
 /** Hashing this takes about a tenth of a millisecond. */
 const HASH_BYTES = 64 * 1024
 const CREDENTIALS_SILENCE_MS = 5000
-const PASSING_STATUSES = [408, 429, 500, 502, 503, 504]
-export const PASSING_CODES = /^(RequestTimeout|SlowDown|InternalError|OperationAborted|BadDigest|IncompleteBody)$/
+const PASSING_STATUSES = [307, 408, 500, 502, 503, 504]
+const BUSY_CODES = /^(SlowDown|Throttl|RequestThrottled|RequestLimitExceeded|TooManyRequests)/
+const PASSING_CODES = /^(RequestTimeout|ServiceUnavailable|InternalError|OperationAborted|BadDigest|IncompleteBody)$/
 const EXPIRED = /^(ExpiredToken|TokenRefreshRequired|InvalidToken)/
 
 /** A failure after which the request is repeated. */
 export function passingFailure(why: string): MoldauError {
   return new MoldauError('ERR_DISCONNECTED', why)
+}
+
+/** The server works, but wants fewer requests. So the request is repeated until its time limit. */
+class Throttled extends MoldauError {
+  readonly retryAfterMs: number
+
+  constructor(why: string, retryAfterMs = 0) {
+    super('ERR_DISCONNECTED', why)
+    this.retryAfterMs = retryAfterMs
+  }
+}
+
+/** For an error code of S3 that comes without a status of its own. */
+export function failureOfCode(code: string, why: string): MoldauError {
+  if (BUSY_CODES.test(code)) return new Throttled(why)
+  return PASSING_CODES.test(code) ? passingFailure(why) : storeFailure(why)
 }
 
 export class BucketClient {
@@ -69,15 +91,20 @@ export class BucketClient {
   async send<T>(request: S3Request<T>, call: Call): Promise<T> {
     const { body } = request
     const headers = { ...request.headers, ...(body && (await this.#hashing.run('', () => this.#describe(body, call)))) }
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1, failures = 0; ; attempt++) {
+      let retryAfterMs = 0
       try {
         return await this.#attempt({ ...request, headers }, call)
       } catch (error) {
-        if (!isFailure(error, 'ERR_DISCONNECTED') || attempt === ATTEMPTS) throw error
+        if (!isFailure(error, 'ERR_DISCONNECTED')) throw error
+        if (error instanceof Throttled) retryAfterMs = Math.min(error.retryAfterMs, this.#o.timeoutMs)
+        else if (++failures === ATTEMPTS) throw error
         call.lastCause = error.message
       }
-      const pauseMs = FIRST_PAUSE_MS * 2 ** (attempt - 1)
-      await this.#pause(pauseMs / 2 + this.#o.random.below(pauseMs), call.signal)
+      const pauseMs = backoffMs(attempt, FIRST_PAUSE_MS, PAUSE_MS_MAX)
+      call.signal.throwIfAborted()
+      await pause(this.#o.clock, Math.max(retryAfterMs, pauseMs / 2) + this.#o.random.below(pauseMs), call.signal)
+      call.signal.throwIfAborted()
       this.#o.onRetry?.()
     }
   }
@@ -105,9 +132,10 @@ export class BucketClient {
     const headers = aws4.sign(toSign, credentials as aws4.Credentials).headers as Record<string, string>
     const limits = { silenceMs: Math.ceil(this.#o.timeoutMs / 3), answerBytesMax: ANSWER_BYTES_MAX, signal }
     const answer = await this.#http.send({ method, origin, path, headers, body, into: request.into, ...limits })
-    const xml = answer.status < 300 ? '' : answer.body.toString('utf8', 0, 8192)
-    const result = request.read(answer, textOf(xml, 'Code'))
-    if (result === undefined) throw this.#refusalOf(answer, xml, credentials, region)
+    const xml = (): string => answer.body.toString('utf8', 0, 8192)
+    const result = request.read(answer, answer.status < 300 ? '' : textOf(xml(), 'Code'))
+    // A server that has already sent the status 200 puts its error into the body.
+    if (result === undefined) throw this.#refusalOf(answer, xml(), credentials, region)
     return result
   }
 
@@ -115,7 +143,7 @@ export class BucketClient {
   #refusalOf({ status, headers }: HttpAnswer, xml: string, credentials: Credentials, usedRegion: string): MoldauError {
     const code = textOf(xml, 'Code')
     const said = withoutSecrets(`${status} ${[code, textOf(xml, 'Message')].filter(Boolean).join(': ')}`, credentials)
-    const region = String(headers['x-amz-bucket-region'] ?? textOf(xml, 'Region'))
+    const region = String(headers['x-amz-bucket-region'] ?? (textOf(xml, 'Region') || regionIn(headers.location)))
     const isMisdirected = [301, 307, 400].includes(status) && /^[\w-]{1,64}$/.test(region) && region !== usedRegion
     if (isMisdirected) {
       const why = `the bucket is in the region ${region}, not in ${usedRegion}`
@@ -129,6 +157,9 @@ export class BucketClient {
     }
     if (status === 403 || EXPIRED.test(code)) this.#credentials.forget(credentials)
     if (EXPIRED.test(code)) return passingFailure(`the token from ${credentials.source} is not valid (${said})`)
+    const retryAfterMs = retryAfterMsOf(headers)
+    if (status === 429 || BUSY_CODES.test(code) || (status === 503 && retryAfterMs > 0))
+      return new Throttled(said, retryAfterMs)
     if (PASSING_STATUSES.includes(status) || PASSING_CODES.test(code)) return passingFailure(said)
     const causes: Record<string, string> = {
       NoSuchBucket: `the bucket ${this.#address.bucket} does not exist`,
@@ -181,17 +212,11 @@ export class BucketClient {
   #nowMs(): number {
     return this.#o.clock.nowMs() + this.#skewMs
   }
+}
 
-  #pause(ms: number, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted()
-    return new Promise((resolve, reject) => {
-      const timer = this.#o.clock.after(ms, resolve)
-      signal.addEventListener('abort', () => {
-        timer.cancel()
-        reject(signal.reason)
-      })
-    })
-  }
+/** Retry-After has seconds, or a date on the server's clock. */
+function retryAfterMsOf({ 'retry-after': text = '', date = '' }: HttpAnswer['headers']): number {
+  return /^[\d.]+$/.test(text) ? 1000 * Number(text) || 0 : Date.parse(text) - Date.parse(date) || 0
 }
 
 function encoded(text: string): string {

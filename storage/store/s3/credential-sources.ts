@@ -52,6 +52,9 @@ export async function findCredentials(o: SourceOptions): Promise<Credentials> {
     (await ofContainer(o)) ??
     (await ofInstance(o))
   if (found !== null) return found
+  const profile = variable(o.env, ['AWS_PROFILE'])
+  if (profile !== undefined)
+    throw storeFailure(`AWS_PROFILE: the profile ${profile} has no keys in ${profileFile(o.env) ?? '.aws/credentials'}`)
   throw storeFailure(
     `there are no credentials; set ${SETTINGS.join(' and ')}, or ${VARIABLES.join(' and ')}, or on EC2 moldau.remote.store.instance.metadata.enable=true`
   )
@@ -67,9 +70,8 @@ function fixed(keys: CredentialOptions['keys'], names: readonly [string, string]
 }
 
 async function ofProfile({ env, readText }: SourceOptions): Promise<Credentials | null> {
-  const home = variable(env, ['HOME', 'USERPROFILE'])
   const named = variable(env, ['AWS_SHARED_CREDENTIALS_FILE'])
-  const file = named ?? (home && path.join(home, '.aws', 'credentials'))
+  const file = profileFile(env)
   const profile = variable(env, ['AWS_PROFILE'])
   // A process often runs as a user who may not read the home directory that it has inherited.
   const text = file ? await readText(file).catch(error => (named || profile ? Promise.reject(error) : null)) : null
@@ -78,9 +80,12 @@ async function ofProfile({ env, readText }: SourceOptions): Promise<Credentials 
     name => values.get(`aws_${name}`)
   )
   const names = [`aws_access_key_id in ${file}`, 'aws_secret_access_key'] as const
-  const found = fixed({ accessKeyId, secretAccessKey, sessionToken }, names)
-  if (found !== null || profile === undefined) return found
-  throw storeFailure(`AWS_PROFILE: the profile ${profile} has no keys in ${file ?? '.aws/credentials'}`)
+  return fixed({ accessKeyId, secretAccessKey, sessionToken }, names)
+}
+
+function profileFile(env: Environment): string | undefined {
+  const home = variable(env, ['HOME', 'USERPROFILE'])
+  return variable(env, ['AWS_SHARED_CREDENTIALS_FILE']) ?? (home && path.join(home, '.aws', 'credentials'))
 }
 
 function sectionOf(text: string, wanted: string): Map<string, string> {
@@ -166,7 +171,8 @@ function bodyOf(source: string, { status, body }: HttpAnswer): string {
 }
 
 function refusalOf(source: string, status: number, code: string): MoldauError {
-  const mayPass = status >= 500 || status === 429 || code === 'IDPCommunicationError' || code === 'Throttling'
+  const mayPass =
+    status >= 500 || status === 429 || /^(IDPCommunicationError|InvalidIdentityToken|Throttling)/.test(code)
   return new MoldauError(
     mayPass ? 'ERR_DISCONNECTED' : 'ERR_REMOTE_STORE',
     `${source} gives no credentials: ${status} ${code}`.trim()

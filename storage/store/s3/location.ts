@@ -43,6 +43,13 @@ export function amazonOrigin(service: 's3' | 'sts', region: string): string {
   return `https://${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
 }
 
+/** The region in the address of one of Amazon's servers, or empty. A redirect is never followed as it is, because the
+ *  request would take records and a session token to any host. */
+export function regionIn(url = ''): string {
+  const hostname = URL.canParse(url) ? new URL(url).hostname : ''
+  return /(?:^|\.)s3[.-](?:dualstack\.)?([a-z]{2}-[a-z-]+-\d+)\.amazonaws\.com(?:\.cn)?$/.exec(hostname)?.[1] ?? ''
+}
+
 export function locationOf({ bucket, endpoint, pathStyle }: S3Address, region: string): BucketLocation {
   const { protocol, host, hostname, pathname } = new URL(endpoint ?? amazonOrigin('s3', region))
   const base = pathname.replace(/\/$/, '')

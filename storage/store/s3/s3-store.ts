@@ -5,7 +5,7 @@ import { andMore } from '../../../protocol/listing.ts'
 import { type S3Address, urlOf } from '../address.ts'
 import { batchesOf, Calls, partsOfKey, storeFailure } from '../calls.ts'
 import type { ByteRange, ObjectStore, StoreEntry } from '../store.ts'
-import { BucketClient, PASSING_CODES, passingFailure, type S3Options, type S3Request } from './bucket-client.ts'
+import { BucketClient, failureOfCode, passingFailure, type S3Options, type S3Request } from './bucket-client.ts'
 import type { HttpAnswer } from './http-client.ts'
 import { elementsOf, escaped, textOf } from './xml.ts'
 
@@ -23,6 +23,7 @@ export class S3Store implements ObjectStore {
   readonly #prefix: string
   readonly #calls: Calls
   readonly #client: BucketClient
+  readonly #putHeaders: Readonly<Record<string, string>>
   /** Some servers, such as Google's, delete only one object with each request. */
   #deletesMany = true
 
@@ -31,13 +32,19 @@ export class S3Store implements ObjectStore {
     this.#prefix = address.prefix
     this.#calls = new Calls(this.url, options)
     this.#client = new BucketClient(address, options)
+    const { algorithm, keyId } = options.encryption
+    this.#putHeaders = {
+      'content-type': 'application/octet-stream',
+      ...((algorithm || keyId) && { 'x-amz-server-side-encryption': algorithm || 'aws:kms' }),
+      ...(keyId && { 'x-amz-server-side-encryption-aws-kms-key-id': keyId })
+    }
   }
 
   async put(key: string, pieces: readonly Buffer[]): Promise<void> {
     await this.#send(`write ${key}`, () => ({
       method: 'PUT',
       key: this.#full(key),
-      headers: { 'content-type': 'application/octet-stream' },
+      headers: this.#putHeaders,
       body: pieces,
       read: ({ status, body }) => (status === 200 && body.toString().trim() === '') || undefined
     }))
@@ -108,6 +115,8 @@ export class S3Store implements ObjectStore {
         read({ status, body }, code) {
           if (status === 405 || status === 501 || /^(NotImplemented|InvalidArgument|MalformedXML)$/.test(code))
             return false
+          // An empty answer does not say that anything was deleted.
+          if (status < 300 && body.length === 0) return false
           return status === 200 ? areDeleted(body.toString()) : undefined
         }
       }
@@ -159,7 +168,7 @@ function areDeleted(xml: string): true | undefined {
     const code = textOf(each, 'Code')
     if (code === 'NoSuchKey') continue
     const why = `${code} for ${textOf(each, 'Key')}`.replace(/\s+/g, ' ').slice(0, 400)
-    throw PASSING_CODES.test(code) ? passingFailure(why) : storeFailure(why)
+    throw failureOfCode(code, why)
   }
   return /<\/DeleteResult>|<DeleteResult[^<>]*\/>/.test(xml) || undefined
 }

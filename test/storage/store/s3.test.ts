@@ -7,7 +7,7 @@ import { systemClock } from '../../../broker/runtime/clock.ts'
 import { parseStoreUrl, type S3Address } from '../../../storage/store/address.ts'
 import { containerUrl } from '../../../storage/store/s3/credential-sources.ts'
 import { RenewedCredentials } from '../../../storage/store/s3/credentials.ts'
-import { locationOf, withVariables } from '../../../storage/store/s3/location.ts'
+import { locationOf, regionIn, withVariables } from '../../../storage/store/s3/location.ts'
 import { LOOPBACK, makeCertificate } from '../../broker/security/certificates/make-certificate.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -57,6 +57,75 @@ test('a request is repeated after each failure that passes, but not for ever', a
   t.equal(String(await store.get('a', RANGE)), '234')
   s3.intercept = (_, response) => refuse(response, 500, 'InternalError', '<Message>so\nsorry</Message>')
   await t.rejects(store.get('a'), { message: 's3://bucket/prefix: cannot read a: 500 InternalError: so sorry' })
+})
+
+test('a server that asks for fewer requests gets them until the time limit, and no sooner than it says', async t => {
+  const s3 = await served(t)
+  const pauses: number[] = []
+  const after = (ms: number, fn: () => void) => {
+    if (ms < 15_000) pauses.push(ms)
+    return systemClock.after(ms < 15_000 ? 0 : ms, fn)
+  }
+  const store = await opened(t, s3.settings(), { clock: { ...systemClock, after } })
+  const [date, later] = [0, 9000].map(ms => new Date(ms).toUTCString())
+  next(
+    s3,
+    r => r.writeHead(503, { 'retry-after': '7' }).end(),
+    r => r.writeHead(429, { date, 'retry-after': later }).end(),
+    ...Array<Reply>(6).fill(r => refuse(r, 503, 'SlowDown')),
+    ...Array<Reply>(6).fill(r => refuse(r, 400, 'ThrottlingException'))
+  )
+  await store.put('b', [TEXT])
+  t.strictSame([s3.requests.PUT, ...pauses.slice(0, 3).map(ms => Math.floor(ms / 1000))], [15, 7, 9, 0])
+  const hasty = await opened(
+    t,
+    { ...s3.settings(), 'moldau.remote.store.request.timeout.ms': '500' },
+    { clock: systemClock }
+  )
+  s3.intercept = (_, response) => refuse(response.setHeader('retry-after', '9999999999'), 503, 'SlowDown')
+  await t.rejects(hasty.get('a'), /no answer within 500 ms/)
+})
+
+test('an error after the status 200 and a redirect are repeated, and an empty answer confirms no deletion', async t => {
+  const s3 = await served(t)
+  const elsewhere = await served(t)
+  const store = await opened(t, s3.settings())
+  next(
+    s3,
+    r => refuse(r, 200, 'InternalError'),
+    r => r.writeHead(307, { location: elsewhere.endpoint }).end()
+  )
+  await store.put('b', [TEXT])
+  next(s3, r => refuse(r, 200, 'SlowDown'))
+  t.strictSame([await listed(store, ''), elsewhere.requests], [['a 10', 'b 10'], {}])
+  next(s3, r => r.end())
+  await store.deleteObjects(['a', 'b'])
+  t.equal(s3.objects.size, 0)
+  const hosts = ['b.s3-eu-west-1.amazonaws.com', 's3.us-gov-west-1.amazonaws.com', 'b.s3.amazonaws.com', '']
+  t.strictSame(
+    hosts.map(host => regionIn(`https://${host}/a`)),
+    ['eu-west-1', 'us-gov-west-1', '', '']
+  )
+})
+
+test('uploads ask for server-side encryption, and no other request does', async t => {
+  const s3 = await served(t)
+  const seenWith = async (encryption: string, keyId: string): Promise<string[]> => {
+    const settings = { 'moldau.remote.store.encryption': encryption, 'moldau.remote.store.encryption.key.id': keyId }
+    const store = await opened(t, { ...s3.settings(), ...settings })
+    const seen: string[] = []
+    s3.intercept = ({ method, headers }) => {
+      for (const [name, value] of Object.entries(headers))
+        if (name.includes('encryption')) seen.push(`${method} ${value}`)
+      return false
+    }
+    await store.put('b', [TEXT])
+    await store.get('b')
+    return seen
+  }
+  t.strictSame(await seenWith('auto', ''), [])
+  t.strictSame(await seenWith('AES256', ''), ['PUT AES256'])
+  t.strictSame(await seenWith('auto', 'alias/logs'), ['PUT aws:kms', 'PUT alias/logs'])
 })
 
 test('sloppy servers are understood', async t => {
@@ -211,6 +280,7 @@ test('temporary credentials come from web identity, the container and the instan
     Token: `for-${token}`
   })
   let valid = ''
+  let askedSts = 0
   s3.intercept = ({ url: { pathname }, headers, body }, response) => {
     const ofSts = fields(new URLSearchParams(String(body)).get('WebIdentityToken'))
     const replies: Record<string, string> = {
@@ -222,11 +292,12 @@ test('temporary credentials come from web identity, the container and the instan
       '/latest/meta-data/iam/security-credentials/': 'role\n',
       '/latest/meta-data/iam/security-credentials/role': JSON.stringify(fields(headers['x-aws-ec2-metadata-token']))
     }
+    if (pathname === '/sts' && askedSts++ === 0) return refuse(response, 400, 'InvalidIdentityToken')
     if (pathname in replies) return Boolean(response.end(replies[pathname]))
     return headers['x-amz-security-token'] !== `for-${valid}` && refuse(response, 400, 'ExpiredToken')
   }
   for (const source of [
-    { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: 'role' },
+    { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: 'role', AWS_PROFILE: 'without-keys' },
     { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_CREDENTIALS_FULL_URI: `${s3.endpoint}/container` },
     {}
   ]) {
