@@ -8,7 +8,7 @@ import { isRestoring, type PartitionId, partitionsAmong } from '../../replicatio
 import { Limiter, severalAtOnce } from '../../storage/files/limiter.ts'
 import { MissingObject } from '../../storage/remote/documents.ts'
 import { dataKey } from '../../storage/remote/keys.ts'
-import { readIndex } from '../../storage/remote/segment-index.ts'
+import { readIndex, sizeOfObject } from '../../storage/remote/segment-index.ts'
 import { readList } from '../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../storage/store/store.ts'
 import type { Job } from './jobs.ts'
@@ -16,7 +16,7 @@ import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
 import { ALIVE, CLUSTER } from './stored/cluster.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
-import { type ListedObject, objectsIn, readObject, sizeOfObject } from './stored/objects.ts'
+import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
 import { listVersions, readNewest, versionKey } from './stored/versions.ts'
 
 const AT_ONCE = 8

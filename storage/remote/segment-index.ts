@@ -45,6 +45,14 @@ export interface SegmentIndex {
   readonly producers: Extent
 }
 
+export function extentsOf(index: SegmentIndex, object: number): Extent[] {
+  return [...index.chunks, index.producers].filter(each => each.object === object)
+}
+
+export function sizeOfObject(index: SegmentIndex, object: number): number {
+  return extentsOf(index, object).reduce((sum, each) => sum + each.length, 0)
+}
+
 /** Throws ERR_REMOTE_STORE or ERR_REMOTE_CORRUPT, like the other functions here. */
 export async function readIndex(store: ObjectStore, folder: string, segment: RemoteSegment): Promise<SegmentIndex> {
   const key = indexKey(folder, segment)

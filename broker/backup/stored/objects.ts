@@ -2,7 +2,7 @@
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { damaged, MissingObject } from '../../../storage/remote/documents.ts'
 import { dataKey, type ObjectName, parseObjectName } from '../../../storage/remote/keys.ts'
-import type { Extent, SegmentIndex } from '../../../storage/remote/segment-index.ts'
+import { extentsOf, type SegmentIndex, sizeOfObject } from '../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { entriesIn } from './folders.ts'
 
@@ -14,14 +14,6 @@ export async function objectsIn(store: ObjectStore, folder: string): Promise<Lis
     const parsed = parseObjectName(name)
     return parsed === null || sizeInBytes === null ? [] : { ...parsed, key: folder + name, sizeInBytes }
   })
-}
-
-function extentsOf(index: SegmentIndex, object: number): Extent[] {
-  return [...index.chunks, index.producers].filter(each => each.object === object)
-}
-
-export function sizeOfObject(index: SegmentIndex, object: number): number {
-  return extentsOf(index, object).reduce((sum, each) => sum + each.length, 0)
 }
 
 /** Throws ERR_REMOTE_CORRUPT unless every byte is as it was written. */

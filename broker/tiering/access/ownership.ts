@@ -26,7 +26,7 @@ import {
   sparesAmong,
   standingOf
 } from './claims.ts'
-import { firstMissingObject, hasClusterData } from './store-checks.ts'
+import { firstFaultOfCopy, hasClusterData } from './store-checks.ts'
 
 export interface OwnershipParts {
   readonly metadata: Pick<MetadataCache, 'image'>
@@ -116,10 +116,10 @@ export class Ownership {
     }
     if (!moves) return null
     // This may be a copy. A new claim makes the original invalid for the brokers that still name it.
-    const missing = await firstMissingObject(this.#store, this.#o.metadata.image)
-    if (missing === null) return parseClaim(owner.claim!)!.generation
+    const fault = await firstFaultOfCopy(this.#store, this.#o.metadata.image)
+    if (fault === null) return parseClaim(owner.claim!)!.generation
     const advice = 'stop the uploads with remote.log.copy.disable=true, and copy the rest'
-    throw new NotOwner(standing, `${url} is an incomplete copy of ${owner.place}: it lacks ${missing}; ${advice}`)
+    throw new NotOwner(standing, `${url} is an incomplete copy of ${owner.place}: ${fault}; ${advice}`)
   }
 
   unclaimed({ claim, place }: Owner): NotOwner {

@@ -1,18 +1,22 @@
 // Checks a store by using it.
 
+import type { RemoteLog, RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { type PartitionId, partitionsAmong, remoteLogOf } from '../../../replication/metadata/store-state.ts'
+import { partitionsAmong, remoteLogOf } from '../../../replication/metadata/store-state.ts'
+import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
+import { damaged, MissingObject } from '../../../storage/remote/documents.ts'
 import { namesIn } from '../../../storage/remote/garbage.ts'
-import { BACKUP_FOLDER, dataKeys, indexKey, partitionFolder, TOPICS_FOLDER } from '../../../storage/remote/keys.ts'
+import { BACKUP_FOLDER, dataKeys, partitionFolder, TOPICS_FOLDER } from '../../../storage/remote/keys.ts'
+import { readIndex, sizeOfObject } from '../../../storage/remote/segment-index.ts'
 import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
-import { batchesOf } from '../../../storage/store/calls.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { deleteFromStore } from '../deletion.ts'
 
 const PROBES = 'probes/'
 const PROBE_TEXT = Buffer.from('moldau writes, reads and deletes this object to check the store.\n')
 const PARTITIONS_AT_ONCE = 16
+const INDEXES_AT_ONCE = 64
 
 /** Writes, reads, lists and deletes an object, which needs every right that tiering needs. Also deletes what earlier
  *  probes have left, except those for which `isInUse` holds. */
@@ -33,29 +37,33 @@ export async function hasClusterData(store: ObjectStore): Promise<boolean> {
   return false
 }
 
-/** Null if the store has all objects that the remote logs name. */
-export async function firstMissingObject(store: ObjectStore, image: MetadataImage): Promise<string | null> {
+/** Null if the store has all objects that the remote logs name, each with its full size. */
+export async function firstFaultOfCopy(store: ObjectStore, image: MetadataImage): Promise<string | null> {
   const partitions = [...partitionsAmong(image.configResources())].filter(each => image.topicsById.has(each.topicId))
-  for (const some of batchesOf(partitions, PARTITIONS_AT_ONCE)) {
-    const missing = (await Promise.all(some.map(each => missingOf(store, image, each)))).find(each => each !== null)
-    if (missing !== undefined) return missing
-  }
-  return null
-}
-
-async function missingOf(store: ObjectStore, image: MetadataImage, partition: PartitionId): Promise<string | null> {
-  const folder = partitionFolder(partition)
-  const log = remoteLogOf(image, partition)
-  const present = new Set((await namesIn(store, folder)).objects.map(name => folder + name))
+  const reads = new Limiter(INDEXES_AT_ONCE)
   try {
-    for await (const segments of segmentsOf(store, folder, log)) {
-      const keys = segments.flatMap(each => [...dataKeys(folder, each), indexKey(folder, each)])
-      const missing = keys.find(key => !present.has(key))
-      if (missing !== undefined) return missing
-    }
+    await severalAtOnce(PARTITIONS_AT_ONCE, partitions, each =>
+      checkObjects(store, partitionFolder(each), remoteLogOf(image, each), reads)
+    )
     return null
   } catch (error) {
-    if (isFailure(error, 'ERR_REMOTE_CORRUPT')) return `a list in ${folder}`
+    if (isFailure(error, 'ERR_REMOTE_CORRUPT')) return error.message
     throw error
   }
+}
+
+/** Only the index of a segment has the sizes of its objects. */
+async function checkObjects(store: ObjectStore, folder: string, log: RemoteLog, reads: Limiter): Promise<void> {
+  const sizes = new Map<string, number | null>()
+  for await (const page of store.list(folder)) for (const each of page) sizes.set(folder + each.name, each.sizeInBytes)
+  const check = async (segment: RemoteSegment): Promise<void> => {
+    const index = await readIndex(store, folder, segment)
+    for (const [object, key] of dataKeys(folder, segment).entries()) {
+      const expected = sizeOfObject(index, object)
+      if (!sizes.has(key)) throw new MissingObject(store, key)
+      if (sizes.get(key) !== expected) throw damaged(store, key, `has ${sizes.get(key)} bytes instead of ${expected}`)
+    }
+  }
+  for await (const segments of segmentsOf(store, folder, log))
+    await severalAtOnce(INDEXES_AT_ONCE, segments, each => reads.run(() => check(each)))
 }

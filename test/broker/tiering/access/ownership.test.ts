@@ -11,7 +11,9 @@ import { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { MetadataCache } from '../../../../replication/metadata/metadata-cache.ts'
 import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
 import { sequenceOf, storeEntry } from '../../../../replication/metadata/store-state.ts'
+import { encodeDocument } from '../../../../storage/remote/documents.ts'
 import { dataKey, indexKey, partitionFolder } from '../../../../storage/remote/keys.ts'
+import { INDEX } from '../../../../storage/remote/segment-index.ts'
 import { MemoryStore } from '../../../../storage/store/memory-store.ts'
 import { SimulatedClock } from '../../../harness/clock.ts'
 import { seededRandom } from '../../../harness/random.ts'
@@ -63,7 +65,12 @@ function worldOf(seed = 1) {
         )
         const folder = partitionFolder({ topicId: TOPIC_ID, partition: 0 })
         const keys = [dataKey(folder, segment, 0), indexKey(folder, segment)]
-        for (const key of keys) store.objects.set(key, Buffer.alloc(1))
+        const extent = { object: 0, length: 1 }
+        store.objects.set(keys[0]!, Buffer.alloc(2))
+        store.objects.set(
+          keys[1]!,
+          Buffer.concat(encodeDocument(INDEX, { segment, chunks: [extent], producers: extent }))
+        )
         return keys
       }
     }
@@ -159,12 +166,16 @@ test('with tiered topics the cluster moves only to a complete copy', async t => 
   const left = cluster.broker(a)
   const moved = cluster.broker(b, 'b')
   await left.openForWriting()
-  const [data] = cluster.tier(a)
+  const [data, index] = cluster.tier(a)
   await t.rejects(moved.openForWriting(), /is not this cluster's store, which is file:\/\/\/a/)
   for (const [key, bytes] of a.objects) if (key !== data) b.objects.set(key, bytes)
-  await t.rejects(moved.openForWriting(), /incomplete copy of file:\/\/\/a: it lacks .*\.0\.log/)
+  await t.rejects(moved.openForWriting(), /incomplete copy of file:\/\/\/a: .*\.0\.log .* is missing/)
   await left.confirmOwner()
   b.objects.set(data!, Buffer.alloc(1))
+  await t.rejects(moved.openForWriting(), /incomplete copy .*\.0\.log .* has 1 bytes instead of 2/)
+  b.objects.set(data!, a.objects.get(data!)!).set(index!, a.objects.get(index!)!.subarray(0, -1))
+  await t.rejects(moved.openForWriting(), /incomplete copy .*\.index/)
+  b.objects.set(index!, a.objects.get(index!)!)
   await moved.openForWriting()
   await t.rejects(left.confirmOwner(), /is not this cluster's store/)
 })
