@@ -64,6 +64,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/security/certificates/chains',
     'broker/security/replacement',
     'broker/startup/secured-directory',
+    'broker/tiering/reads/wide-replay',
     'clients/admin/balance/run',
     'clients/cli',
     'clients/commands/',

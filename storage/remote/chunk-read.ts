@@ -29,8 +29,8 @@ export class ChunkRead implements ReadResult {
   }
 
   /** Adds batches of the next chunk. Like `Log.readForConsumer`, it skips leading batches in which compaction has left
-   *  no record for the reader. Returns false if a limit was reached before the end of the chunk. */
-  add(bytes: Buffer, aborted: readonly AbortedTransaction[]): boolean {
+   *  no record for the reader. Returns the position at which a limit or the end of the chunk was reached. */
+  add(bytes: Buffer, aborted: readonly AbortedTransaction[]): number {
     const o = this.#o
     let start = 0
     while (this.sizeInBytes === 0 && start < bytes.length && this.#isSkipped(bytes, start))
@@ -49,7 +49,7 @@ export class ChunkRead implements ReadResult {
       this.records.push(bytes.subarray(start, end))
       for (const each of aborted) this.#aborted.set(each.lastOffset, each)
     }
-    return end === bytes.length
+    return end
   }
 
   #isSkipped(bytes: Buffer, at: number): boolean {

@@ -3,7 +3,7 @@
 import { memoryPool } from '../../../protocol/memory-pool.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { AbortedTransaction } from '../../../storage/log/log.ts'
-import { abortedAmong, type MappedChunk } from '../../../storage/remote/chunk-map.ts'
+import { type ChunkRest, restAfter } from '../../../storage/remote/chunk-parts.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { Waiters } from '../../runtime/waiters.ts'
 import { indexAt } from './documents.ts'
@@ -14,6 +14,8 @@ import type { Need } from './parts.ts'
 export const RESERVED_MS = 1000
 /** A chunk that nobody has read for this long gives way to read-ahead. */
 const STALE_MS = 10_000
+/** The part of the cache that is left to urgent needs, so that they seldom evict what has not been read. */
+const URGENT_PART = 1 / 8
 /** Estimates of the heap that a chunk takes, and each of its transactions. */
 const ENTRY_BYTES = 1024
 const ABORTED_BYTES = 100
@@ -21,31 +23,48 @@ const ABORTED_BYTES = 100
 /** `reserved` and `ahead` have not been read yet, and `finished` has been read to its end. */
 type State = 'loading' | 'reserved' | 'ahead' | 'begun' | 'finished' | 'dropped'
 
+export interface ChunkOwner {
+  /** The cached chunks of a partition, in the order of their offsets. */
+  readonly chunks: CachedChunk[]
+  /** `rest` is null if that is the whole chunk. */
+  noteEviction(unreadBytes: number, rest: ChunkRest | null): void
+}
+
+/** A whole chunk, or a part of one. */
 export class CachedChunk {
+  readonly source: ChunkRest
+  readonly isPart: boolean
   readonly baseOffset: Offset
   readonly endOffset: Offset
   readonly length: number
   readonly aborted: readonly AbortedTransaction[]
   readonly need: Need
-  /** The cached chunks of its partition, in the order of their offsets. */
-  readonly siblings: CachedChunk[]
+  readonly owner: ChunkOwner
   /** Woken when the chunk has arrived, or will not. */
   readonly waiters = new Waiters()
   bytes: Buffer | null = null
   state: State = 'loading'
   usedMs = 0
+  /** The position at which the last read has ended. */
+  readBytes = 0
   /** The chunks of one request share their memory, which is free only when all of them are dropped. */
   shared = { chunks: 0, cost: 0 }
   /** How many bytes a reader has read in sequence up to the end of this chunk. */
   sequentialBytes = 0
 
-  constructor(chunk: MappedChunk, aborted: readonly AbortedTransaction[], need: Need, siblings: CachedChunk[]) {
-    this.baseOffset = chunk.baseOffset
-    this.endOffset = chunk.endOffset
-    this.length = chunk.length
-    this.aborted = abortedAmong(aborted, chunk.baseOffset, chunk.endOffset)
+  constructor(source: ChunkRest, need: Need, owner: ChunkOwner, part?: Pick<ChunkRest, 'endOffset' | 'length'>) {
+    this.source = source
+    this.isPart = part !== undefined
+    this.baseOffset = source.baseOffset
+    this.endOffset = (part ?? source).endOffset
+    this.length = (part ?? source).length
+    this.aborted = source.aborted
     this.need = need
-    this.siblings = siblings
+    this.owner = owner
+  }
+
+  get siblings(): CachedChunk[] {
+    return this.owner.chunks
   }
 }
 
@@ -79,14 +98,21 @@ export class ChunkCache {
   /** Drops other chunks until `bytes` more fit, and returns whether they do. Only an urgent need takes memory from other
    *  readers. It may also exceed the limit if nothing else is left, so that a batch of any size can be read. */
   makeRoom(bytes: number, isUrgent: boolean): boolean {
-    const most = this.#limit() - bytes
+    const most = this.#limit() * (isUrgent ? 1 : 1 - URGENT_PART) - bytes
     if (most < 0 && !isUrgent) return false
     if (this.sizeInBytes <= most) return true
     for (const chunk of this.#dispensable(isUrgent)) {
-      this.drop(chunk)
+      this.#evict(chunk)
       if (this.sizeInBytes <= most) return true
     }
     return this.sizeInBytes === 0
+  }
+
+  #evict(chunk: CachedChunk): void {
+    const { bytes, readBytes, source, isPart, owner } = chunk
+    if (bytes !== null && readBytes < bytes.length)
+      owner.noteEviction(bytes.length - readBytes, isPart || readBytes > 0 ? restAfter(source, bytes, readBytes) : null)
+    this.drop(chunk)
   }
 
   *#dispensable(isUrgent: boolean): Generator<CachedChunk> {
@@ -128,8 +154,9 @@ export class ChunkCache {
     chunk.waiters.wake()
   }
 
-  noteRead(chunk: CachedChunk, isToEnd: boolean): void {
-    this.#move(chunk, isToEnd ? 'finished' : 'begun')
+  noteRead(chunk: CachedChunk, position: number): void {
+    chunk.readBytes = position
+    this.#move(chunk, position === chunk.bytes?.length ? 'finished' : 'begun')
   }
 
   /** A response that holds the chunk's memory keeps it until it is sent. */

@@ -7,13 +7,16 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { memoryPool } from '../../../protocol/memory-pool.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { ChunkMap, MappedChunk } from '../../../storage/remote/chunk-map.ts'
+import { type ChunkRest, partLength, restAfterPart, wholeChunk } from '../../../storage/remote/chunk-parts.ts'
+import { dataKey } from '../../../storage/remote/keys.ts'
 import { requestExtents } from '../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { inNextTurn, type Timer } from '../../runtime/clock.ts'
 import { Waiters } from '../../runtime/waiters.ts'
 import { CachedChunk, ChunkCache, chunkAt, costOf, RESERVED_MS } from './chunk-cache.ts'
 import { Documents, folderOf, indexAt, rangeAt } from './documents.ts'
-import type { Need, ReadParts, TieredPartition, Wait } from './parts.ts'
+import { Load, type PartitionReads } from './partition-reads.ts'
+import type { Need, ReadParts, Wait } from './parts.ts'
 import { StoreRequests } from './requests.ts'
 
 const FIRST_PAUSE_MS = 100
@@ -27,34 +30,17 @@ const UNNAMED_MS = 100
 const POOLED_BYTES_MIN = 32 * 1024
 /** Checksums of more than this are computed in several turns of the event loop. */
 const CHECKED_BYTES_MAX = 512 * 1024
+/** Smaller parts would cost more in requests than they save in bytes. */
+const PART_BYTES_MIN = 64 * 1024
+/** A reader that takes this much of a chunk at once gets all of it. */
+const MOST_OF_CHUNK = 7 / 8
 const NEVER = Number.POSITIVE_INFINITY
 
-/** What is known about the remote records of a partition in one leader epoch. In another epoch, an offset may belong to
- *  another record. */
-export class PartitionReads {
-  readonly partition: TieredPartition
-  readonly leaderEpoch: number
-  readonly chunks: CachedChunk[] = []
-  /** The loads that are running or have failed, by the offset that was asked for. */
-  readonly loads = new Map<Offset, Load>()
-  /** From an offset to a later one, if compaction has left no record between them. A gap may be larger than the cache. */
-  readonly gaps = new Map<Offset, Offset>()
-  /** After a failure, nothing is read ahead until this time. */
-  aheadFromMs = 0
-
-  constructor(partition: TieredPartition) {
-    this.partition = partition
-    this.leaderEpoch = partition.leaderEpoch
-  }
-}
-
-class Load implements Need {
-  isUrgent = false
-  isRunning = false
-  failure: MoldauError | null = null
-  failures = 0
-  retryAtMs = 0
-  readonly waiters = new Waiters()
+interface Wanted {
+  readonly offset: Offset
+  readonly range: RemoteList | RemoteSegment
+  /** How much the reader takes at once. */
+  readonly bytes: number
 }
 
 export class Loader {
@@ -89,7 +75,7 @@ export class Loader {
   }
 
   /** For a reader that has not found the bytes of `offset` in the cache. */
-  ask(reads: PartitionReads, offset: Offset, isUrgent: boolean): Wait {
+  ask(reads: PartitionReads, offset: Offset, isUrgent: boolean, maxBytes: number): Wait {
     const known = reads.loads.get(offset)
     const failure = known?.failure ?? null
     const coming = chunkAt(reads.chunks, offset)
@@ -107,7 +93,7 @@ export class Loader {
     const load = known ?? new Load()
     load.isUrgent = isUrgent
     reads.loads.set(offset, load)
-    void this.#run(reads, offset, range, load)
+    void this.#run(reads, { offset, range, bytes: Math.max(maxBytes, PART_BYTES_MIN) }, load)
     return { kind: 'wait', waiters: load.waiters, retryMs: NEVER, failure }
   }
 
@@ -126,13 +112,14 @@ export class Loader {
     return isUrgent ? this.#running < most : this.#running < most / 2 && this.#withoutRoom.length === 0
   }
 
-  async #run(reads: PartitionReads, offset: Offset, range: RemoteList | RemoteSegment, load: Load): Promise<void> {
+  async #run(reads: PartitionReads, wanted: Wanted, load: Load): Promise<void> {
+    const { offset, range } = wanted
     const { partition } = reads
     let isNews = true
     load.isRunning = true
     this.#running++
     try {
-      isNews = await this.#load(reads, offset, range, load)
+      isNews = await this.#load(reads, wanted, load)
       reads.loads.delete(offset)
     } catch (error) {
       // An object that the remote log no longer names may have been deleted. The reader just looks again.
@@ -153,7 +140,12 @@ export class Loader {
 
   /** Returns false if there is no memory for a load that is not urgent. Its readers are not woken, because they would
    *  only ask again. */
-  async #load(reads: PartitionReads, offset: Offset, range: RemoteList | RemoteSegment, need: Need): Promise<boolean> {
+  async #load(reads: PartitionReads, { offset, range, bytes }: Wanted, need: Need): Promise<boolean> {
+    const rest = reads.rests.get(offset)
+    if (rest !== undefined) {
+      const outcome = await this.#loadPart(reads, rest, bytes, need)
+      if (outcome !== 'unchecked') return outcome === 'loaded'
+    }
     const segments = await this.documents.segmentsIn(reads.partition, range)
     const segment = segments[indexAt(segments, offset)]
     if (segment === undefined || segment.baseOffset > offset)
@@ -161,23 +153,70 @@ export class Loader {
     const map = await this.documents.chunksOf(reads.partition, segment)
     const chunk = map.chunks[indexAt(map.chunks, offset)]!
     if (chunkAt(reads.chunks, offset) !== undefined) return true
-    if (!need.isUrgent) {
-      const loading = this.loadIfRoom(reads, map, [chunk], need)
-      await loading
-      return loading !== null
+    const cached = new CachedChunk(wholeChunk(map, chunk), need, reads)
+    const maySplit = rest === undefined && offset === chunk.baseOffset && bytes < MOST_OF_CHUNK * chunk.length
+    if (maySplit && (reads.loadsOnDemand || !this.#hasRoom([cached]))) {
+      const outcome = await this.#loadPart(reads, cached.source, bytes, need)
+      if (outcome !== 'unchecked') return outcome === 'loaded'
     }
-    const cached = new CachedChunk(chunk, map.aborted, need, reads.chunks)
-    if (await this.#addWhenRoom(cached)) await this.#request(reads, map, [chunk], [cached])
+    const { isUrgent } = need
+    if (!(isUrgent ? await this.#addWhenRoom(cached) : this.#addIfRoom([cached]))) return isUrgent
+    await this.#request(reads, map, [chunk], [cached])
     return true
+  }
+
+  /** A part may have no whole batch. Its reader then asks again, and the size of that batch is known. */
+  async #loadPart(
+    reads: PartitionReads,
+    rest: ChunkRest,
+    wantedBytes: number,
+    need: Need
+  ): Promise<'loaded' | 'no room' | 'unchecked'> {
+    const length = partLength(rest, wantedBytes)
+    // The end of the part is known only when it has arrived.
+    const coming = new CachedChunk(rest, need, reads, { length, endOffset: rest.baseOffset + 1 })
+    if (need.isUrgent) {
+      if (!(await this.#addWhenRoom(coming))) return 'loaded'
+    } else if (!this.#addIfRoom([coming])) return 'no room'
+    const key = dataKey(folderOf(reads.partition), rest.segment, rest.object)
+    try {
+      return await this.#receive(reads, need, length, async (store, into) => {
+        const answer = await store.get(key, { position: rest.position, length, into })
+        this.#noteAnswer(reads, length)
+        reads.rests.delete(rest.baseOffset)
+        if (answer?.length !== length) return 'unchecked'
+        if (answer !== into) answer.copy(into)
+        const next = restAfterPart(rest, into)
+        if (next === null) return 'unchecked'
+        reads.noteRest(next)
+        if (next.length === rest.length || coming.state !== 'loading') return 'loaded'
+        const part = new CachedChunk(rest, need, reads, { length, endOffset: next.baseOffset })
+        this.cache.add([part])
+        this.cache.fill(part, into.subarray(0, rest.length - next.length))
+        return 'loaded'
+      })
+    } finally {
+      this.cache.drop(coming)
+      this.ended++
+      this.giveRoom()
+    }
   }
 
   /** Requests neighbouring chunks of one object, unless that would take memory from other readers. */
   loadIfRoom(reads: PartitionReads, map: ChunkMap, chunks: readonly MappedChunk[], need: Need): Promise<void> | null {
-    const cached = chunks.map(each => new CachedChunk(each, map.aborted, need, reads.chunks))
-    if (this.requests.isClosed || this.#withoutRoom.length > 0 || !this.cache.makeRoom(costOf(cached), false))
-      return null
-    this.cache.add(cached)
-    return this.#request(reads, map, chunks, cached)
+    const cached = chunks.map(each => new CachedChunk(wholeChunk(map, each), need, reads))
+    return this.#addIfRoom(cached) ? this.#request(reads, map, chunks, cached) : null
+  }
+
+  /** Drops what nobody needs. */
+  #hasRoom(chunks: readonly CachedChunk[]): boolean {
+    return !this.requests.isClosed && this.#withoutRoom.length === 0 && this.cache.makeRoom(costOf(chunks), false)
+  }
+
+  #addIfRoom(chunks: readonly CachedChunk[]): boolean {
+    if (!this.#hasRoom(chunks)) return false
+    this.cache.add(chunks)
+    return true
   }
 
   /** Resolves with false if another load has added the chunk meanwhile. */
@@ -185,7 +224,7 @@ export class Loader {
     return new Promise(resolve => {
       this.#withoutRoom.push(() => {
         const isWanted =
-          !this.requests.isClosed && chunkAt(chunk.siblings, chunk.baseOffset)?.endOffset !== chunk.endOffset
+          !this.requests.isClosed && (chunkAt(chunk.siblings, chunk.baseOffset)?.endOffset ?? -1) < chunk.endOffset
         if (isWanted && !this.cache.makeRoom(costOf([chunk]), true)) return false
         if (isWanted) this.cache.add([chunk])
         resolve(isWanted)
@@ -206,30 +245,24 @@ export class Loader {
   }
 
   async #request(
-    { partition }: PartitionReads,
+    reads: PartitionReads,
     { segment }: ChunkMap,
     chunks: readonly MappedChunk[],
     cached: readonly CachedChunk[]
   ): Promise<void> {
     const length = chunks.reduce((sum, each) => sum + each.length, 0)
-    const receive = async (store: ObjectStore): Promise<void> => {
-      const into = length < POOLED_BYTES_MIN ? Buffer.allocUnsafeSlow(length) : memoryPool.takeUnshared(length)
-      try {
-        const checked = await requestExtents(store, folderOf(partition), segment, chunks as [MappedChunk], into)
-        this.#isStoreDown = false
-        this.#parts.counts.add(partition.topicPartition.topic, 'fetchBytes', length)
-        for (const [index, chunk] of chunks.entries()) {
-          if (index > 0 && length > CHECKED_BYTES_MAX) await this.#nextTurn()
-          this.cache.fill(cached[index]!, checked(chunk))
-          this.ended++
-        }
-      } finally {
-        memoryPool.letGo(into)
+    const request = async (store: ObjectStore, into: Buffer): Promise<void> => {
+      const checked = await requestExtents(store, folderOf(reads.partition), segment, chunks as [MappedChunk], into)
+      this.#noteAnswer(reads, length)
+      for (const [index, chunk] of chunks.entries()) {
+        if (index > 0 && length > CHECKED_BYTES_MAX) await this.#nextTurn()
+        this.cache.fill(cached[index]!, checked(chunk))
+        this.ended++
       }
     }
     try {
       if (length === 0) this.cache.fill(cached[0]!, Buffer.alloc(0))
-      else await this.requests.send(partition, cached[0]!.need, receive)
+      else await this.#receive(reads, cached[0]!.need, length, request)
     } catch (error) {
       for (const each of cached) if (each.state === 'loading') this.cache.drop(each)
       throw error
@@ -237,6 +270,25 @@ export class Loader {
       this.ended++
       this.giveRoom()
     }
+  }
+
+  /** Gives `request` memory of this length for as long as it runs. */
+  #receive<T>(
+    { partition }: PartitionReads,
+    need: Need,
+    length: number,
+    request: (store: ObjectStore, into: Buffer) => Promise<T>
+  ): Promise<T> {
+    return this.requests.send(partition, need, store => {
+      const into = length < POOLED_BYTES_MIN ? Buffer.allocUnsafeSlow(length) : memoryPool.takeUnshared(length)
+      return request(store, into).finally(() => memoryPool.letGo(into))
+    })
+  }
+
+  #noteAnswer(reads: PartitionReads, length: number): void {
+    this.#isStoreDown = false
+    this.#parts.counts.add(reads.partition.topicPartition.topic, 'fetchBytes', length)
+    reads.noteLoad(length)
   }
 
   #nextTurn(): Promise<void> {

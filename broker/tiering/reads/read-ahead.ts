@@ -5,7 +5,8 @@ import type { Offset } from '../../../protocol/types.ts'
 import type { ChunkMap, MappedChunk } from '../../../storage/remote/chunk-map.ts'
 import { type CachedChunk, chunkAt } from './chunk-cache.ts'
 import { folderOf, indexAt, rangeAt } from './documents.ts'
-import type { Loader, PartitionReads } from './loader.ts'
+import type { Loader } from './loader.ts'
+import type { PartitionReads } from './partition-reads.ts'
 import type { ReadParts } from './parts.ts'
 
 const MIB = 1024 * 1024
@@ -54,7 +55,7 @@ export class ReadAhead {
   /** Loads what is missing ahead of the last chunk that a reader has finished. */
   after(reads: PartitionReads, finished: CachedChunk): void {
     const { config, clock } = this.#parts
-    if (clock.monotonicMs() < reads.aheadFromMs) return
+    if (clock.monotonicMs() < reads.aheadFromMs || reads.loadsOnDemand || finished.isPart) return
     const distance = Math.min(
       AHEAD_BYTES_MAX,
       GROWTH * finished.sequentialBytes,

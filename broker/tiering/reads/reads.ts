@@ -11,7 +11,8 @@ import type { Timer } from '../../runtime/clock.ts'
 import type { Waiting } from '../../runtime/waiters.ts'
 import { type CachedChunk, chunkAt } from './chunk-cache.ts'
 import type { Documents } from './documents.ts'
-import { Loader, PartitionReads } from './loader.ts'
+import { Loader } from './loader.ts'
+import { PartitionReads } from './partition-reads.ts'
 import type { ReadParts, TieredPartition, Wait } from './parts.ts'
 import { ReadAhead } from './read-ahead.ts'
 
@@ -23,7 +24,6 @@ const TRIM_INTERVAL_MS = 10_000
 const QUOTA_WAIT_MS_MAX = 250
 /** Ends the wait for a partition that has meanwhile left this broker. */
 const WAIT_MS_MAX = 5 * 60_000
-const GAPS_MAX = 64
 const NOT_ASKED: Wait = { kind: 'wait', waiters: null, retryMs: Number.POSITIVE_INFINITY, failure: null }
 
 /** Whether records that are not in the cache are loaded. */
@@ -101,6 +101,7 @@ export class RemoteReads {
     const quotaMs = o.isConsumer ? this.#quotaMs() : 0
     if (quotaMs > 0) return { kind: 'wait', waiters: null, retryMs: quotaMs, failure: null }
     const reads = this.#readsOf(partition)
+    reads.usedMs = this.#parts.clock.monotonicMs()
     const read = new ChunkRead(from, o)
     const start = reads.gaps.get(from) ?? from
     let next = start
@@ -117,23 +118,25 @@ export class RemoteReads {
     }
     const { sizeInBytes, endOffset, aborted } = read
     const records = o.holds ? read.records : read.records.map(each => Buffer.from(each))
-    if (sizeInBytes === 0 && next > start) noteGap(reads, from, next)
+    if (sizeInBytes === 0 && next > start) reads.noteGap(from, next)
     if (o.isConsumer) this.#rate.add(sizeInBytes, this.#parts.clock.monotonicMs())
     if (o.isConsumer && finished !== null) this.#ahead.after(reads, finished)
     this.#loader.giveRoom()
     if (sizeInBytes > 0 || isAtLimit || next >= o.upto)
       return { kind: 'records', records, sizeInBytes, endOffset, aborted }
     if (next >= partition.log.localStartOffset && !o.ignoresDisk) return { kind: 'local', from: next }
-    return o.loading === 'none' ? NOT_ASKED : this.#loader.ask(reads, next, o.loading === 'urgent')
+    if (o.loading === 'none') return NOT_ASKED
+    return this.#loader.ask(reads, next, o.loading === 'urgent', o.isConsumer ? o.maxBytes : Number.POSITIVE_INFINITY)
   }
 
   /** Returns whether the read has reached the end of the chunk. */
   #take(read: ChunkRead, chunk: CachedChunk, bytes: Buffer, { holds }: ReadOptions): boolean {
     const before = read.sizeInBytes
-    const isToEnd = read.add(bytes, chunk.aborted)
+    const position = read.add(bytes, chunk.aborted)
+    const isToEnd = position === bytes.length
     const hasTaken = read.sizeInBytes > before
     if (hasTaken && holds) memoryPool.hold(bytes, holds)
-    if (hasTaken || isToEnd) this.#loader.cache.noteRead(chunk, isToEnd)
+    if (hasTaken || isToEnd) this.#loader.cache.noteRead(chunk, position)
     return isToEnd
   }
 
@@ -242,11 +245,11 @@ export class RemoteReads {
     const nowMs = this.#parts.clock.monotonicMs()
     documents.trim(nowMs - DOCUMENT_MS)
     cache.trim(nowMs - CHUNK_MS)
-    for (const [partition, { loads, chunks }] of this.#partitions) {
+    for (const [partition, { loads, chunks, usedMs }] of this.#partitions) {
       for (const [offset, { isRunning, retryAtMs }] of loads) {
         if (!isRunning && retryAtMs < nowMs - TRIM_INTERVAL_MS) loads.delete(offset)
       }
-      if (loads.size === 0 && chunks.length === 0) this.#partitions.delete(partition)
+      if (loads.size === 0 && chunks.length === 0 && usedMs < nowMs - CHUNK_MS) this.#partitions.delete(partition)
     }
     this.#trimTimer = null
     if (this.#partitions.size > 0 || !documents.isEmpty || cache.sizeInBytes > 0) this.#trimLater()
@@ -265,12 +268,6 @@ export function readLocal(
     found => (isRemote(partition, from) ? null : found),
     error => (isRemote(partition, from) ? null : Promise.reject(error))
   )
-}
-
-function noteGap({ gaps }: PartitionReads, from: Offset, upto: Offset): void {
-  gaps.delete(from)
-  gaps.set(from, upto)
-  if (gaps.size > GAPS_MAX) gaps.delete(gaps.keys().next().value as Offset)
 }
 
 function tooSlow(): MoldauError {

@@ -9,7 +9,7 @@ import { recordCount } from '../../../../protocol/records/batch.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { listKey } from '../../../../storage/remote/keys.ts'
 import { readList, writeList } from '../../../../storage/remote/segment-lists.ts'
-import { batchAt, evenSegments, offsetsIn, ROUND_TRIP_MS, readerOf } from './generated.ts'
+import { batchAt, evenSegments, offsetsIn, ROUND_TRIP_MS, readerOf, whenToRetry } from './generated.ts'
 
 const ALL = { upto: Number.POSITIVE_INFINITY, maxBytes: 1, minOneMessage: true }
 const large = (offset: Offset): Buffer => batchAt(offset, { bytes: 40_000 })
@@ -35,11 +35,7 @@ async function consume(
       hasRecords = true
     }
     onPass()
-    if (hasRecords) continue
-    await new Promise<void>(resolve => {
-      const wait = { kind: 'wait', failure: null, retryMs: waits.retryMs } as const
-      for (const waiters of [null, ...waits.among]) reads.whenToRetry({ ...wait, waiters }, resolve)
-    })
+    if (!hasRecords) await whenToRetry(reads, waits)
   }
   return found
 }

@@ -1,5 +1,6 @@
 // Remote logs of any shape, written directly to a store in memory, and a reader for them on a simulated clock.
 import { loadConfig } from '../../../../broker/config/config.ts'
+import type { StoreWaits } from '../../../../broker/fetch/store-waits.ts'
 import { systemRandom } from '../../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { RemoteCounts } from '../../../../broker/tiering/counts.ts'
@@ -7,7 +8,14 @@ import { folderOf } from '../../../../broker/tiering/reads/documents.ts'
 import type { TieredPartition } from '../../../../broker/tiering/reads/parts.ts'
 import { RemoteReads } from '../../../../broker/tiering/reads/reads.ts'
 import { NO_REMOTE_LOG, type RemoteList, type RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
-import { baseOffset, batchesOf, lastOffset, maxTimestamp, putInt64 } from '../../../../protocol/records/batch.ts'
+import {
+  baseOffset,
+  batchesOf,
+  lastOffset,
+  maxTimestamp,
+  partitionLeaderEpoch,
+  putInt64
+} from '../../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { crc32c } from '../../../../protocol/records/crc32c.ts'
 import type { Offset } from '../../../../protocol/types.ts'
@@ -49,6 +57,14 @@ export function evenSegments(
 
 export function offsetsIn(records: readonly Buffer[]): Offset[] {
   return records.flatMap(bytes => [...batchesOf(bytes)].map(at => baseOffset(bytes, at)))
+}
+
+/** Waits as a fetch without records does. */
+export function whenToRetry(reads: RemoteReads, { among, retryMs }: StoreWaits): Promise<void> {
+  return new Promise(resolve => {
+    for (const waiters of [null, ...among])
+      reads.whenToRetry({ kind: 'wait', failure: null, retryMs, waiters }, resolve)
+  })
 }
 
 export function readerOf(...set: string[]) {
@@ -95,14 +111,14 @@ export function readerOf(...set: string[]) {
       return partition
     },
     /** Advances the clock until `work` has ended. Returns its result, and the time that it took. */
-    async timed<T>(work: Promise<T>): Promise<{ result: T; ms: number }> {
+    async timed<T>(work: Promise<T>, stepMs = ROUND_TRIP_MS / 2): Promise<{ result: T; ms: number }> {
       const startMs = clock.monotonicMs()
       let ms = -1
       const ended = work.finally(() => (ms = clock.monotonicMs() - startMs))
       ended.catch(() => {})
       for (let steps = 0; ms < 0; steps++) {
         if (steps === 10_000) throw new Error('the work has not ended')
-        await clock.advance(ROUND_TRIP_MS / 2)
+        await clock.advance(stepMs)
       }
       return { result: await ended, ms }
     }
@@ -133,7 +149,11 @@ function write(store: MemoryStore, folder: string, base: Offset, draft: SegmentD
     sizeInBytes: position,
     maxTimestamp: Math.max(0, ...chunks.map(each => each.maxTimestamp))
   }
+  const epochs = [{ epoch: partitionLeaderEpoch(batchAt(0), 0), startOffset: 0 }]
   store.objects.set(dataKey(folder, segment, 0), Buffer.concat(draft.chunks))
-  store.objects.set(indexKey(folder, segment), Buffer.concat(encodeDocument(INDEX, { segment, chunks, aborted: [] })))
+  store.objects.set(
+    indexKey(folder, segment),
+    Buffer.concat(encodeDocument(INDEX, { segment, chunks, aborted: [], epochs }))
+  )
   return segment
 }
