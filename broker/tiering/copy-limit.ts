@@ -4,27 +4,39 @@ import type { BrokerConfig } from '../config/config.ts'
 import { ByteLimit } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
 
+const COPIERS = 'remote.log.manager.copier.thread.pool.size'
+
 export class CopyLimit {
+  /** For `UploadOptions.limiter`. */
+  readonly objects = new Limiter(() => this.#objectsAtOnce)
+  readonly uploads = new Limiter(() => this.#config.get(COPIERS))
+  readonly deletions = new Limiter(() => this.#config.get('remote.log.manager.expiration.thread.pool.size'))
   readonly #config: BrokerConfig
+  readonly #clock: Clock
   readonly #rate: ByteLimit
-  readonly #limiters = new Map<string, { readonly width: number; readonly limiter: Limiter }>()
+  /** How many objects the link to the store can send at once within the time limit of a request. */
+  #linkCapacity = Number.POSITIVE_INFINITY
 
   constructor(config: BrokerConfig, clock: Clock) {
     this.#config = config
+    this.#clock = clock
     this.#rate = new ByteLimit(clock, config.get('remote.log.manager.copy.quota.window.size.seconds') * 1000)
   }
 
-  /** For `UploadOptions.limiter`. */
-  get objects(): Limiter {
-    return this.#limiter('objects', this.#config.get('remote.log.manager.copier.thread.pool.size'))
+  get #objectsAtOnce(): number {
+    return Math.min(this.#config.get(COPIERS), this.#linkCapacity)
   }
 
-  get uploads(): Limiter {
-    return this.#limiter('uploads', this.#config.get('remote.log.manager.copier.thread.pool.size'))
-  }
-
-  get deletions(): Limiter {
-    return this.#limiter('deletions', this.#config.get('remote.log.manager.expiration.thread.pool.size'))
+  /** Requests that share a slow link would all reach their time limit together, and none would ever arrive. */
+  watchPut(done: Promise<void>): void {
+    const beganMs = this.#clock.monotonicMs()
+    const adjust = (): void => {
+      const partOfLimit =
+        (this.#clock.monotonicMs() - beganMs) / this.#config.get('moldau.remote.store.request.timeout.ms')
+      if (partOfLimit > 1 / 2) this.#linkCapacity = Math.ceil(this.#objectsAtOnce / 2)
+      else if (partOfLimit < 1 / 4) this.#linkCapacity++
+    }
+    done.then(adjust, adjust)
   }
 
   /** Resolves when the rate allows these bytes. `check` is called between the waits, and ends them by throwing. */
@@ -33,11 +45,5 @@ export class CopyLimit {
       check()
       return this.#config.get('remote.log.manager.copy.max.bytes.per.second')
     })
-  }
-
-  /** After a change of the setting, the tasks of the old limiter run to their end. */
-  #limiter(name: string, width: number): Limiter {
-    if (this.#limiters.get(name)?.width !== width) this.#limiters.set(name, { width, limiter: new Limiter(width) })
-    return this.#limiters.get(name)!.limiter
   }
 }

@@ -3,14 +3,14 @@
 // and only then delete what the entry does not name. The caller takes one step at a time.
 import assert from 'node:assert/strict'
 import { formatRemoteLog, type RemoteLog, type RemoteSegment, rangesOf } from '../../protocol/cluster/remote-log.ts'
-import { MoldauError } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { type PartitionId, resourceOf } from '../../replication/metadata/store-state.ts'
 import { garbageIn } from '../../storage/remote/garbage.ts'
 import { newObjectId, parseObjectName } from '../../storage/remote/keys.ts'
 import { type ListLimits, withSegments } from '../../storage/remote/remote-log-changes.ts'
-import { uploadSegment } from '../../storage/remote/upload.ts'
+import { SegmentUpload } from '../../storage/remote/upload.ts'
 import type { ObjectStore } from '../../storage/store/store.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -71,6 +71,8 @@ export class SegmentWriter {
   readonly #parts: WriterParts
   readonly #o: WriterOptions
   readonly #leaderEpoch: LeaderEpoch
+  /** An upload that is not committed, and with which the next one may go on. */
+  #unfinished: SegmentUpload | null = null
 
   constructor(parts: WriterParts, o: WriterOptions) {
     this.#parts = parts
@@ -90,28 +92,49 @@ export class SegmentWriter {
     if (!this.isLed) throw new MoldauError('ERR_NOT_LEADER', `this broker is not the leader of ${this.partition}`)
   }
 
-  /** Writes a range of the local log as the segment after those of `from`. */
+  /** Writes a range of the local log as the segment after those of `from`. If it goes on with an earlier attempt, the
+   *  segment ends where that attempt was to end. */
   async upload(store: ObjectStore, from: RemoteLog, range: UploadRange): Promise<Upload> {
-    const { random, copyLimit, dataClock, listLimits } = this.#parts
+    const { random, dataClock, listLimits } = this.#parts
     const { folder, partition } = this
     const { baseOffset, endOffset } = range
     this.checkLed()
     assert(baseOffset < endOffset && endOffset <= partition.highWatermark, 'only committed records are uploaded')
     assert(from.segments.length === 0 || baseOffset === from.endOffset, 'an upload leaves no gap and no overlap')
-    const sequence = from.sequence + 1
-    const { segment, lastEpoch, producers } = await uploadSegment({
-      store,
-      folder,
-      log: partition.log,
-      topicId: partition.topicId,
-      producers: range.producers,
-      name: { baseOffset, endOffset, sequence, uploaderEpoch: this.#leaderEpoch, id: newObjectId(random) },
-      limiter: copyLimit.objects,
-      pace: bytes => copyLimit.pace(bytes, () => this.checkLed())
+    this.#unfinished = this.#uploadOf(store, from.sequence + 1, range)
+    const { segment, lastEpoch, producers } = await this.#unfinished.run().catch(error => {
+      if (!isFailure(error, 'ERR_REMOTE_STORE')) this.abandonUpload()
+      throw error
     })
     const place = { store, folder, random, limits: listLimits }
     const next = await withSegments(place, from, [segment], { lastEpoch, uploadedMs: dataClock.nowMs() })
     return { next, segment, producers: producers.length > KEPT_SNAPSHOT_BYTES ? null : producers }
+  }
+
+  #uploadOf(store: ObjectStore, sequence: number, { baseOffset, endOffset, producers }: UploadRange): SegmentUpload {
+    const { random, copyLimit } = this.#parts
+    const { log, topicId } = this.partition
+    if (this.#unfinished !== null) {
+      const { name, ...earlier } = this.#unfinished.options
+      const isNext = name.sequence === sequence && name.baseOffset === baseOffset && name.endOffset <= endOffset
+      if (isNext && earlier.store === store && earlier.log === log) return this.#unfinished
+    }
+    return new SegmentUpload({
+      store,
+      folder: this.folder,
+      log,
+      topicId,
+      producers,
+      name: { baseOffset, endOffset, sequence, uploaderEpoch: this.#leaderEpoch, id: newObjectId(random) },
+      limiter: copyLimit.objects,
+      pace: bytes => copyLimit.pace(bytes, () => this.checkLed()),
+      onPut: done => copyLimit.watchPut(done)
+    })
+  }
+
+  /** Leaves the objects of an unfinished upload to the sweeps. */
+  abandonUpload(): void {
+    this.#unfinished = null
   }
 
   /** Rejects with ERR_NOT_LEADER unless the entry was `from`, and is `to` afterwards. */
@@ -129,6 +152,7 @@ export class SegmentWriter {
       expectedSequence: from.sequence,
       leaderEpoch: this.#leaderEpoch
     })
+    this.abandonUpload()
     if (!isMade)
       throw new MoldauError('ERR_NOT_LEADER', `the controller has refused ${this.#o.subject} of ${this.partition}`)
   }
@@ -137,6 +161,7 @@ export class SegmentWriter {
   async sweep(store: ObjectStore, committed: RemoteLog): Promise<boolean> {
     const { keys, hasUnfinished } = await garbageIn(store, this.folder, committed)
     await this.delete(store, committed, keys)
+    if (this.#unfinished?.options.name.sequence === committed.sequence + 1) return false
     // No upload of this leader is under way, so they are of an attempt that has failed. The next sequence makes them garbage.
     if (hasUnfinished) await this.commit(committed, { ...committed, sequence: committed.sequence + 1 })
     return !hasUnfinished

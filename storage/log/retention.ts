@@ -90,10 +90,13 @@ function countExpired(view: RetentionView, config: LogConfig): number {
   return countWhile(view, segment => !segment.isAgeDoubtful && hasExpired(segment, config, view.nowMs))
 }
 
-/** Whether the largest known timestamp of the segment is older than the disk keeps records. */
+/** Whether the largest known timestamp of the segment is older than the disk keeps records. A tiered log loses nothing
+ *  with a local segment, so a timestamp in the future does not keep it (KAFKA-20609). */
 export function hasExpired(segment: Segment, config: LogConfig, nowMs: TimestampMs): boolean {
   const retentionMs = localRetentionMs(config)
-  return retentionMs >= 0 && nowMs - segment.largestTimestamp > retentionMs
+  if (retentionMs < 0) return false
+  const { largestTimestamp, writtenMs } = segment
+  return nowMs - (config.tiering ? Math.min(largestTimestamp, writtenMs) : largestTimestamp) > retentionMs
 }
 
 function countBeyondSize(view: RetentionView, retentionBytes: number): number {

@@ -68,17 +68,21 @@ export class LedRemoteLog {
     return await readList(await this.#o.access.open(), this.#folder, list)
   }
 
-  /** Appends this range of the local log to `remote`, which must be current. */
+  /** Appends this range of the local log, or its beginning, to `remote`, which must be current. */
   async upload(remote: RemoteLog, baseOffset: Offset, endOffset: Offset): Promise<RemoteSegment> {
     const store = await this.#o.access.openForWriting()
     const range = { baseOffset, endOffset, producers: await this.#producersAt(store, remote, baseOffset) }
     const { next, segment, producers } = await this.#writer.upload(store, remote, range)
     await this.#commit(remote, next)
-    this.#producers = producers && { offset: endOffset, snapshot: producers }
+    this.#producers = producers && { offset: segment.endOffset, snapshot: producers }
     const replaced = remote.lists.filter(list => !next.lists.some(each => each.id === list.id))
     const keys = replaced.map(list => listKey(this.#folder, list))
     await this.#deleteOrLeave(next, keys)
     return segment
+  }
+
+  abandonUpload(): void {
+    this.#writer.abandonUpload()
   }
 
   /** Null if the local log has to tell. */

@@ -128,25 +128,41 @@ export class PartitionUploads {
     return true
   }
 
+  /** Null if no upload is due. */
+  #dueRange(remote: RemoteLog): { from: Offset; end: Offset } | null {
+    const { log, lastStableOffset: stableOffset } = this.#partition
+    if (!this.remote.isLed || !log.config.tiering) return null
+    // After the loss of its epochs, the log gets them back from the store (../replicas/).
+    if (!this.#o.replicas.checkEpochs(this.#partition) || !log.continues(remote)) return null
+    const from = this.#pendingOffset(remote)
+    // The log start has passed the remote log, whose segments have to expire first.
+    if (remote.segments.length > 0 && from > remote.endOffset) return null
+    const pendingSinceMs = this.#appendTimes.earliestOf(from)
+    const view = {
+      from,
+      ranges: this.#local.from(from),
+      stableOffset,
+      pendingSinceMs,
+      nowMs: this.#o.dataClock.nowMs()
+    }
+    const end = nextUploadEnd(view, log.config.tiering)
+    return end === null ? null : { from, end }
+  }
+
   /** Returns whether there may be more to do. */
   async #upload(): Promise<boolean> {
     const { counts, dataClock } = this.#o
-    const { log, lastStableOffset: stableOffset, topicPartition } = this.#partition
-    if (!this.remote.isLed || !log.config.tiering) return false
+    const { log, topicPartition } = this.#partition
     const remote = this.remote.current
-    // After the loss of its epochs, the log gets them back from the store (../replicas/).
-    if (!this.#o.replicas.checkEpochs(this.#partition) || !log.continues(remote)) return false
-    const from = this.#pendingOffset(remote)
-    // The log start has passed the remote log, whose segments have to expire first.
-    if (remote.segments.length > 0 && from > remote.endOffset) return false
-    const pendingSinceMs = this.#appendTimes.earliestOf(from)
-    const view = { from, ranges: this.#local.from(from), stableOffset, pendingSinceMs, nowMs: dataClock.nowMs() }
-    const end = nextUploadEnd(view, log.config.tiering)
-    if (end === null) return false
+    const range = this.#dueRange(remote)
+    if (range === null) {
+      this.remote.abandonUpload()
+      return false
+    }
     counts.add(topicPartition.topic, 'copyRequests')
-    this.#appendTimes.note(log.logEndOffset, view.nowMs)
+    this.#appendTimes.note(log.logEndOffset, dataClock.nowMs())
     try {
-      const { sizeInBytes } = await this.remote.upload(remote, from, end)
+      const { sizeInBytes } = await this.remote.upload(remote, range.from, range.end)
       counts.add(topicPartition.topic, 'copyBytes', sizeInBytes)
       return true
     } catch (error) {

@@ -10,7 +10,7 @@ import { joinedProducers } from '../../../storage/log/producers/producer-snapsho
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import { LocalPart } from '../../../storage/remote/local-part.ts'
 import { readExtents, readIndex } from '../../../storage/remote/segment-index.ts'
-import { type Uploaded, type UploadOptions, uploadSegment } from '../../../storage/remote/upload.ts'
+import { SegmentUpload, type UploadOptions } from '../../../storage/remote/upload.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { seededRandom } from '../../harness/random.ts'
@@ -43,13 +43,14 @@ async function fixture() {
   }
   await log.flush()
   const store = new MemoryStore({ clock: { after: (_, fn) => setImmediate(fn) }, random })
-  const upload = (baseOffset: number, endOffset: number, changes: Partial<UploadOptions> = {}): Promise<Uploaded> => {
+  const uploadOf = (baseOffset: number, endOffset: number, changes: Partial<UploadOptions> = {}): SegmentUpload => {
     const name = { baseOffset, endOffset, sequence: 1, uploaderEpoch: 3, id: newObjectId(random) }
     const sizes = { chunkBytes: 300, objectBytes: 400 }
     const usual = { topicId: 't', producers: null, limiter: new Limiter(2), pace: () => Promise.resolve() }
-    return uploadSegment({ store, folder, log, name, sizes, ...usual, ...changes })
+    return new SegmentUpload({ store, folder, log, name, sizes, ...usual, ...changes })
   }
-  return { log, store, batches, snapshots, upload }
+  const upload = (...range: Parameters<typeof uploadOf>) => uploadOf(...range).run()
+  return { log, store, batches, snapshots, upload, uploadOf }
 }
 
 test('a segment has its batches, and knows the transactions that end after it', async t => {
@@ -77,6 +78,37 @@ test('there is no index unless all data objects were written', async t => {
     store.keys().filter(key => key.endsWith('.index')),
     []
   )
+})
+
+test('an upload goes on after failures of the store, and sends no data object again that has arrived', async t => {
+  const { store, batches, snapshots, uploadOf } = await fixture()
+  const put = store.put.bind(store)
+  const arrived: string[] = []
+  store.put = (key, pieces) => put(key, pieces).then(() => void arrived.push(key))
+  for (let round = 0; round < 20; round++) {
+    Object.assign(store.faults, { failures: 0.3, lostAnswers: 0.3 })
+    const upload = uploadOf(2, 20)
+    const finish = (): ReturnType<typeof upload.run> =>
+      upload.run().catch(error => (error.code === 'ERR_REMOTE_STORE' ? finish() : Promise.reject(error)))
+    const { segment } = await finish()
+    store.heal()
+    const { chunks, producers } = await readIndex(store, folder, segment)
+    const read = await Promise.all([...chunks, producers].map(each => readExtents(store, folder, segment, [each])))
+    t.ok(Buffer.concat(read.flat()).equals(Buffer.concat([...batches.slice(2, 20), snapshots[20]!])))
+  }
+  t.strictSame(arrived.sort(), store.keys().sort())
+})
+
+test('an upload does not go on with other bytes', async t => {
+  const { log, store, uploadOf } = await fixture()
+  const upload = uploadOf(0, 2)
+  store.faults.failures = 1
+  await t.rejects(upload.run(), { code: 'ERR_REMOTE_STORE' })
+  store.heal()
+  const read = log.read.bind(log)
+  log.read = (from, o) => read(from + 2, { ...o, upto: 4 })
+  await t.rejects(upload.run(), /has changed/)
+  t.strictSame(store.keys(), [])
 })
 
 test('an upload ends if the log is truncated, or has a damaged batch', async t => {

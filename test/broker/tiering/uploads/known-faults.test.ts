@@ -4,6 +4,7 @@ import { buildMarker } from '../../../../protocol/cluster/marker.ts'
 import { formatRemoteLog, remoteSegmentCount } from '../../../../protocol/cluster/remote-log.ts'
 import { READ_COMMITTED } from '../../../../protocol/constants.ts'
 import { alterReplicaLogDirs } from '../../../../protocol/messages/alter-replica-log-dirs.ts'
+import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { shows } from '../../../harness/shows.ts'
 import { NO_DIFFERENCES, RECORD_BYTES, TieredCluster, TOPIC, valuesOf } from './tiered-cluster.ts'
 
@@ -177,6 +178,41 @@ test('an upload that gets no response ends, and is made again', async t => {
   cluster.store.heal()
   await cluster.until('the deletion', () => cluster.leader.log.localStartOffset === 8)
   shows(t, cluster.services.tiering.counts.total, { copyRequests: 3, copyErrors: 1 })
+})
+
+test('the objects of a failed upload serve the next attempt, and are deleted if none is due', async t => {
+  const cluster = await TieredCluster.start(t, { topic: { 'local.retention.bytes': -2 } })
+  const failedUpload = async (): Promise<string[]> => {
+    const only = (kind: string, key: string): boolean => kind === 'put' && key.endsWith('.index')
+    Object.assign(cluster.store.faults, { failures: 1, only })
+    await cluster.produce(5)
+    await cluster.rounds(5)
+    return (await cluster.differences()).extra
+  }
+  const arrived = await failedUpload()
+  cluster.store.heal()
+  await cluster.uploadedTo(4)
+  t.strictSame(
+    cluster.store.keys('topics/').filter(key => key.endsWith('.log')),
+    arrived
+  )
+  t.equal((await failedUpload()).length, 1)
+  await cluster.set({ 'remote.log.copy.disable': true })
+  await cluster.rounds()
+  t.strictSame(await cluster.differences(), NO_DIFFERENCES)
+})
+
+test('a timestamp in the future keeps no uploaded segment on the disks (KAFKA-20609)', async t => {
+  const topic = { 'local.retention.bytes': -2, 'local.retention.ms': 1000 }
+  const cluster = await TieredCluster.start(t, { brokers: 3, topic })
+  await cluster.produce(1)
+  const records = [{ timestamp: cluster.nowMs + 3_000_000, key: null, value: Buffer.from('v1') }]
+  cluster.leader.append(buildBatch({ records }))
+  await cluster.produce(8)
+  await cluster.until('the deletion', () =>
+    cluster.world.nodes.every(each => cluster.replicaOn(each).log.localStartOffset === 10)
+  )
+  t.strictSame(await cluster.consume(), valuesOf(0, 10))
 })
 
 test('a replica that was away drops its old local segments (KAFKA-17020)', async t => {
