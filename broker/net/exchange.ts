@@ -27,9 +27,6 @@ export interface ExchangeOptions {
   readonly onEnd?: (failure: MoldauError) => void
 }
 
-/** For a response up to this size, the whole buffer is allocated as soon as the size is known. The announced size can
- *  be trusted, because this side asked for the response. */
-const TRUSTED_BYTES = 16 * 1024 * 1024
 /** Position of the correlation id in a request frame: after the size, the API key and the version. */
 const CORRELATION_AT = 8
 
@@ -66,7 +63,8 @@ export class Exchange {
     this.#reader = new FrameReader({
       maxBytes: options.maxResponseBytes,
       isPooled: () => this.#waiting[this.#waitingFrom]?.asker.holds !== undefined,
-      hasRoom: size => size <= TRUSTED_BYTES
+      // This side never stops reading, and a frame without room would be copied again with each piece that arrives.
+      hasRoom: () => true
     })
     stream.on('data', chunk => this.#receive(chunk))
     stream.on('end', () => this.#lost())

@@ -95,9 +95,7 @@ export async function* readSpans(
           await recover(remote, progress, error, options)
           fetches.forgetLeaders()
         } else if (result !== null) {
-          if (result.nextOffset > progress.offset) progress.unreadableSinceMs = undefined
-          progress.offset = result.nextOffset
-          if (progress.to !== null && progress.offset >= progress.to) left.delete(progress)
+          advance(left, progress, result.nextOffset)
           if (result.records.length > 0) read.push(result)
         }
       }
@@ -113,6 +111,18 @@ export async function* readSpans(
   } finally {
     signal?.removeEventListener('abort', stop)
   }
+}
+
+/** A partition that has advanced goes to the end of the next fetch, because only the first one with records may have a
+ *  batch above the size limit (KIP-74). */
+function advance(left: Set<Progress>, progress: Progress, offset: Offset): void {
+  if (offset > progress.offset) {
+    progress.unreadableSinceMs = undefined
+    left.delete(progress)
+    left.add(progress)
+  }
+  progress.offset = offset
+  if (progress.to !== null && offset >= progress.to) left.delete(progress)
 }
 
 interface Answer {
