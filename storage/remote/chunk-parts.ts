@@ -15,7 +15,7 @@ import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
 import type { EpochEntry } from '../log/segments/epochs.ts'
 import { abortedAmong, type ChunkMap, type MappedChunk } from './chunk-map.ts'
 
-/** Requested while the sizes of the batches are unknown. */
+/** The smallest request, and the first one, before which the sizes of the batches are unknown. */
 const FIRST_PART_BYTES = 16 * 1024
 /** A batch that a request cuts is read twice. If fewer than this fit into a part, each gets a request of its own. */
 const BATCHES_MIN = 4
@@ -32,7 +32,7 @@ export interface ChunkRest {
   readonly epochs: readonly EpochEntry[]
   /** 0 if unknown. */
   readonly firstBatchBytes: number
-  /** Among the batches that have been seen. */
+  /** Among the recent batches. It halves with each part. */
   readonly largestBatchBytes: number
 }
 
@@ -46,7 +46,7 @@ export function partLength({ length, firstBatchBytes, largestBatchBytes }: Chunk
   if (length <= wantedBytes) return length
   if (firstBatchBytes === 0) return Math.min(length, FIRST_PART_BYTES)
   const batches = largestBatchBytes * BATCHES_MIN > wantedBytes ? 1 : Math.floor(wantedBytes / firstBatchBytes)
-  return Math.min(length, batches * firstBatchBytes + BATCH_HEADER_BYTES)
+  return Math.min(length, Math.max(FIRST_PART_BYTES, batches * firstBatchBytes + BATCH_HEADER_BYTES))
 }
 
 /** `bytes` are the beginning of `rest`. Returns what follows their whole batches. Null if they are damaged, or if
@@ -71,7 +71,7 @@ export function restAfterPart(rest: ChunkRest, bytes: Buffer): ChunkRest | null 
 /** `bytes` are the beginning of `rest`, and have checked batches up to `length`. */
 export function restAfter(rest: ChunkRest, bytes: Buffer, length: number): ChunkRest {
   const firstBatchBytes = length + BATCH_HEADER_BYTES <= bytes.length ? sizeInBytes(bytes, length) : 0
-  let largestBatchBytes = Math.max(rest.largestBatchBytes, firstBatchBytes)
+  let largestBatchBytes = Math.max(rest.largestBatchBytes / 2, firstBatchBytes)
   let next = rest.baseOffset
   for (let at = 0; at < length; at += sizeInBytes(bytes, at)) {
     largestBatchBytes = Math.max(largestBatchBytes, sizeInBytes(bytes, at))

@@ -145,6 +145,7 @@ export class Loader {
     if (rest !== undefined) {
       const outcome = await this.#loadPart(reads, rest, bytes, need)
       if (outcome !== 'unchecked') return outcome === 'loaded'
+      reads.rests.delete(offset)
     }
     const segments = await this.documents.segmentsIn(reads.partition, range)
     const segment = segments[indexAt(segments, offset)]
@@ -183,7 +184,6 @@ export class Loader {
       return await this.#receive(reads, need, length, async (store, into) => {
         const answer = await store.get(key, { position: rest.position, length, into })
         this.#noteAnswer(reads, length)
-        reads.rests.delete(rest.baseOffset)
         if (answer?.length !== length) return 'unchecked'
         if (answer !== into) answer.copy(into)
         const next = restAfterPart(rest, into)

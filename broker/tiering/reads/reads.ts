@@ -125,7 +125,10 @@ export class RemoteReads {
     if (sizeInBytes > 0 || isAtLimit || next >= o.upto)
       return { kind: 'records', records, sizeInBytes, endOffset, aborted }
     if (next >= partition.log.localStartOffset && !o.ignoresDisk) return { kind: 'local', from: next }
-    if (o.loading === 'none') return NOT_ASKED
+    // A fetch that has records returns at once, and its consumer may come back only after the next eviction. Clients rotate
+    // their partitions (KIP-74), so each comes first in some fetch.
+    const isAhead = o.isConsumer && !o.minOneMessage
+    if (o.loading === 'none' || (isAhead && reads.loadsOnDemand)) return NOT_ASKED
     return this.#loader.ask(reads, next, o.loading === 'urgent', o.isConsumer ? o.maxBytes : Number.POSITIVE_INFINITY)
   }
 

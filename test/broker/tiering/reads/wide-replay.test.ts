@@ -91,6 +91,18 @@ for (const [consumers, { count, ...fetches }] of Object.entries(CONSUMERS)) {
 
 const IN_PARTS: Fetches = { partitionBytes: 128 * KIB, responseBytes: MIB, pauseMs: 0 }
 
+test('two groups at different speeds load no whole chunk again, and one large batch causes few requests', async t => {
+  const reader = readerOf(`moldau.remote.cache.bytes=${MIB / 4}`)
+  const segment = segmentOf(2, [40_000, ...Array<number>(500).fill(2000)])
+  const partitions = [await reader.partitionOf([segment]), await reader.partitionOf([segment])]
+  const groups = [100, 150].map(pauseMs => consume(reader, partitions, { ...IN_PARTS, pauseMs }))
+  const { result } = await reader.timed(Promise.all(groups))
+  const { bytes, requests } = reader.store
+  t.strictSame(new Set(result.flat()), new Set([checksumOf(segment.chunks)]))
+  t.ok(bytes.get <= 1.5 * 8 * MIB, `${bytes.get} bytes`)
+  t.ok(requests.get <= 2 * ((8 * MIB) / IN_PARTS.partitionBytes), `${requests.get} requests`)
+})
+
 test('a chunk with gaps between its offsets is read whole', async t => {
   const reader = readerOf('moldau.remote.cache.bytes=0')
   const segment = segmentOf(2, [5000], 3)
