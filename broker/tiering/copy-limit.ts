@@ -5,6 +5,9 @@ import { ByteLimit } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
 
 const COPIERS = 'remote.log.manager.copier.thread.pool.size'
+/** The time of a smaller request says little about the link. */
+const MEASURED_BYTES_MIN = 256 * 1024
+const MEASUREMENT_VALID_MS = 10 * 60_000
 
 export class CopyLimit {
   /** For `UploadOptions.limiter`. */
@@ -16,6 +19,7 @@ export class CopyLimit {
   readonly #rate: ByteLimit
   /** How many objects the link to the store can send at once within the time limit of a request. */
   #linkCapacity = Number.POSITIVE_INFINITY
+  #measuredMs = 0
 
   constructor(config: BrokerConfig, clock: Clock) {
     this.#config = config
@@ -24,19 +28,25 @@ export class CopyLimit {
   }
 
   get #objectsAtOnce(): number {
+    if (this.#clock.monotonicMs() - this.#measuredMs > MEASUREMENT_VALID_MS)
+      this.#linkCapacity = Number.POSITIVE_INFINITY
     return Math.min(this.#config.get(COPIERS), this.#linkCapacity)
   }
 
   /** Requests that share a slow link would all reach their time limit together, and none would ever arrive. */
-  watchPut(done: Promise<void>): void {
+  watchPut(done: Promise<void>, bytes: number): void {
+    if (bytes < MEASURED_BYTES_MIN) return
     const beganMs = this.#clock.monotonicMs()
-    const adjust = (): void => {
-      const partOfLimit =
-        (this.#clock.monotonicMs() - beganMs) / this.#config.get('moldau.remote.store.request.timeout.ms')
+    const adjust = (hasArrived: boolean): void => {
+      this.#measuredMs = this.#clock.monotonicMs()
+      const partOfLimit = (this.#measuredMs - beganMs) / this.#config.get('moldau.remote.store.request.timeout.ms')
       if (partOfLimit > 1 / 2) this.#linkCapacity = Math.ceil(this.#objectsAtOnce / 2)
-      else if (partOfLimit < 1 / 4) this.#linkCapacity++
+      else if (hasArrived && partOfLimit < 1 / 4) this.#linkCapacity++
     }
-    done.then(adjust, adjust)
+    done.then(
+      () => adjust(true),
+      () => adjust(false)
+    )
   }
 
   /** Resolves when the rate allows these bytes. `check` is called between the waits, and ends them by throwing. */

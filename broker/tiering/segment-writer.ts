@@ -128,7 +128,7 @@ export class SegmentWriter {
       name: { baseOffset, endOffset, sequence, uploaderEpoch: this.#leaderEpoch, id: newObjectId(random) },
       limiter: copyLimit.objects,
       pace: bytes => copyLimit.pace(bytes, () => this.checkLed()),
-      onPut: done => copyLimit.watchPut(done)
+      onPut: (done, bytes) => copyLimit.watchPut(done, bytes)
     })
   }
 

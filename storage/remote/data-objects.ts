@@ -37,7 +37,7 @@ export interface DataOptions {
   /** Called after each chunk was read. A delay throttles the upload, and a rejection ends it. */
   readonly pace: (bytes: number) => Promise<void>
   /** Called with the request for each object as it begins. */
-  readonly onPut?: (done: Promise<void>) => void
+  readonly onPut?: (done: Promise<void>, bytes: number) => void
   /** For tests that need several chunks and objects from few bytes. */
   readonly sizes?: { readonly chunkBytes: number; readonly objectBytes: number }
 }
@@ -103,7 +103,10 @@ export class DataObjects {
       this.#unconfirmed.add(object)
       filled()
       const done = this.#o.store.put(dataKey(this.#o.folder, this.#o.name, object), pieces)
-      this.#o.onPut?.(done)
+      this.#o.onPut?.(
+        done,
+        pieces.reduce((sum, each) => sum + each.length, 0)
+      )
       await done
       this.#unconfirmed.delete(object)
     } catch (error) {

@@ -37,6 +37,8 @@ export interface S3Request<T> {
 const ATTEMPTS = 5
 const FIRST_PAUSE_MS = 50
 const PAUSE_MS_MAX = 4000
+/** The part of its time limit for which a throttled request pauses. Meanwhile it takes the place of other requests. */
+const THROTTLED_PART = 1 / 4
 const ANSWER_BYTES_MAX = 2 ** 30
 /** Hashing this takes about a tenth of a millisecond. */
 const HASH_BYTES = 64 * 1024
@@ -51,7 +53,7 @@ export function passingFailure(why: string): MoldauError {
   return new MoldauError('ERR_DISCONNECTED', why)
 }
 
-/** The server works, but wants fewer requests. So the request is repeated until its time limit. */
+/** The server works, but wants fewer requests. So the request is repeated for longer. */
 class Throttled extends MoldauError {
   readonly retryAfterMs: number
 
@@ -91,19 +93,21 @@ export class BucketClient {
   async send<T>(request: S3Request<T>, call: Call): Promise<T> {
     const { body } = request
     const headers = { ...request.headers, ...(body && (await this.#hashing.run('', () => this.#describe(body, call)))) }
-    for (let attempt = 1, failures = 0; ; attempt++) {
-      let retryAfterMs = 0
+    for (let attempt = 1, failures = 0, pausedMs = 0; ; attempt++) {
+      let pauseMs: number
       try {
         return await this.#attempt({ ...request, headers }, call)
       } catch (error) {
         if (!isFailure(error, 'ERR_DISCONNECTED')) throw error
-        if (error instanceof Throttled) retryAfterMs = Math.min(error.retryAfterMs, this.#o.timeoutMs)
-        else if (++failures === ATTEMPTS) throw error
+        const isThrottled = error instanceof Throttled
+        const usualMs = backoffMs(attempt, FIRST_PAUSE_MS, PAUSE_MS_MAX)
+        pauseMs = Math.max(isThrottled ? error.retryAfterMs : 0, usualMs / 2) + this.#o.random.below(usualMs)
+        pausedMs += pauseMs
+        if (isThrottled ? pausedMs > THROTTLED_PART * this.#o.timeoutMs : ++failures === ATTEMPTS) throw error
         call.lastCause = error.message
       }
-      const pauseMs = backoffMs(attempt, FIRST_PAUSE_MS, PAUSE_MS_MAX)
       call.signal.throwIfAborted()
-      await pause(this.#o.clock, Math.max(retryAfterMs, pauseMs / 2) + this.#o.random.below(pauseMs), call.signal)
+      await pause(this.#o.clock, pauseMs, call.signal)
       call.signal.throwIfAborted()
       this.#o.onRetry?.()
     }

@@ -59,7 +59,7 @@ test('a request is repeated after each failure that passes, but not for ever', a
   await t.rejects(store.get('a'), { message: 's3://bucket/prefix: cannot read a: 500 InternalError: so sorry' })
 })
 
-test('a server that asks for fewer requests gets them until the time limit, and no sooner than it says', async t => {
+test('a server that asks for fewer requests gets them for a part of the time limit, and no sooner than it says', async t => {
   const s3 = await served(t)
   const pauses: number[] = []
   const after = (ms: number, fn: () => void) => {
@@ -67,23 +67,18 @@ test('a server that asks for fewer requests gets them until the time limit, and 
     return systemClock.after(ms < 15_000 ? 0 : ms, fn)
   }
   const store = await opened(t, s3.settings(), { clock: { ...systemClock, after } })
-  const [date, later] = [0, 9000].map(ms => new Date(ms).toUTCString())
+  const [date, later] = [0, 2000].map(ms => new Date(ms).toUTCString())
   next(
     s3,
-    r => r.writeHead(503, { 'retry-after': '7' }).end(),
+    r => r.writeHead(503, { 'retry-after': '3' }).end(),
     r => r.writeHead(429, { date, 'retry-after': later }).end(),
-    ...Array<Reply>(6).fill(r => refuse(r, 503, 'SlowDown')),
-    ...Array<Reply>(6).fill(r => refuse(r, 400, 'ThrottlingException'))
+    ...Array<Reply>(3).fill(r => refuse(r, 503, 'SlowDown')),
+    ...Array<Reply>(2).fill(r => refuse(r, 400, 'ThrottlingException'))
   )
   await store.put('b', [TEXT])
-  t.strictSame([s3.requests.PUT, ...pauses.slice(0, 3).map(ms => Math.floor(ms / 1000))], [15, 7, 9, 0])
-  const hasty = await opened(
-    t,
-    { ...s3.settings(), 'moldau.remote.store.request.timeout.ms': '500' },
-    { clock: systemClock }
-  )
+  t.strictSame([s3.requests.PUT, ...pauses.slice(0, 3).map(ms => Math.floor(ms / 1000))], [8, 3, 2, 0])
   s3.intercept = (_, response) => refuse(response.setHeader('retry-after', '9999999999'), 503, 'SlowDown')
-  await t.rejects(hasty.get('a'), /no answer within 500 ms/)
+  await t.rejects(store.get('a'), /cannot read a: 503 SlowDown/)
 })
 
 test('an error after the status 200 and a redirect are repeated, and an empty answer confirms no deletion', async t => {

@@ -26,7 +26,9 @@ test('on a slow link only the first objects time out, and a fast link gets ten a
     for (let object = 0; object < 40; object++) {
       void limit.objects.run(() => {
         const done = put()
-        limit.watchPut(done)
+        limit.watchPut(done, 2 ** 23)
+        // The small objects of quiet partitions are quick on any link.
+        for (let small = 0; small < 5; small++) limit.watchPut(Promise.resolve(), 100)
         return done
       })
     }
