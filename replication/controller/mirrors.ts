@@ -1,5 +1,6 @@
 // The steps by which brokers change mirrors and their topics (../metadata/mirror-state.ts). Each can be repeated, also by
 // two brokers at once. Nothing that comes from the source is taken after the promotion.
+
 import type { Acl } from '../../protocol/acls.ts'
 import type { Mirror, MirrorSettings, Stop } from '../../protocol/cluster/mirror.ts'
 import { ResourceType } from '../../protocol/constants.ts'
@@ -30,6 +31,7 @@ import type { MetadataRecord } from '../metadata/records.ts'
 import { ConfigOperation, decideIncrementalAlterConfigs } from './configs.ts'
 import { type Decision, type Outcome, RECORDS_MAX, type Rules, recordFor } from './decision.ts'
 import { decideCreateAcls } from './security/acls.ts'
+import { storeDeletionRecords } from './store-deletions.ts'
 import { decideCreatePartitions, decideCreateTopics, mirrorEntryRemovals } from './topics.ts'
 
 export interface CopiedTopic extends Omit<MirroredTopic, 'mirror'> {
@@ -221,7 +223,11 @@ function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, ru
   const records: MetadataRecord[] = []
   for (const topicId of topicIds) {
     if (records.length > RECORDS_MAX) return accept(records)
-    if (deletesTopics) records.push(recordFor(image)('RemoveTopicRecord', { topicId }))
+    if (deletesTopics)
+      records.push(
+        recordFor(image)('RemoveTopicRecord', { topicId }),
+        ...storeDeletionRecords(image, { topicId, name: image.topicsById.get(topicId)?.name ?? '' })
+      )
     for (const each of mirrorEntryRemovals(image, topicId)) records.push(each)
   }
   records.push(...secretsRecords(image, name, ''), entryRecord(image, OF_MIRRORS, name, null))

@@ -31,6 +31,7 @@ import {
 import { newPartition } from './election.ts'
 import { machineCount, Placement, replicasRefusal } from './placement.ts'
 import { schemaChecksRefusal } from './schema-checks.ts'
+import { storeDeletionRecords } from './store-deletions.ts'
 import { tieredTopicRefusal } from './tiering-checks.ts'
 import { collisionKey, DirectoryNames, mayCollide, topicNameRefusal } from './topic-names.ts'
 
@@ -301,6 +302,7 @@ export function decideDeleteTopics(
     if (!admits(found.partitions.length)) return { ...named, ...THROTTLED }
     doomed.add(found.topicId)
     records.push(make('RemoveTopicRecord', { topicId: found.topicId }), ...mirrorEntryRemovals(image, found.topicId))
+    records.push(...storeDeletionRecords(image, found))
     return { name: found.name, topicId: found.topicId, ...DONE }
   })
   return { records, response }
