@@ -1,28 +1,47 @@
 // The back-up of a cluster to its object store, as far as this broker has a part in it, and the entry to restores and
 // verifications. Nothing runs while no store is named.
 import { ResourceType } from '../../protocol/constants.ts'
+import { isFailure } from '../../protocol/failure.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import { KNOWS_CUTS, nodeWithout } from '../../replication/metadata/programs.ts'
 import { isRestoring, restoredOf, restoreOf } from '../../replication/metadata/store-state.ts'
-import { Jobs } from './jobs.ts'
+import { firstBroker, isFirstBroker } from '../controller/first-broker.ts'
+import { CutRequests } from './cuts/cut-requests.ts'
+import { CutTaker } from './cuts/cut-taker.ts'
+import { Participant } from './cuts/participant.ts'
+import { type CutRequest, notNow } from './cuts/steps.ts'
+import { DeletedTopics } from './history/deleted-topics.ts'
+import { History } from './history/history.ts'
+import { type Job, Jobs } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
-import type { BackupStatus, BrokerReport } from './reports.ts'
+import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenCut } from './reports.ts'
 import { Filling } from './restore/filling.ts'
+import { LostPartitions } from './restore/lost-partitions.ts'
 import { ClusterBackup } from './rounds/cluster-backup.ts'
-import { CompactedBackup } from './rounds/compacted-backup.ts'
 import { GroupBackup } from './rounds/group-backup.ts'
+import { PartitionCopies } from './rounds/partition-copies.ts'
 import { BackupSchedule } from './rounds/rounds.ts'
 
 const INTERVAL = 'moldau.remote.backup.interval.ms'
-/** With back-ups turned off, the copies of deleted topics are still deleted. */
+/** With back-ups turned off, what failed copies have left is still deleted. */
 const DELETIONS_EVERY_MS = 60_000
+/** Leaves time for the rest of a stop within the 10 s that Docker allows. */
+const CUT_AT_STOP_MS = 3000
+/** Each broker may ask for a cut when it stops. */
+const CUT_JOBS_MAX = 1000
 
 export class Backup {
   readonly parts: BackupParts
   readonly jobs: Jobs
+  /** Those of other brokers, which commands must not crowd out. */
+  readonly cutJobs: Jobs
   readonly #filling: Filling
-  readonly #compacted: CompactedBackup
+  readonly #copies: PartitionCopies
+  readonly #requests: CutRequests
+  readonly #participant: Participant
+  readonly #taker: CutTaker
   /** Separate, so that the copy of a large partition does not delay the others. */
-  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'compacted', BackupSchedule>>
+  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'copies' | 'cuts' | 'history', BackupSchedule>>
   #isStarted = false
   #isRestoring = false
   #sinceMs = -1
@@ -30,15 +49,30 @@ export class Backup {
   constructor(o: BackupParts) {
     this.parts = o
     this.jobs = new Jobs(o.clock)
+    this.cutJobs = new Jobs(o.clock, CUT_JOBS_MAX)
     this.#filling = new Filling(o)
-    this.#compacted = new CompactedBackup(o)
-    const cluster = new ClusterBackup(o)
+    this.#copies = new PartitionCopies(o, () => this.#hasRecentCut)
+    this.#requests = new CutRequests(o)
+    this.#participant = new Participant(o, () => this.#rounds.copies.now())
+    this.#taker = new CutTaker(o, this.#participant, this.#requests)
+    const cluster = new ClusterBackup(o, () => this.#taker.current)
     const groups = new GroupBackup(o)
+    const history = new History(o)
+    const deletedTopics = new DeletedTopics(o, history)
     this.#rounds = {
       metadata: new BackupSchedule(o, 'metadata', () => cluster.round()),
-      groups: new BackupSchedule(o, 'groups', () => groups.round()),
-      compacted: new BackupSchedule(o, 'compacted', () => this.#compacted.round(o.config.get(INTERVAL) > 0))
+      groups: new BackupSchedule(o, 'groups', async () => {
+        if (!this.#hasRecentCut) await groups.round()
+      }),
+      copies: new BackupSchedule(o, 'copies', () => this.#copies.round(o.config.get(INTERVAL) > 0)),
+      cuts: new BackupSchedule(o, 'cuts', async () => {
+        if (isFirstBroker(o) && this.#cutRefusal === null) await this.#taker.take()
+      }),
+      history: new BackupSchedule(o, 'history', async () => {
+        if (isFirstBroker(o)) await history.shorten().finally(() => deletedTopics.round())
+      })
     }
+    o.partitions.prepareLeaders(new LostPartitions(o))
     o.partitions.prepareLeaders(this.#filling)
     o.metadata.onChange((_, delta) => this.#changed(delta))
     o.config.onChange(() => this.#schedule())
@@ -48,12 +82,16 @@ export class Backup {
   get status(): BackupStatus | null {
     const { tiering, config, metadata } = this.parts
     if (!tiering.access.isNamed || this.#sinceMs < 0) return null
-    const all = Object.values(this.#rounds)
+    const { history, cuts, ...others } = this.#rounds
+    const cutMs = this.#participant.takenMs
+    const times = Object.values(others).map(each => each.succeededMs)
     return {
-      succeededMs: Math.min(...all.map(each => each.succeededMs)),
+      succeededMs: Math.min(...times, ...(this.#cutRefusal === null ? [cutMs] : [])),
+      cutMs,
       sinceMs: this.#sinceMs,
       intervalMs: Math.min(config.get(INTERVAL), Number.MAX_SAFE_INTEGER),
-      failure: all.find(each => each.failure !== null)?.failure ?? null,
+      failure: [...Object.values(others), cuts].find(each => each.failure !== null)?.failure ?? null,
+      deletionFailure: history.failure,
       isRestoring: isRestoring(metadata.image)
     }
   }
@@ -71,8 +109,69 @@ export class Backup {
   stop(): void {
     this.#isStarted = false
     this.#schedule()
-    this.#compacted.stop()
+    this.#copies.stop()
+    this.#taker.stop()
+    this.#participant.end()
+    this.#requests.close()
     this.jobs.stopAll()
+    this.cutJobs.stopAll()
+  }
+
+  /** Resolves when the store has a whole cut that was taken after the call. */
+  async takeCut(isFull: boolean, job: Pick<Job, 'check'>): Promise<TakenCut> {
+    if (this.#cutRefusal !== null) throw notNow(this.#cutRefusal)
+    if (isFirstBroker(this.parts)) return await this.#takeCutHere(isFull)
+    const first = firstBroker(this.parts.metadata.image)
+    if (first === null) throw notNow('no broker is live')
+    return await this.#requests.ask(first, { kind: 'take', isFull }, () => job.check())
+  }
+
+  /** A failure is only logged. */
+  async takeCutBeforeStop(): Promise<void> {
+    const { clock, logger, tiering } = this.parts
+    if (this.#cutRefusal !== null || tiering.access.health?.failure) return
+    const error = await new Promise<unknown>(resolve => {
+      const limit = clock.after(CUT_AT_STOP_MS, () => resolve(notNow(`it takes longer than ${CUT_AT_STOP_MS} ms`)))
+      const taken = this.takeCut(false, { check() {} }).finally(() => limit.cancel())
+      taken.then(() => resolve(null), resolve)
+    })
+    if (isFailure(error)) logger.warn({ reason: error.message }, 'no-backup-at-stop')
+    else if (error !== null) logger.error({ err: error }, 'no-backup-at-stop')
+  }
+
+  /** A request of another broker. */
+  async answer(request: CutRequest, job: Job): Promise<unknown> {
+    if (this.#cutRefusal !== null && request.kind !== 'end') throw notNow(this.#cutRefusal)
+    if (request.kind === 'take') return await this.#takeCutHere(request.isFull)
+    return await this.#participant.take(request.cutId, request, job)
+  }
+
+  async #takeCutHere(isFull: boolean): Promise<TakenCut> {
+    const sinceMs = Math.floor(this.parts.clock.nowMs())
+    this.#taker.wantsFull ||= isFull
+    await this.#rounds.cuts.now()
+    const takenMs = this.#taker.current?.currentMs ?? -1
+    if (takenMs < sinceMs) throw notNow('another broker has begun to take the cuts; try again')
+    await this.#rounds.metadata.now()
+    return { takenMs }
+  }
+
+  get #cutRefusal(): string | null {
+    const { tiering, config, metadata } = this.parts
+    if (!tiering.access.isNamed) return 'no store is named; see moldau.remote.store'
+    if (!this.#isStarted) return 'the broker is starting or stopping'
+    if (config.get(INTERVAL) < 0) return `back-ups are turned off: ${INTERVAL}=-1`
+    if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
+    const old = nodeWithout(KNOWS_CUTS, metadata.image, [])
+    return old && `${old} cannot take part in a cut; upgrade it, or unregister it if it is gone`
+  }
+
+  /** Without cuts, each partition and each coordinator is saved alone, so that one partition without a leader does not
+   *  leave all others without a back-up. */
+  get #hasRecentCut(): boolean {
+    const { clock, config } = this.parts
+    const ageMs = clock.nowMs() - Math.max(this.#participant.takenMs, this.#sinceMs)
+    return this.#cutRefusal === null && ageMs <= lateAfterMs(config.get(INTERVAL))
   }
 
   #schedule(): void {
@@ -85,7 +184,9 @@ export class Backup {
     const deletionsMs = Math.min(DELETIONS_EVERY_MS, config.get('moldau.remote.sweep.interval.ms'))
     this.#rounds.metadata.every(intervalMs)
     this.#rounds.groups.every(intervalMs)
-    this.#rounds.compacted.every(runs ? (intervalMs ?? deletionsMs) : null)
+    this.#rounds.cuts.every(intervalMs)
+    this.#rounds.copies.every(runs ? (intervalMs ?? deletionsMs) : null)
+    this.#rounds.history.every(runs ? config.get('remote.log.manager.task.interval.ms') : null)
   }
 
   #changed(delta: MetadataDelta): void {
@@ -99,17 +200,13 @@ export class Backup {
       this.#schedule()
     }
     if (this.#sinceMs < 0) return
-    if (delta.deletedTopics.size > 0) {
-      this.#compacted.noteDeletion()
-      this.#rounds.compacted.hurry()
-    }
-    if (isUrgent(delta)) this.#rounds.metadata.hurry()
+    if (delta.deletedTopics.size > 0) this.#rounds.history.hurry()
+    if (changesTopics(delta)) this.#rounds.cuts.hurry()
+    // A restore should bring back no right that was taken away.
+    if (changesTopics(delta) || delta.acls.size > 0 || delta.scramChanged) this.#rounds.metadata.hurry()
   }
 }
 
-/** A restore should know every topic that has objects, and bring back no right that was taken away. */
-function isUrgent(delta: MetadataDelta): boolean {
-  const { createdTopics, deletedTopics, acls, scramChanged } = delta
-  if (createdTopics.size + deletedTopics.size + acls.size > 0 || scramChanged) return true
-  return [...delta.configs].some(each => each.resourceType === ResourceType.TOPIC)
+function changesTopics({ createdTopics, deletedTopics, configs }: MetadataDelta): boolean {
+  return createdTopics.size + deletedTopics.size > 0 || configs.some(each => each.resourceType === ResourceType.TOPIC)
 }

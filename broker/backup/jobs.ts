@@ -37,9 +37,11 @@ class Running implements Job {
 
 export class Jobs {
   readonly #clock: Clock
+  readonly #jobsMax: number
   readonly #running = new Map<string, Running>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, jobsMax = JOBS_MAX) {
+    this.#jobsMax = jobsMax
     this.#clock = clock
   }
 
@@ -50,8 +52,11 @@ export class Jobs {
     job.limit = this.#clock.after(ABANDONED_MS, () => this.stop(id))
     if (job.outcome === null) {
       await new Promise<void>(resolve => {
-        job.wake = resolve
-        this.#clock.after(ANSWER_WITHIN_MS, resolve)
+        const timer = this.#clock.after(ANSWER_WITHIN_MS, resolve)
+        job.wake = () => {
+          timer.cancel()
+          resolve()
+        }
       })
     }
     const { outcome, progress } = job
@@ -79,8 +84,11 @@ export class Jobs {
   }
 
   #begin(id: string, work: (job: Job) => Promise<unknown>): Running {
-    if (this.#running.size >= JOBS_MAX)
-      throw new MoldauError('ERR_LIMIT', `this broker is already busy with ${JOBS_MAX} restores and verifications`)
+    if (this.#running.size >= this.#jobsMax)
+      throw new MoldauError(
+        'ERR_LIMIT',
+        `this broker is already busy with ${this.#jobsMax} back-ups, restores and verifications`
+      )
     const job = new Running()
     this.#running.set(id, job)
     const end = (outcome: Running['outcome']): void => {

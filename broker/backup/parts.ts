@@ -4,12 +4,14 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { BrokerConfig } from '../config/config.ts'
 import type { ControllerChannel } from '../controller/controller-channel.ts'
 import type { ProducerIds } from '../controller/producer-ids.ts'
+import type { Link } from '../coordination/broker-calls.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Persister } from '../shares/state/persister.ts'
 import type { Tiering } from '../tiering/tiering.ts'
+import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 
 export interface BackupParts {
   readonly nodeId: BrokerId
@@ -23,6 +25,8 @@ export interface BackupParts {
   readonly metadata: MetadataCache
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
+  readonly transactions: TransactionCoordinator
+  readonly openLink: (brokerId: BrokerId) => Link
   readonly persister: Persister
   readonly channel: ControllerChannel
   readonly producerIds: ProducerIds

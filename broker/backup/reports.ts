@@ -5,11 +5,15 @@ import type { Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 export interface BackupStatus {
   /** When the last complete back-up of this broker's part began; -1 if there was none since `sinceMs`. */
   readonly succeededMs: TimestampMs
+  /** Of the newest whole cut since `sinceMs`, or -1. */
+  readonly cutMs: TimestampMs
   readonly sinceMs: TimestampMs
   /** -1 if back-ups are turned off. */
   readonly intervalMs: number
   /** Why the last round has failed, or null. */
   readonly failure: string | null
+  /** Why old cuts or deleted topics do not leave the store, or null. */
+  readonly deletionFailure: string | null
   /** A restore is unfinished. Until it is, nothing is backed up or swept. */
   readonly isRestoring: boolean
 }
@@ -28,6 +32,30 @@ export interface RestoreOptions {
   readonly acceptsLosses: boolean
   /** Turn retention by time off for the topics that it would shorten at once. */
   readonly keepsExpired: boolean
+  /** Take the newest cut up to this time. */
+  readonly atMs?: TimestampMs | undefined
+  /** Also take what was uploaded after the newest cut. */
+  readonly takesAllRecords?: boolean | undefined
+}
+
+export interface TopicRestoreOptions extends Pick<RestoreOptions, 'acceptsLosses' | 'keepsExpired' | 'atMs'> {
+  readonly topic: string
+  readonly as: string
+}
+
+export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losses' | 'refusals'> {
+  readonly cutMs: TimestampMs
+  readonly topic: TopicCoverage
+}
+
+export interface TakenCut {
+  readonly takenMs: TimestampMs
+}
+
+export interface UncoveredTopic {
+  readonly name: string
+  /** `earlier-scope`: moldau 0.3.0 has begun the back-up. `late-uploads`: the topic is tiered, and delays or stops its uploads. */
+  readonly reason: 'excluded' | 'earlier-scope' | 'late-uploads'
 }
 
 export interface PartitionCoverage {
@@ -45,8 +73,8 @@ export interface PartitionCoverage {
 export interface TopicCoverage {
   readonly name: string
   readonly topicId: Uuid
-  /** `none`: the topic was neither tiered nor compacted, and comes back empty. */
-  readonly source: 'tiered' | 'compacted' | 'none'
+  /** `copied`: neither tiered nor compacted. `none`: the topic was not covered, and comes back empty. */
+  readonly source: 'tiered' | 'compacted' | 'copied' | 'none'
   readonly replicationFactor: number
   readonly partitions: readonly PartitionCoverage[]
 }
@@ -72,6 +100,8 @@ export interface RestoreReport {
   readonly clusterId: string
   /** Up to this time the back-up has all changes of the metadata. */
   readonly backedUpMs: TimestampMs
+  /** The time of the cut that comes back; null if each partition ends with its last upload. */
+  readonly cutMs: TimestampMs | null
   readonly topics: readonly TopicCoverage[]
   readonly groups: readonly GroupOffsets[]
   readonly users: number
@@ -106,10 +136,13 @@ export interface VerifyReport {
   readonly sizeInBytes: number
   /** Null if the store has no back-up. */
   readonly backedUpMs: TimestampMs | null
+  /** The times of the oldest and the newest whole cut; null without cuts. Brokers of 0.3.0 report neither these nor `uncovered`. */
+  readonly cuts?: { readonly oldestMs: TimestampMs; readonly newestMs: TimestampMs } | null
+  readonly uncovered?: readonly UncoveredTopic[]
   readonly problems: readonly Problem[]
   /** Problems beyond those that are listed. */
   readonly moreProblems: number
-  /** Objects that nothing needs. A sweep deletes them. */
+  /** Objects that no partition needs today. They go with the history, unless their topic is unknown. */
   readonly leftovers: { readonly objects: number; readonly sizeInBytes: number }
 }
 

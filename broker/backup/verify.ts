@@ -4,17 +4,21 @@
 import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
-import { isRestoring, type PartitionId, partitionsAmong } from '../../replication/metadata/store-state.ts'
+import { isRestoring, type PartitionId, partitionsAmong, resourceOf } from '../../replication/metadata/store-state.ts'
 import { Limiter, severalAtOnce } from '../../storage/files/limiter.ts'
 import { MissingObject } from '../../storage/remote/documents.ts'
 import { dataKey } from '../../storage/remote/keys.ts'
+import { readPacked } from '../../storage/remote/packs.ts'
 import { readIndex, sizeOfObject } from '../../storage/remote/segment-index.ts'
 import { readList } from '../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../storage/store/store.ts'
+import { uncoveredTopics } from './coverage.ts'
 import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
+import { type ChosenCut, openCut } from './restore/chosen-cut.ts'
 import { ALIVE, CLUSTER } from './stored/cluster.ts'
+import { listCuts, packsFolder } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
 import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
 import { listVersions, readNewest, versionKey } from './stored/versions.ts'
@@ -40,7 +44,9 @@ class Verification {
   /** Limits the data objects in memory. */
   readonly #reads = new Limiter(AT_ONCE)
   readonly #problems: Problem[] = []
-  readonly #totals = { partitions: 0, segments: 0, sizeInBytes: 0 }
+  /** Those with records in the store. */
+  readonly #partitions = new Set<string>()
+  readonly #totals = { segments: 0, sizeInBytes: 0 }
   readonly #leftovers = { objects: 0, sizeInBytes: 0 }
 
   constructor(o: BackupParts, store: ObjectStore, readsAll: boolean, job: Job) {
@@ -54,6 +60,7 @@ class Verification {
     // A store that does not answer ends the verification here, and is not taken for that of another owner.
     const backedUpMs = await this.#checkDocuments()
     const isOwned = await this.#checkOwner()
+    const cuts = isOwned ? await this.#checkCuts() : null
     const places = await this.#places(isOwned)
     let count = 0
     await severalAtOnce(AT_ONCE, places, place => {
@@ -65,8 +72,11 @@ class Verification {
     )
     return {
       store: this.#store.url,
+      partitions: this.#partitions.size,
       ...this.#totals,
       backedUpMs,
+      cuts,
+      uncovered: uncoveredTopics(this.#o),
       problems: problems.slice(0, PROBLEMS_MAX),
       moreProblems: Math.max(0, problems.length - PROBLEMS_MAX),
       leftovers: this.#leftovers
@@ -117,6 +127,37 @@ class Verification {
     return backedUpMs
   }
 
+  /** Checks the newest cut. Its segments are checked with the partitions. */
+  async #checkCuts(): Promise<NonNullable<VerifyReport['cuts']> | null> {
+    const store = this.#store
+    const claim = this.#o.tiering.access.claim!
+    const names = await listCuts(store, claim)
+    const [oldest] = names
+    const newest = names.at(-1)
+    if (oldest === undefined || newest === undefined) return null
+    const cut = await this.#read(() => openCut(store, newest))
+    const faults = 'fault' in cut ? [{ ...cut.fault, partition: null }] : await this.#faultsOfTails(cut.value)
+    const isKept = faults.length > 0 && (await listCuts(store, claim)).some(each => each.number === newest.number)
+    for (const fault of isKept ? faults : [])
+      this.#problems.push({ ...fault, message: `${fault.message}; moldau store backup --full replaces it` })
+    return { oldestMs: oldest.takenMs, newestMs: newest.takenMs }
+  }
+
+  async #faultsOfTails(cut: ChosenCut): Promise<Problem[]> {
+    const faults = await severalAtOnce(AT_ONCE, [...cut.partitions.values()], async ({ topicId, partition, tail }) => {
+      for (const piece of tail) {
+        this.#totals.sizeInBytes += piece.length
+        if (!this.#readsAll && (cut.packs.get(piece.pack) ?? 0) >= piece.position + piece.length) continue
+        const read = await this.#read(() => readPacked(this.#store, packsFolder(cut.name), piece))
+        const name = this.#o.metadata.image.topicsById.get(topicId)?.name
+        if ('fault' in read && name !== undefined) return [{ ...read.fault, partition: `${name}-${partition}` }]
+      }
+      if (tail.length > 0) this.#partitions.add(resourceOf({ topicId, partition }))
+      return []
+    })
+    return faults.flat()
+  }
+
   /** The partitions that have an entry or a folder. The folders of another owner are no leftovers. */
   async #places(isOwned: boolean): Promise<Place[]> {
     const { metadata, tiering } = this.#o
@@ -150,7 +191,7 @@ class Verification {
     })
     const named = new Set([...log.lists, ...segments].map(each => each.id))
     if (isWhole) this.#countLeftovers(objects.filter(each => each.sequence <= log.sequence && !named.has(each.id)))
-    if (segments.length > 0) this.#totals.partitions++
+    if (segments.length > 0) this.#partitions.add(resourceOf(place))
     this.#totals.segments += segments.length
     for (const each of segments) this.#totals.sizeInBytes += each.sizeInBytes
     if (faults.size === 0) return

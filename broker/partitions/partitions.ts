@@ -117,9 +117,17 @@ export class Partitions {
     this.#roles.listen(topic, listener, this.all())
   }
 
-  /** Adds work that has to be done on a log before this broker leads it. It follows the work that was added earlier. */
+  /** Adds work that has to be done on a log before this broker leads it. */
   prepareLeaders(preparation: Preparation): void {
     this.#preparations.add(preparation)
+  }
+
+  /** True for a partition of this broker that has no log yet, because nobody has used it. */
+  isUnused(topic: Topic, index: number): boolean {
+    const isAbsent =
+      !this.#damaged.isRefused(topic.name, index) &&
+      this.#options.catalog.online.length === this.#options.catalog.members.length
+    return isAbsent && this.#open.mayWait(topic, index)
   }
 
   useStore(store: ReplicaStore): void {

@@ -27,6 +27,8 @@ export interface Attempt {
 }
 
 export interface Preparation {
+  /** Otherwise it follows those that were added earlier. */
+  readonly comesFirst?: boolean
   /** Asked before each new leadership, and after `run`. Must also notice work that a crash has interrupted. */
   isNeeded(partition: Partition, isRecovering: boolean): boolean
   /** Called in the same turn in which `isNeeded` has returned true. */
@@ -51,7 +53,8 @@ export class Preparations {
   }
 
   add(preparation: Preparation): void {
-    this.#all.push(preparation)
+    if (preparation.comesFirst) this.#all.unshift(preparation)
+    else this.#all.push(preparation)
   }
 
   /** Whether the leadership has to wait. */

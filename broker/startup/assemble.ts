@@ -216,7 +216,11 @@ function copiesOf(
   const all = { ...o, ...parts, nodeId: config.nodeId, metadata, brokerEpoch, persister: shareState.persister }
   const network = security.networkFor(config.interBrokerListener)
   return {
-    backup: new Backup(all),
+    backup: new Backup({
+      ...all,
+      transactions: parts.transactions.services.transactions,
+      openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }, 'backup')
+    }),
     repairs: new Repairs({
       ...all,
       openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }, 'repair')

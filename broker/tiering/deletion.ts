@@ -3,21 +3,22 @@
 import assert from 'node:assert/strict'
 import type { Uuid } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { isRestoring } from '../../replication/metadata/store-state.ts'
+import { storeDeletionOf } from '../../replication/metadata/store-deletions.ts'
 import type { ObjectStore } from '../../storage/store/store.ts'
-import type { StoreAccess, StoreState } from './ports.ts'
+import type { StoreAccess } from './ports.ts'
 
-export interface DeletionGuards {
-  readonly access: Pick<StoreAccess, 'confirmOwner'>
-  readonly state: Pick<StoreState, 'catchUp'>
-  readonly metadata: Pick<MetadataCache, 'image'>
-}
+type Access = Pick<StoreAccess, 'confirmOwner'>
 
 export type DeletionReason =
   /** A committed entry or a newer document has taken their place. */
-  | { readonly kind: 'obsolete'; readonly access: DeletionGuards['access'] }
-  /** This broker's metadata does not have their topic. */
-  | { readonly kind: 'unknown-topic'; readonly topicId: Uuid; readonly guards: DeletionGuards }
+  | { readonly kind: 'obsolete'; readonly access: Access }
+  /** The metadata records that their topic is being erased. */
+  | {
+      readonly kind: 'deleted-topic'
+      readonly topicId: Uuid
+      readonly access: Access
+      readonly metadata: Pick<MetadataCache, 'image'>
+    }
   /** Probes and spare claims. They hold no data, and are deleted in the course of finding out who owns the store. */
   | { readonly kind: 'no-data' }
 
@@ -49,14 +50,12 @@ async function stillHolds(reason: DeletionReason, keys: readonly string[]): Prom
     await reason.access.confirmOwner()
     return true
   }
-  const { topicId, guards } = reason
+  const { topicId, access, metadata } = reason
   assert(
     keys.every(key => key.includes(`/${topicId}/`)),
-    'the objects are of the unknown topic'
+    'the objects are of the deleted topic'
   )
-  // A topic exists before its objects do, so afterwards the metadata has the topic unless it is deleted.
-  await guards.state.catchUp()
-  await guards.access.confirmOwner()
-  const { image } = guards.metadata
-  return !image.topicsById.has(topicId) && !isRestoring(image)
+  await access.confirmOwner()
+  const { image } = metadata
+  return !image.topicsById.has(topicId) && storeDeletionOf(image, topicId)?.erasedMs !== undefined
 }

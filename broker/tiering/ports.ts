@@ -17,8 +17,9 @@ export interface StoreAccess {
   /** The cluster's valid claim; null before the first. Its name changes when the cluster moves to another place, which
    *  may be empty. Its generation is 1, and one more with each restore from the same prefix. */
   readonly claim: { readonly name: string; readonly generation: number } | null
-  /** Makes the named store this cluster's, whoever had it; nothing happens if it is already. From then on, objects of
-   *  unknown topics count as garbage unless `isRestoring` holds. */
+  /** Confirms the owner, and leaves a mark that no older state of this cluster knows (access/progress.ts). */
+  markProgress(): Promise<void>
+  /** Makes the named store this cluster's, whoever had it; nothing happens if it is already. */
   takeOver(): Promise<void>
   /** Whether `url` is the named store. Throws ERR_CONFIG for a wrong URL. */
   isOwn(url: string): boolean

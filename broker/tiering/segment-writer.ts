@@ -1,12 +1,12 @@
 // Writes the folder of one partition in the store, during one leadership of this broker: the remote log of a tiered
-// partition, or the copy of a compacted one. The order is always the same: upload, confirm the owner, commit the entry,
+// partition, or the copy of any other one. The order is always the same: upload, confirm the owner, commit the entry,
 // and only then delete what the entry does not name. The caller takes one step at a time.
 import assert from 'node:assert/strict'
 import { formatRemoteLog, type RemoteLog, type RemoteSegment, rangesOf } from '../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { type PartitionId, resourceOf } from '../../replication/metadata/store-state.ts'
+import { lastCutNumber, type PartitionId, resourceOf } from '../../replication/metadata/store-state.ts'
 import { garbageIn } from '../../storage/remote/garbage.ts'
 import { newObjectId, parseObjectName } from '../../storage/remote/keys.ts'
 import { type ListLimits, withSegments } from '../../storage/remote/remote-log-changes.ts'
@@ -157,8 +157,14 @@ export class SegmentWriter {
       throw new MoldauError('ERR_NOT_LEADER', `the controller has refused ${this.#o.subject} of ${this.partition}`)
   }
 
+  /** A cut may then name what the entry does not, and ../backup/history/ does the deleting. */
+  get #keepsHistory(): boolean {
+    return lastCutNumber(this.#parts.metadata.image) > 0
+  }
+
   /** Deletes all garbage in the folder. Returns false if another sweep is needed. */
   async sweep(store: ObjectStore, committed: RemoteLog): Promise<boolean> {
+    if (this.#keepsHistory) return true
     const { keys, hasUnfinished } = await garbageIn(store, this.folder, committed)
     await this.delete(store, committed, keys)
     if (this.#unfinished?.options.name.sequence === committed.sequence + 1) return false
@@ -169,7 +175,7 @@ export class SegmentWriter {
 
   /** Deletes objects that `committed` does not name. */
   async delete(store: ObjectStore, committed: RemoteLog, keys: readonly string[]): Promise<void> {
-    if (keys.length === 0) return
+    if (keys.length === 0 || this.#keepsHistory) return
     const named = new Set(rangesOf(committed).map(each => each.id))
     for (const key of keys) {
       const object = key.startsWith(this.folder) ? parseObjectName(key.slice(this.folder.length)) : null

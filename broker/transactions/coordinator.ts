@@ -4,6 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { Coordinator } from '../coordination/coordinator.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { inSlices } from '../runtime/slices.ts'
+import { CommitHold } from './commit-hold.ts'
 import {
   type AddRequest,
   decideAdd,
@@ -21,6 +22,7 @@ import type { Producer, Transaction } from './transaction.ts'
 export class TransactionCoordinator extends Coordinator<TransactionShard> {
   readonly counts: Readonly<TransactionCounts>
   readonly #parts: TransactionParts
+  #commitHold: CommitHold | null = null
 
   constructor(parts: TransactionParts) {
     const counts = { bytes: 0, committed: 0, aborted: 0, timedOut: 0 }
@@ -28,7 +30,7 @@ export class TransactionCoordinator extends Coordinator<TransactionShard> {
       clock: parts.clock,
       numPartitions: () => parts.numPartitions(),
       expiryIntervalMs: () => parts.settings.expiryIntervalMs,
-      createShard: place => new TransactionShard({ ...parts, ...place }, counts)
+      createShard: place => new TransactionShard({ ...parts, ...place }, counts, () => this.#commitHold)
     })
     this.counts = counts
     this.#parts = parts
@@ -53,6 +55,18 @@ export class TransactionCoordinator extends Coordinator<TransactionShard> {
 
   endTransaction(id: string, request: EndRequest): Promise<Outcome<Transaction>> {
     return this.#run(id, (current, facts) => decideEnd(current, request, facts), HOLD_MS_MAX)
+  }
+
+  holdCommits(limitMs: number): CommitHold {
+    this.#commitHold?.release()
+    this.#commitHold = new CommitHold(this.#parts.clock, limitMs)
+    return this.#commitHold
+  }
+
+  /** For these partitions of __transaction_state. False if one is loading, or markers are late. */
+  async whenCommitsEnded(indexes: readonly number[]): Promise<boolean> {
+    const haveEnded = await Promise.all(indexes.map(index => this.shards.get(index)?.whenCommitsEnded()))
+    return haveEnded.every(each => each === true)
   }
 
   /** Returns the committed state of an id, or an error code. */

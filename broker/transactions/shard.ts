@@ -10,6 +10,7 @@ import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardPlace } from '../coordination/shard.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
 import { inSlices } from '../runtime/slices.ts'
+import type { CommitHold } from './commit-hold.ts'
 import { completed, type Decision, decideFence, type Facts } from './decide.ts'
 import { exceededLimit } from './limits.ts'
 import type { TransactionCounts, TransactionParts } from './ports.ts'
@@ -38,18 +39,20 @@ export class TransactionShard extends Shard<TransactionRecord> {
   readonly state: TransactionsState
   readonly #parts: TransactionParts & ShardPlace
   readonly #counts: TransactionCounts
+  readonly #commitHold: () => CommitHold | null
   readonly #holds: Deadlines
   readonly #endings = new Map<string, Ending>()
   /** The time, by `awakeMs`, at which each ongoing transaction times out. */
   readonly #timeouts = new Map<string, number>()
   #checkAtMs = Infinity
 
-  constructor(parts: TransactionParts & ShardPlace, counts: TransactionCounts) {
+  constructor(parts: TransactionParts & ShardPlace, counts: TransactionCounts, commitHold: () => CommitHold | null) {
     const state = new TransactionsState(counts)
     super(parts, state, state)
     this.state = state
     this.#parts = parts
     this.#counts = counts
+    this.#commitHold = commitHold
     this.#holds = new Deadlines(parts.clock)
   }
 
@@ -64,6 +67,11 @@ export class TransactionShard extends Shard<TransactionRecord> {
       if (this.log.hasTooFewReplicas) return refuse(ErrorCode.COORDINATOR_NOT_AVAILABLE)
       const current = this.state.all.get(id)
       const decision = decide(current, { nowMs: latestMs(parts.clock), level: parts.level(), freshProducerId })
+      const hold = this.#commitHold()
+      if (hold?.isHolding && decision.kind === 'accept' && decision.next.state === 'PrepareCommit') {
+        await hold.whenReleased()
+        continue
+      }
       if (decision.kind === 'accept') return await this.#store(id, decision.next)
       if (decision.kind === 'refuse') {
         // Wait until all appended records are committed before refusing, because the refusal may depend on one of these
@@ -82,6 +90,15 @@ export class TransactionShard extends Shard<TransactionRecord> {
       }
     }
     return refuse(ErrorCode.NOT_COORDINATOR)
+  }
+
+  /** Resolves with true when the commits that are decided by now have all their markers. */
+  async whenCommitsEnded(): Promise<boolean> {
+    const { leadership } = this
+    if (this.status !== 'active') return false
+    const ids = [...this.#endings.keys()].filter(id => this.state.all.get(id)?.state === 'PrepareCommit')
+    const haveEnded = await Promise.all(ids.map(id => this.#whenEnded(id, Infinity)))
+    return !haveEnded.includes(false) && leadership === this.leadership
   }
 
   /** Removes the ids that have no open transaction and have not been used for transactional.id.expiration.ms. */

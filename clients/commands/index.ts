@@ -62,12 +62,12 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'store',
-    description: 'Check the object store against the cluster.',
+    description: 'Check the object store, or back up now.',
     load: () => import('./store/store.ts')
   },
   {
     name: 'restore',
-    description: 'Give an empty cluster the topics, offsets and users of a lost one, from its object store.',
+    description: 'Bring back a lost cluster, or an earlier state of one topic, from the object store.',
     load: () => import('./store/restore.ts')
   },
   {

@@ -59,7 +59,7 @@ export const describeCluster = api({
     includeTrafficHistory: bool.tag(1004, 0),
     /** Asks the coordinator of this group for `lagHistory`. */
     lagHistoryOf: text.orNull().tag(1005, 0).default(null),
-    /** At most one request of `moldau restore` or `moldau store verify` (broker/backup/reports.ts). It is repeated with
+    /** At most one request of `moldau restore` or `moldau store`, or of a cut (broker/backup/reports.ts). It is repeated with
      *  the same `jobId` until the response has a report. */
     storeRequest: array({
       action: text,
@@ -70,7 +70,9 @@ export const describeCluster = api({
       takesOver: bool,
       acceptsLosses: bool,
       keepsExpired: bool,
-      readsAll: bool
+      readsAll: bool,
+      /** The further options of the action, as JSON. */
+      details: text.tag(1000, 0)
     }).tag(1020, 0),
     /** A MirrorRequest (broker/mirror/reports.ts) as JSON. */
     mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
@@ -155,7 +157,14 @@ export const describeCluster = api({
         backupAgeMs: i64,
         isBackupLate: bool,
         backupFailure: text.orNull(),
-        isRestoring: bool
+        isRestoring: bool,
+        /** One element. `cutAgeMs` is -1 without a cut. `uncovered` has the first few topics for each reason. */
+        coverage: array({
+          isRefused: bool,
+          cutAgeMs: i64,
+          deletionFailure: text.orNull(),
+          uncovered: array({ reason: text, count: i32, names: array(text) })
+        }).tag(1000, 0)
       }).tag(1000, 0),
       /** One element. The times are those of broker/health/. */
       health: array({

@@ -1,5 +1,6 @@
 // The steps in which a broker restores a back-up into an empty cluster. Each can be repeated, also by two brokers at once,
-// and none but the first is taken unless a restore is in progress. Users, ACLs and quotas that the cluster has stay.
+// and none but the first is taken unless a restore of the cluster or of one topic is in progress.
+// Users, ACLs and quotas that the cluster has stay.
 import type { Acl } from '../../protocol/acls.ts'
 import { INTERNAL_TOPICS, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -7,6 +8,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { storeDeletionOf } from '../metadata/store-deletions.ts'
 import {
   OF_CLUSTER,
   RESTORE,
@@ -19,8 +21,10 @@ import {
 import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs.ts'
 import { type Decision, type Outcome, type Rules, recordFor } from './decision.ts'
 import { decideCreateAcls } from './security/acls.ts'
+import { cancelledStoreDeletion } from './store-deletions.ts'
 import { storeRecord } from './store-state.ts'
 import { oldNodeRefusal } from './tiering-checks.ts'
+import { topicNameRefusal } from './topic-names.ts'
 import { decideCreateTopics } from './topics.ts'
 
 /** The keys are in base64. */
@@ -84,7 +88,8 @@ export function parseRestoreStep(json: Buffer): RestoreStep {
 export function decideRestoreStep(image: MetadataImage, step: RestoreStep, rules: Rules): Taken {
   if (step.kind === 'begin') return begin(image, step.restore, rules)
   const restore = restoreOf(image)
-  if (restore === null) return restoredOf(image) === null ? refuse('no restore is in progress') : NOTHING
+  if (restore === null && !isOfCopiedTopic(image, step))
+    return restoredOf(image) === null ? refuse('no restore is in progress') : NOTHING
   switch (step.kind) {
     case 'settings': {
       const { records, response } = decideIncrementalAlterConfigs(image, step.resources, false, rules)
@@ -122,6 +127,27 @@ export function decideRestoreStep(image: MetadataImage, step: RestoreStep, rules
   }
 }
 
+/** A broker that copies one topic from the history first records a deletion, in case that it does not finish. */
+function isOfCopiedTopic(image: MetadataImage, step: RestoreStep): boolean {
+  const topicId = step.kind === 'entries' ? step.topicId : step.kind === 'topic' ? step.topic.topicId : null
+  return (
+    topicId !== null && (image.topicsById.has(topicId) || storeDeletionOf(image, topicId)?.notBeforeMs !== undefined)
+  )
+}
+
+/** Why one topic cannot be restored under this name. */
+export function newTopicRefusals(image: MetadataImage, name: string): string[] {
+  if (restoreOf(image) !== null) return ['the restore of this cluster is unfinished; repeat it first']
+  if (image.topicsByName.has(name) || INTERNAL_TOPICS.has(name))
+    return [`topic ${name} exists; choose another name with --as`]
+  const refusal = topicNameRefusal(name)
+  return refusal === null ? [] : [refusal]
+}
+
+export function hasTopicsOfUsers(image: MetadataImage): boolean {
+  return [...image.topicsByName.keys()].some(name => !INTERNAL_TOPICS.has(name))
+}
+
 function reasonsOf({ errorCode, errorMessage }: Outcome): string[] {
   return errorCode === ErrorCode.NONE ? [] : [errorMessage ?? `error ${errorCode}`]
 }
@@ -153,6 +179,7 @@ function begin(image: MetadataImage, wanted: Omit<Restore, 'sequence'>, rules: R
   const restore: Restore = {
     ...(running ?? wanted),
     acceptsLosses: wanted.acceptsLosses,
+    ...(wanted.cut !== undefined && !hasTopicsOfUsers(image) && { cut: wanted.cut }),
     sequence: (running?.sequence ?? 0) + 1
   }
   const records = [storeRecord(image, OF_CLUSTER, RESTORE, JSON.stringify(restore))]
@@ -167,13 +194,18 @@ function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): 
   if (image.topicsById.has(topicId)) return NOTHING
   if (image.topicsByName.has(name))
     return refuse(`topic ${name} was created during the restore; stop the clients that create it, and delete it`)
+  const cancelled = cancelledStoreDeletion(image, topicId)
+  if (cancelled === null) return refuse(`the objects of topic ${name} are being deleted`)
   const configs = Object.entries(topic.settings).map(([name, value]) => ({ name, value }))
   const topics = [{ name, numPartitions: partitionCount, replicationFactor, assignments: [], configs }]
   const random = { below: (limit: number) => rules.random.below(limit), uuid: () => topicId }
   const { records, response } = decideCreateTopics(image, { topics, validateOnly: false }, { ...rules, random })
   const withEpoch = (each: MetadataRecord): MetadataRecord =>
     each.type === 'PartitionRecord' ? { ...each, record: { ...each.record, leaderEpoch } } : each
-  return { records: records.map(withEpoch), response: response.flatMap(reasonsOf).map(why => `topic ${name}: ${why}`) }
+  const [reason] = response.flatMap(reasonsOf)
+  return reason === undefined
+    ? { records: [...records.map(withEpoch), ...cancelled], response: [] }
+    : refuse(`topic ${name}: ${reason}`)
 }
 
 function quotaRecords(image: MetadataImage, quotas: readonly RestoredQuota[]): MetadataRecord[] {

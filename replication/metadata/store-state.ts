@@ -51,6 +51,14 @@ export function remoteLogOf(image: MetadataImage, partition: PartitionId): Remot
   return entry === null ? NO_REMOTE_LOG : parseRemoteLog(entry)
 }
 
+/** The name of the cluster's entry whose sequence is the number of the newest cut. */
+export const HISTORY = 'history'
+
+/** Above 0, the store keeps a history, and an object stays although no entry names it (broker/backup/history/). */
+export function lastCutNumber(image: MetadataImage): number {
+  return sequenceOf(storeEntry(image, OF_CLUSTER, HISTORY))
+}
+
 /** The names of the cluster's entries about its restore. The second replaces the first when the restore is finished. */
 export const RESTORE = 'restore'
 export const RESTORED = 'restored'
@@ -65,6 +73,8 @@ export interface Restore {
   readonly firstProducerId: number
   readonly firstLeaderEpoch: number
   readonly acceptsLosses: boolean
+  /** The key of the cut that is restored, so that a repeated restore takes the same one; null without a cut. */
+  readonly cut?: string | null
 }
 
 /** While this is true, the store has objects, and the metadata has entries, of topics that do not exist yet. Whoever

@@ -7,7 +7,7 @@ import type { Log } from '../log/log.ts'
 
 const READ_BYTES = 1024 * 1024
 
-const held = new WeakSet<Log>()
+const held = new WeakMap<Log, Set<unknown>>()
 /** The logs that a cleaner is working on. */
 export const beingCompacted = new WeakSet<Log>()
 /** The logs in which a repair is replacing a segment. It uses the same file names as a compaction. */
@@ -17,14 +17,14 @@ export function isHeld(log: Log): boolean {
   return held.has(log) || beingRewritten.has(log)
 }
 
-/** A log has one copy in progress at most. */
-export async function withoutNewCompaction<T>(log: Log, work: () => Promise<T>): Promise<T> {
-  held.add(log)
-  try {
-    return await work()
-  } finally {
-    held.delete(log)
+/** No compaction begins until the returned function is called. It may be called again. */
+export function holdCompaction(log: Log): () => void {
+  const holds = held.get(log) ?? new Set()
+  const release = (): void => {
+    if (holds.delete(release) && holds.size === 0) held.delete(log)
   }
+  held.set(log, holds.add(release))
+  return release
 }
 
 /** Whether a held log has a record at every offset of the range, and is going to keep them. */

@@ -23,7 +23,7 @@ import type { UploadedProducers } from './uploaded-producers.ts'
 /** The unit of reading and of checksums. A larger batch is a chunk of its own. */
 const CHUNK_BYTES = 1024 * 1024
 /** A data object ends with the chunk that reaches this size. It is in memory while it is sent. */
-const OBJECT_BYTES = 8 * CHUNK_BYTES
+export const OBJECT_BYTES = 8 * CHUNK_BYTES
 const OBJECTS_AT_ONCE = 4
 
 export interface DataOptions {

@@ -28,6 +28,10 @@ export class MissingObject extends MoldauError {
 export async function readDocument<T>(store: ObjectStore, key: string, kind: string): Promise<T> {
   const bytes = await store.get(key)
   if (bytes === null) throw new MissingObject(store, key)
+  return decodeDocument(store, key, kind, bytes)
+}
+
+export function decodeDocument<T>(store: ObjectStore, key: string, kind: string, bytes: Buffer): T {
   const [line = '', found, version, checksum = ''] =
     FIRST_LINE.exec(bytes.toString('latin1', 0, FIRST_LINE_BYTES_MAX)) ?? []
   const json = bytes.subarray(line.length)

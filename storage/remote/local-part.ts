@@ -40,6 +40,11 @@ export class LocalPart {
     this.#known = { offset, segment, position: (await locate(state, segment, offset)).position }
   }
 
+  async bytesFrom(offset: Offset): Promise<number> {
+    await this.measure(offset)
+    return this.from(offset).reduce((sum, each) => sum + each.sizeInBytes, 0)
+  }
+
   /** The segments with records from `offset` on. If `offset` lies inside the first and was not measured, its size counts
    *  as 0, so that retention errs on the side of keeping. */
   from(offset: Offset): LocalRange[] {

@@ -33,6 +33,8 @@ export interface SegmentIndex {
   readonly partition: number
   readonly segment: RemoteSegment
   readonly uploadedMs: TimestampMs
+  /** Whether the log was a compacted one. Releases up to 0.3.0 do not say. */
+  readonly compacts?: boolean
   /** In the order of their offsets. A log that was compacted has gaps, so the first batch may begin after the segment's
    *  base offset, the last may end before its end offset, and there may be no chunk at all. */
   readonly chunks: readonly Chunk[]

@@ -71,6 +71,15 @@ export class SegmentUpload {
       sizeInBytes: chunks.reduce((sum, each) => sum + each.length, 0),
       objects: producers.object + 1
     }
-    return { ...log.topicPartition, topicId, segment, uploadedMs, chunks, ...this.#history, producers }
+    return {
+      ...log.topicPartition,
+      topicId,
+      segment,
+      uploadedMs,
+      compacts: log.config.compacts,
+      chunks,
+      ...this.#history,
+      producers
+    }
   }
 }

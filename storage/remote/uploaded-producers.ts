@@ -6,10 +6,13 @@ import { expiryMs } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
 import { ProducerMemory } from '../log/producers/producer-memory.ts'
 import { joinedProducers, readProducers, splitProducers } from '../log/producers/producer-snapshots.ts'
-import { ProducerStates } from '../log/producers/producers.ts'
+import { type ProducerState, ProducerStates } from '../log/producers/producers.ts'
+import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
 import type { LogOptions } from '../log/state/options.ts'
 
 const READ_BYTES = 1024 * 1024
+
+type Options = Pick<LogOptions, 'clock' | 'producerIdExpirationMs'>
 
 export class UploadedProducers {
   readonly #states: ProducerStates
@@ -17,20 +20,31 @@ export class UploadedProducers {
 
   /** `snapshot` is the state at `offset`, if it is known. */
   static async at(log: Log, offset: Offset, snapshot: Buffer | null): Promise<UploadedProducers> {
-    const producers = new UploadedProducers(log.state.options)
+    const producers = UploadedProducers.of(log.state.options, offset, snapshot)
     if (snapshot === null) await producers.#replay(log, offset)
-    else readProducers(producers.#states, splitProducers(snapshot), offset)
     return producers
   }
 
-  private constructor({ clock, producerIdExpirationMs }: LogOptions) {
+  /** Without a snapshot, no producer is known. */
+  static of(options: Options, offset: Offset, snapshot: Buffer | null): UploadedProducers {
+    const producers = new UploadedProducers(options)
+    if (snapshot !== null) readProducers(producers.#states, splitProducers(snapshot), offset)
+    return producers
+  }
+
+  private constructor({ clock, producerIdExpirationMs }: Options) {
     this.#clock = clock
     // A memory of its own packs the states of very many producers, and displaces none of the log's.
     this.#states = new ProducerStates({ producerIdExpirationMs, producerMemory: new ProducerMemory(clock) })
   }
 
-  update(bytes: Buffer, at: number): void {
-    this.#states.update(bytes, at)
+  get inTransactions(): ProducerState[] {
+    return [...this.#states.unpacked()].filter(each => each.currentTxnFirstOffset >= 0)
+  }
+
+  /** Returns the transaction that the batch aborts, or null. */
+  update(bytes: Buffer, at: number): AbortedTransaction | null {
+    return this.#states.update(bytes, at)
   }
 
   snapshot(): Buffer {

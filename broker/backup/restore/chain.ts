@@ -12,7 +12,7 @@ export interface Chain {
   readonly segments: readonly RemoteSegment[]
   readonly startOffset: Offset
   readonly endOffset: Offset
-  /** Offsets that the store had at the time of the back-up, and that neither retention nor deletion explains. */
+  /** Offsets that the store had at the time of the back-up, and lacks. */
   readonly lost: readonly (readonly [from: Offset, upto: Offset])[]
 }
 
@@ -40,8 +40,8 @@ export function wholeSegments(objects: readonly ListedObject[]): RemoteSegment[]
   return objects.flatMap(each => (each.kind === 'index' && isWhole(each.segment) ? [each.segment] : [])).sort(byAge)
 }
 
-/** `whole` is newest first. `expires` tells whether retention deletes the oldest records of the partition. */
-export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]: Bounds, expires: boolean): Chain {
+/** `whole` is newest first. */
+export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]: Bounds): Chain {
   // What an entry without segments has left behind is garbage, whatever its offsets are.
   const usable = whole.filter(each => each.sequence > sequence || (start < end && each.endOffset > start))
   const byEnd = new Map<Offset, RemoteSegment[]>()
@@ -55,11 +55,10 @@ export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]:
   segments.reverse()
   const first = segments[0]
   const last = segments.at(-1)
-  if (!first || !last)
-    return { segments, startOffset: end, endOffset: end, lost: start < end && !expires ? [[start, end]] : [] }
+  if (!first || !last) return { segments, startOffset: end, endOffset: end, lost: start < end ? [[start, end]] : [] }
   const lost: Chain['lost'][number][] = []
   const hasOlder = usable.some(each => each.endOffset < first.baseOffset && each.sequence < first.sequence)
-  if (first.baseOffset > start && (hasOlder || (!expires && start < end))) lost.push([start, first.baseOffset])
+  if (first.baseOffset > start && (hasOlder || start < end)) lost.push([start, first.baseOffset])
   if (last.endOffset < end && last.sequence <= sequence) lost.push([last.endOffset, end])
   // After an unclean election, a compacted partition may end below its earlier start.
   const startOffset = start < first.endOffset ? Math.max(start, first.baseOffset) : first.baseOffset

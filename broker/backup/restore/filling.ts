@@ -1,7 +1,8 @@
-// Fills a restored compacted partition from its copy before the broker leads it. Followers fetch from the leader. All
+// Fills a restored or lost partition from its copy before the broker leads it. Followers fetch from the leader. All
 // replicas get the same batches, so the next leader goes on where its own log ends.
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import type { RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
+import { ResourceType } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { baseOffset, batchesOf, isControl, producerId, sizeInBytes } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
@@ -13,6 +14,7 @@ import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Attempt, Preparation } from '../../partitions/preparations.ts'
+import { BACKUP_ENABLE } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
 import { type Copy, entryOf, folderOf } from '../stored/folders.ts'
 
@@ -52,7 +54,7 @@ export class Filling implements Preparation {
     return (
       this.#lacksBatches(partition, copy) ||
       log.logStartOffset < copy.startOffset ||
-      this.#openTransactions(log).length > 0
+      openTransactions(log, copy).length > 0
     )
   }
 
@@ -72,9 +74,11 @@ export class Filling implements Preparation {
     return restoreOf(image) ?? restoredOf(image)
   }
 
-  #copyOf({ topicId, topicPartition: { partition } }: Partition): Copy | null {
+  #copyOf({ topicId, topicPartition: { topic, partition } }: Partition): Copy | null {
     const copy = entryOf(this.#o.metadata.image, 'compacted', { topicId, partition })
-    return copy.fillsUpTo === undefined ? null : copy
+    // Excluding the topic from the back-up is the way to go on without its copy.
+    const own = this.#o.metadata.image.configs(ResourceType.TOPIC, topic)
+    return copy.fillsUpTo === undefined || own.get(BACKUP_ENABLE) === 'false' ? null : copy
   }
 
   #lacksBatches(partition: Partition, { fillsUpTo = 0, lastEpoch }: Copy): boolean {
@@ -83,20 +87,13 @@ export class Filling implements Preparation {
     return logEndOffset < fillsUpTo && !hasNewRecords && !this.#filled.has(partition)
   }
 
-  /** Those of the old cluster's producers. They had ended, or their records would not be in the copy. */
-  #openTransactions(log: Log) {
-    if (log.producers.firstUndecidedOffset == null) return []
-    const firstNew = this.#restore?.firstProducerId ?? 0
-    return [...log.producers.unpacked()].filter(each => each.currentTxnFirstOffset >= 0 && each.producerId < firstNew)
-  }
-
   async #fill(attempt: Attempt): Promise<void> {
     const { partition } = attempt
     const copy = this.#copyOf(partition)
     if (copy === null || !attempt.isCurrent) return
     const folder = folderOf('compacted', { topicId: partition.topicId, partition: partition.topicPartition.partition })
     const store = await this.#o.tiering.access.open()
-    const task = { attempt, store, folder, acceptsLosses: this.#restore?.acceptsLosses ?? false }
+    const task = { attempt, store, folder, acceptsLosses: copy.acceptsLosses ?? this.#restore?.acceptsLosses ?? false }
     const segments: RemoteSegment[] = []
     for await (const some of segmentsOf(store, folder, copy)) segments.push(...some)
     for (const segment of this.#lacksBatches(partition, copy) ? segments : [])
@@ -106,7 +103,7 @@ export class Filling implements Preparation {
       log.advanceLogStartOffset(copy.startOffset)
       await log.recordLogStart()
     })
-    await this.#endTransactions(task, segments)
+    await this.#endTransactions(task, copy, segments)
     if (task.acceptsLosses && partition.logEndOffset < (copy.fillsUpTo ?? 0)) this.#filled.add(partition)
     this.#o.logger.info({ ...partition.topicPartition, end: partition.logEndOffset }, 'partition-restored')
   }
@@ -127,12 +124,12 @@ export class Filling implements Preparation {
     }
   }
 
-  async #endTransactions(task: Task, segments: readonly RemoteSegment[]): Promise<void> {
+  async #endTransactions(task: Task, copy: Copy, segments: readonly RemoteSegment[]): Promise<void> {
     const { attempt, store, folder } = task
     const nowMs = this.#o.dataClock.nowMs()
     const indexes = new Map<RemoteSegment, SegmentIndex | null>()
     const markers: Buffer[] = []
-    for (const { currentTxnFirstOffset: first, ...producer } of this.#openTransactions(attempt.partition.log)) {
+    for (const { currentTxnFirstOffset: first, ...producer } of openTransactions(attempt.partition.log, copy)) {
       const segment = segments.find(each => each.endOffset > first) ?? segments.at(-1)!
       if (!indexes.has(segment)) indexes.set(segment, await this.#read(task, () => readIndex(store, folder, segment)))
       const index = indexes.get(segment)
@@ -164,6 +161,14 @@ export class Filling implements Preparation {
       }
     }
   }
+}
+
+/** Those with records of the copy. They had ended, or their records would not be in it. */
+function openTransactions(log: Log, { fillsUpTo = 0, lastEpoch }: Copy) {
+  if (log.producers.firstUndecidedOffset == null) return []
+  const isCopied = (offset: Offset): boolean =>
+    offset >= 0 && offset < fillsUpTo && (log.epochs.epochForOffset(offset) ?? -1) <= lastEpoch
+  return [...log.producers.unpacked()].filter(each => isCopied(each.currentTxnFirstOffset))
 }
 
 function splitBatches(bytes: Buffer): Buffer[] {

@@ -6,21 +6,26 @@ import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { RestoredTopic } from '../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { type BrokerTexts, inheritedText, topicRefusal } from '../../config/log-settings.ts'
+import { BACKUP_ENABLE } from '../coverage.ts'
 import type { GroupOffsets, PartitionCoverage, TopicCoverage } from '../reports.ts'
 import { DECIDING_SETTINGS, type SavedCluster, type SavedResource } from '../stored/cluster.ts'
 import type { SavedGroup } from '../stored/groups.ts'
-import { type FoundPartition, type FoundTopic, policiesOf, savedKindOf } from './source.ts'
+import type { FoundPartition } from './found-partition.ts'
+import { type FoundTopic, policiesOf } from './source.ts'
 
 /** The old cluster may have held elections after its back-up, and clients ignore a leader of a lower epoch. */
-const EPOCH_MARGIN = 10_000
+export const EPOCH_MARGIN = 10_000
 const MIN_ISR = 'min.insync.replicas'
 const NAMES_SHOWN = 10
+export const LOSS_REFUSAL = 'the store has lost objects; put them back, or add --accept-losses to restore the rest'
 
 export interface Target {
   readonly image: MetadataImage
   readonly broker: BrokerTexts
   readonly nowMs: TimestampMs
   readonly keepsExpired: boolean
+  /** For an earlier cut: above the leader epochs that the cluster has had since. */
+  readonly firstEpoch?: number
 }
 
 export interface PlannedTopic {
@@ -68,7 +73,7 @@ export function planRestore(
   const ofCluster = resources.find(each => each.resourceType === ResourceType.BROKER)?.settings ?? {}
   const broker: BrokerTexts = key => ofCluster[key] ?? target.broker(key)
   const notes = new Notes()
-  const firstEpoch = firstEpochAfter(cluster)
+  const firstEpoch = Math.max(firstEpochAfter(cluster), target.firstEpoch ?? 0)
   const topics = found.map(each => planTopic(each, cluster, { ...target, broker, notes, firstEpoch }))
   const missing = topics.filter(({ found }) => !image.topicsById.has(found.topicId))
   return {
@@ -132,10 +137,8 @@ function planTopic(found: FoundTopic, cluster: SavedCluster, context: Context): 
         name
       )
   }
-  const hasShrunk = (each: FoundPartition, at: number): boolean =>
-    kind !== null && each.lost.length === 0 && each.startOffset > (found.bounds[kind][at]?.[1] ?? each.startOffset)
-  if (found.partitions.some(hasShrunk)) notes.add('the oldest records have left the store since the last back-up', name)
-  if (kind === null) notes.add('neither tiered nor compacted, so the records are not in the store', name)
+  if (kind === null) notes.add('not covered by the back-up, so the records are not in the store', name)
+  const isCopied = kind === 'compacted' && !policiesOf({ ...found, settings }, cluster).includes('compact')
   const leaderEpoch = found.partitions.reduce(
     (max, each) => Math.max(max, each.uploaderEpoch + EPOCH_MARGIN),
     context.firstEpoch
@@ -143,20 +146,25 @@ function planTopic(found: FoundTopic, cluster: SavedCluster, context: Context): 
   return {
     found,
     restored: { name, topicId, partitionCount, replicationFactor, leaderEpoch, settings },
-    coverage: { name, topicId, source: kind ?? 'none', replicationFactor, partitions }
+    coverage: { name, topicId, source: isCopied ? 'copied' : (kind ?? 'none'), replicationFactor, partitions }
   }
 }
 
 function settingsOf(found: FoundTopic, cluster: SavedCluster, { broker, notes }: Context): Record<string, string> {
   const settings = { ...found.settings }
-  if (found.kind !== null && (found.isUnknown || found.kind !== savedKindOf(found, cluster))) {
+  if (found.kind !== null && (found.isUnknown || found.hasNewKind)) {
     const isTiered = found.kind === 'tiered'
-    settings['cleanup.policy'] = isTiered ? 'delete' : 'compact'
+    const compacts = !isTiered && found.partitions.some(each => each.newest?.compacts)
+    settings['cleanup.policy'] = compacts ? 'compact' : 'delete'
+    delete settings[BACKUP_ENABLE]
     settings['remote.storage.enable'] = String(isTiered)
     if (found.isUnknown) Object.assign(settings, { 'retention.ms': '-1', 'retention.bytes': '-1' })
     const unknown =
       'created after the last back-up, so the settings are unknown and there may have been more partitions; nothing expires'
-    notes.add(found.isUnknown ? unknown : `became ${found.kind} after the last back-up`, found.name)
+    notes.add(
+      found.isUnknown ? unknown : `became ${isTiered || compacts ? found.kind : 'covered'} after the last back-up`,
+      found.name
+    )
   }
   for (const key of DECIDING_SETTINGS) {
     const old = cluster.defaults[key]
@@ -173,18 +181,25 @@ function coverageOf(
   partition: number,
   limitMs: TimestampMs
 ): PartitionCoverage {
-  const { segments, newest } = found
-  // A compacted partition without records begins anew.
-  const startOffset = kind === 'compacted' && newest === null ? 0 : found.startOffset
-  const endOffset = kind === 'compacted' ? Math.max(startOffset, newest?.batchesEnd ?? 0) : found.endOffset
-  const kept = segments.find(each => each.maxTimestamp >= limitMs)
+  const { segments, newest, tail, startOffset } = found
+  const endOffset =
+    tail?.pieces.at(-1)?.endOffset ??
+    (kind === 'compacted' ? Math.max(startOffset, newest?.batchesEnd ?? 0) : found.endOffset)
+  // The tail becomes one segment, which expires as a whole.
+  const ofTail = tail?.pieces.map(({ length, maxTimestamp }) => ({
+    baseOffset: tail.from,
+    sizeInBytes: length,
+    maxTimestamp: maxTimestamp < 0 ? tail.cut.takenMs : maxTimestamp
+  }))
+  const ranges = [...segments, ...(ofTail ?? [])]
+  const kept = ranges.find(each => each.maxTimestamp >= limitMs)
   return {
     partition,
     startOffset,
     endOffset,
-    sizeInBytes: segments.reduce((sum, each) => sum + each.sizeInBytes, 0),
-    newestRecordMs: newest && segments.reduce((max, each) => Math.max(max, each.maxTimestamp), 0),
-    uploadedMs: newest && Math.floor(newest.uploadedMs),
+    sizeInBytes: ranges.reduce((sum, each) => sum + each.sizeInBytes, 0),
+    newestRecordMs: ranges.length === 0 ? null : ranges.reduce((max, each) => Math.max(max, each.maxTimestamp), 0),
+    uploadedMs: tail?.cut.takenMs ?? (newest && Math.floor(newest.uploadedMs)),
     expiredOffset: Math.max(startOffset, kept?.baseOffset ?? endOffset)
   }
 }

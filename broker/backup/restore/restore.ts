@@ -1,27 +1,30 @@
 // A restore, as the broker runs it for `moldau restore`. It has two parts, between which the command commits the offsets
 // of the groups: settings and topics, and then what lets clients in: quotas, ACLs and users. Every step can be repeated.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { clusterIdOf } from '../../../replication/controller/activation.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
-import { type RestoreStep, restoreRefusal } from '../../../replication/controller/restore.ts'
+import { hasTopicsOfUsers, type RestoreStep, restoreRefusal } from '../../../replication/controller/restore.ts'
 import { creationSteps } from '../../../replication/controller/security/acls.ts'
 import { restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
+import { changeDeletion } from '../history/deleted-topics.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import { type FinishedRestore, lateAfterMs, type RestoreOptions, type RestoreReport } from '../reports.ts'
-import type { SavedResource } from '../stored/cluster.ts'
-import { firstEpochAfter, type Plan, type PlannedTopic, planRestore } from './plan.ts'
-import { type Documents, findTopics, readDocuments, readGroups } from './source.ts'
+import { isWrittenBy, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
+import { cutKey } from '../stored/cuts.ts'
+import { readGroups } from './documents.ts'
+import { EPOCH_MARGIN, firstEpochAfter, LOSS_REFUSAL, type Plan, type PlannedTopic, planRestore } from './plan.ts'
+import { readSavedState, type SavedState } from './saved-state.ts'
+import { findTopics } from './source.ts'
+import { createTopic, refuse, slicesOf, takeStep } from './steps.ts'
 import { Transfer } from './transfer.ts'
 
 /** The old cluster may have given out further ids after its back-up: these are a million blocks. */
 const PRODUCER_ID_MARGIN = 1_000_000_000
 const TOPICS_AT_ONCE = 4
-/** Keep a step far below the size limit of a batch of the metadata log. */
-const ENTRIES_PER_STEP = 100
+/** Keeps a step far below the size limit of a batch of the metadata log. */
 const ITEMS_PER_STEP = 250
 
 export type RestorePart = 'preview' | 'topics' | 'finish'
@@ -76,32 +79,30 @@ class Restore {
   }
 
   async preview(): Promise<RestoreReport> {
-    const documents = await readDocuments(this.#source)
-    const { report } = await this.#plan(documents)
+    const saved = await this.#read(true)
+    const { report } = await this.#plan(saved)
     // A cluster whose back-ups are turned off still uploads.
     const uploads = report.topics.flatMap(topic => topic.partitions.map(each => each.uploadedMs ?? 0))
     const refusals = await this.#refusals(
-      documents,
+      saved,
       uploads.reduce((max, each) => Math.max(max, each), 0)
     )
-    return { ...report, refusals: [...refusals, ...report.refusals] }
+    return { ...report, refusals: [...refusals, ...saved.refusals, ...report.refusals] }
   }
 
   async topics(): Promise<RestoreReport> {
-    const { tiering, random, logger } = this.#o
+    const { tiering, logger } = this.#o
     await this.#begin()
     if (this.#isOwn) await tiering.access.takeOver()
     const own = await tiering.access.openForWriting()
     // The old cluster deletes nothing any more, so only this reading counts.
-    const { plan, report } = await this.#plan(await readDocuments(this.#source))
+    const { plan, report } = await this.#plan(await this.#read())
     refuse(report.refusals)
     const notes = [...report.notes, ...(await this.#setSettings(plan.resources))]
     const { acceptsLosses } = this.#options
-    const transfer = new Transfer({
+    const transfer = new Transfer(this.#o, {
       source: this.#isOwn ? own : this.#source,
       own,
-      claim: tiering.access.claim?.name ?? '',
-      random,
       job: this.#job,
       acceptsLosses
     })
@@ -119,7 +120,18 @@ class Restore {
     const { clock, logger, metadata, tiering } = this.#o
     const from = this.#source.url
     if (restoreOf(metadata.image)?.from !== from) refuse([`no restore from ${from} is in progress`])
-    const { cluster } = await readDocuments(this.#source)
+    const { cluster, newest } = await this.#read()
+    // The objects of the old cluster's other topics go when no cut has them any more.
+    const left = [...newest.deletedTopicIds.map(topicId => ({ topicId, name: '' })), ...newest.topics]
+    const deleted = this.#isOwn ? left.filter(each => !metadata.image.topicsById.has(each.topicId)) : []
+    await Promise.all(
+      deleted.map(({ topicId, name }) =>
+        changeDeletion(this.#o, topicId, null, {
+          name,
+          notBeforeMs: Math.floor(latestMs(clock)) + this.#o.config.get('moldau.remote.backup.history.ms')
+        })
+      )
+    )
     for (const quotas of slicesOf(cluster.quotas, ITEMS_PER_STEP)) refuse(await this.#take({ kind: 'quotas', quotas }))
     // The mechanisms of one user must be in one step.
     const names = [...new Set(cluster.users.map(each => each.name))]
@@ -133,24 +145,32 @@ class Restore {
     return { from, state: 'finished', finishedMs }
   }
 
+  /** The cut can be chosen anew until the first topic exists. */
+  #read(mayChoose = false): Promise<SavedState> {
+    const { image } = this.#o.metadata
+    const chosen = mayChoose && !hasTopicsOfUsers(image) ? undefined : restoreOf(image)?.cut
+    return readSavedState(this.#source, image, this.#options, chosen)
+  }
+
   async #begin(): Promise<void> {
     const { metadata, tiering, logger } = this.#o
-    const documents = await readDocuments(this.#source)
-    refuse(await this.#refusals(documents))
-    const { cluster, version } = documents
+    const saved = await this.#read(true)
+    refuse([...(await this.#refusals(saved)), ...saved.refusals])
+    const { newest: cluster, version, cut } = saved
     const restore = {
       from: this.#source.url,
       generation: version.epoch + 1,
       firstProducerId: Math.max(cluster.nextProducerId, metadata.image.nextProducerId) + PRODUCER_ID_MARGIN,
       firstLeaderEpoch: firstEpochAfter(cluster),
-      acceptsLosses: this.#options.acceptsLosses
+      acceptsLosses: this.#options.acceptsLosses,
+      cut: cut && cutKey(cut.name)
     }
     refuse(await this.#take({ kind: 'begin', restore }))
     await tiering.state.catchUp()
     logger.info({ from: restore.from, clusterId: cluster.clusterId }, 'restore-started')
   }
 
-  async #refusals({ cluster, signOfLife }: Documents, uploadedMs = 0): Promise<string[]> {
+  async #refusals({ newest: cluster, signOfLife }: SavedState, uploadedMs = 0): Promise<string[]> {
     const { metadata, clock, tiering } = this.#o
     const { url } = this.#source
     const refusal = restoreRefusal(metadata.image, url)
@@ -158,7 +178,7 @@ class Restore {
     if (restoreOf(metadata.image) !== null) return []
     const notOwned = await tiering.access.openForWriting().then(() => null, failureText)
     if (!this.#isOwn) return notOwned === null ? [] : [notOwned]
-    if (notOwned === null && cluster.clusterId === clusterIdOf(metadata.image))
+    if (isWrittenBy(cluster, metadata.image))
       return [
         `${url} has only the back-up of this cluster itself; the URL must be the moldau.remote.store of the lost cluster`
       ]
@@ -171,47 +191,52 @@ class Restore {
     return [`cluster ${cluster.clusterId} wrote to ${url} ${ago} s ago, and may still be running; ${advice}`]
   }
 
-  async #plan(documents: Documents): Promise<{ plan: Plan; report: RestoreReport }> {
+  async #plan(saved: SavedState): Promise<{ plan: Plan; report: RestoreReport }> {
     const { metadata, config, dataClock } = this.#o
-    const { cluster, version, signOfLife, damages } = documents
+    const { cluster, version, cut, cutMs } = saved
     const store = this.#source
     const running = restoreOf(metadata.image)
-    const epochLimit = (topicId: string): number =>
-      running && metadata.image.topicsById.has(topicId) ? running.firstLeaderEpoch : Number.POSITIVE_INFINITY
-    const saved = await readGroups(store, documents.versions)
-    const found = await findTopics({ store, documents, job: this.#job, epochLimit })
+    const epochLimit = ({ topicId, name, leaderEpoch }: SavedTopic): number => {
+      // A take-over that was undone may have left uploads.
+      if (cut !== null && name !== '') return leaderEpoch + EPOCH_MARGIN / 2
+      return running && metadata.image.topicsById.has(topicId) ? running.firstLeaderEpoch : Number.POSITIVE_INFINITY
+    }
+    const laterUploads = cutMs === null ? { takenMs: version.takenMs, epochLimit } : null
+    const { groups, damages } = await readGroups(store, cutMs === null ? saved.versions : new Map(), cut)
+    const found = await findTopics({ store, cluster, cut, job: this.#job, laterUploads })
     const { keepsExpired, acceptsLosses } = this.#options
     const target = {
       image: metadata.image,
       broker: (key: string) => config.textOf(key),
       nowMs: expiryMs(dataClock),
-      keepsExpired
+      keepsExpired,
+      firstEpoch: firstEpochAfter(saved.newest)
     }
-    const plan = planRestore(cluster, found, saved.groups, target)
+    const plan = planRestore(cluster, found, groups, target)
     const losses = [
-      ...[...damages, ...saved.damages].map(each => `${each}; an older version is used if there is one`),
+      ...[...saved.damages, ...damages].map(each => `${each}; an older version is used if there is one`),
       ...plan.losses
     ]
-    const lossRefusal = 'the store has lost objects; put them back, or add --accept-losses to restore the rest'
     const report: RestoreReport = {
       from: store.url,
       mode: this.#isOwn ? 'take-over' : 'copy',
       state: running ? 'unfinished' : 'new',
       clusterId: cluster.clusterId,
-      backedUpMs: Math.max(version.takenMs, damages.length === 0 ? signOfLife.takenMs : 0),
+      backedUpMs: cutMs ?? Math.max(version.takenMs, saved.damages.length === 0 ? saved.signOfLife.takenMs : 0),
+      cutMs,
       topics: plan.topics.map(each => each.coverage),
       groups: plan.groups,
       users: new Set(cluster.users.map(each => each.name)).size,
       acls: cluster.acls.length,
       quotas: cluster.quotas.length,
-      notes: [...plan.notes, ...this.#warnings(documents)],
+      notes: [...plan.notes, ...saved.notes, ...this.#warnings(saved)],
       losses,
-      refusals: [...plan.refusals, ...(losses.length > 0 && !acceptsLosses ? [lossRefusal] : [])]
+      refusals: [...plan.refusals, ...(losses.length > 0 && !acceptsLosses ? [LOSS_REFUSAL] : [])]
     }
     return { plan, report }
   }
 
-  #warnings({ cluster }: Documents): string[] {
+  #warnings({ cluster }: SavedState): string[] {
     const { metadata, config } = this.#o
     const warnings: string[] = []
     if (restoreOf(metadata.image) === null && metadata.image.nextProducerId > 0)
@@ -249,37 +274,16 @@ class Restore {
   }
 
   async #create({ found, restored }: PlannedTopic, transfer: Transfer): Promise<void> {
-    const { topicId } = found
-    if (this.#o.metadata.image.topicsById.has(topicId)) return
-    for (const entries of slicesOf(await transfer.entriesOf(found), ENTRIES_PER_STEP))
-      refuse(await this.#take({ kind: 'entries', topicId, entries }))
-    refuse(await this.#take({ kind: 'topic', topic: restored }))
+    if (this.#o.metadata.image.topicsById.has(found.topicId)) return
+    await createTopic(this.#o, this.#job, restored, await transfer.entriesOf(found, restored))
   }
 
-  /** Returns the controller's refusals. */
-  async #take(step: RestoreStep): Promise<readonly string[]> {
-    const { channel, nodeId, brokerEpoch } = this.#o
-    this.#job.check()
-    const restoreStep = Buffer.from(JSON.stringify(step))
-    const response = await channel.alterPartition({
-      brokerId: nodeId,
-      brokerEpoch: brokerEpoch(),
-      storeChanges: [],
-      restoreStep
-    })
-    return response.restoreRefusals ?? ['the active controller cannot restore; upgrade it']
+  #take(step: RestoreStep): Promise<readonly string[]> {
+    return takeStep(this.#o, this.#job, step)
   }
-}
-
-function refuse(refusals: readonly string[]): void {
-  if (refusals.length > 0) throw new MoldauError('ERR_REQUEST_FAILED', refusals[0]!)
 }
 
 function failureText(error: unknown): string {
   if (isFailure(error)) return error.message
   throw error
-}
-
-function slicesOf<T>(items: readonly T[], size: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size))
 }

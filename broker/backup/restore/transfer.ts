@@ -1,20 +1,22 @@
-// Makes the entries of a topic that is to be restored. If the source is another store, the segments are copied first, and
-// checked on the way.
+// Makes the entries of a topic that is to be restored. If the source is another store or another topic, the segments are
+// copied first, and checked on the way.
 import { formatRemoteLog, NO_REMOTE_LOG, type RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import type { RestoredEntry } from '../../../replication/controller/restore.ts'
+import type { RestoredEntry, RestoredTopic } from '../../../replication/controller/restore.ts'
 import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
 import { encodeDocument } from '../../../storage/remote/documents.ts'
-import { dataKey, indexKey } from '../../../storage/remote/keys.ts'
+import { dataKey, dataKeys, indexKey } from '../../../storage/remote/keys.ts'
 import { checkRemoteLog, withSegments } from '../../../storage/remote/remote-log-changes.ts'
 import { INDEX, readIndex } from '../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
-import type { Random } from '../../runtime/clock.ts'
 import type { Job } from '../jobs.ts'
+import type { BackupParts } from '../parts.ts'
 import { type Copy, ENTRIES, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn, readObject } from '../stored/objects.ts'
 import { wholeSegments } from './chain.ts'
-import type { FoundPartition, FoundTopic } from './source.ts'
+import type { FoundPartition } from './found-partition.ts'
+import type { FoundTopic } from './source.ts'
+import { newestOf, type TailTarget, writeTail } from './tails.ts'
 
 /** Each is in memory while it is copied. */
 const OBJECTS_AT_ONCE = 8
@@ -23,68 +25,95 @@ const AT_ONCE = 8
 export interface TransferOptions {
   readonly source: ObjectStore
   readonly own: ObjectStore
-  readonly claim: string
-  readonly random: Random
   readonly job: Job
   /** Damaged objects are then copied as they are, and missing ones left out. */
   readonly acceptsLosses: boolean
 }
 
+/** The partition that is restored, and the folder that has its segments in the source. */
+interface Place {
+  readonly of: TailTarget['of']
+  readonly folder: string
+  readonly sourceFolder: string
+}
+
 export class Transfer {
   copiedBytes = 0
+  readonly #parts: BackupParts
   readonly #o: TransferOptions
   readonly #objects = new Limiter(OBJECTS_AT_ONCE)
 
-  constructor(o: TransferOptions) {
+  constructor(parts: BackupParts, o: TransferOptions) {
+    this.#parts = parts
     this.#o = o
   }
 
-  async entriesOf({ kind, topicId, partitions }: FoundTopic): Promise<RestoredEntry[]> {
+  async entriesOf({ kind, topicId, partitions }: FoundTopic, target: RestoredTopic): Promise<RestoredEntry[]> {
     if (kind === null) return []
-    return await severalAtOnce(AT_ONCE, [...partitions.entries()], async ([partition, found]) => {
-      const entry = await this.#entryOf(kind, folderOf(kind, { topicId, partition }), found)
-      return { partition, name: ENTRIES[kind], value: formatRemoteLog(entry) }
+    const used = [...partitions.entries()].filter(
+      ([, each]) => each.sequence > 0 || each.endOffset > 0 || each.tail !== null
+    )
+    return await severalAtOnce(AT_ONCE, used, async ([partition, found]) => {
+      const of = { topic: target.name, topicId: target.topicId, partition }
+      const place = { of, folder: folderOf(kind, of), sourceFolder: folderOf(kind, { topicId, partition }) }
+      return { partition, name: ENTRIES[kind], value: formatRemoteLog(await this.#entryOf(kind, place, found)) }
     })
   }
 
   /** The sequence is above that of every object, so all that the entry does not name is garbage. */
-  async #entryOf(kind: Kind, folder: string, found: FoundPartition): Promise<Copy> {
-    const { source, own, random } = this.#o
-    const { segments, newest, sequence, startOffset, endOffset } = found
-    if (newest === null) return { ...NO_REMOTE_LOG, sequence: sequence + 1, startOffset, endOffset }
-    if (source !== own) await this.#copyAll(folder, segments)
-    const log = await withSegments({ store: own, folder, random }, { ...NO_REMOTE_LOG, sequence }, segments, newest)
-    return {
-      ...checkRemoteLog({ ...log, startOffset }),
-      ...(kind === 'compacted' && { claim: this.#o.claim, fillsUpTo: newest.batchesEnd })
+  async #entryOf(kind: Kind, place: Place, found: FoundPartition): Promise<Copy> {
+    const { source, own: store, acceptsLosses, job } = this.#o
+    const { random, tiering } = this.#parts
+    const { sequence, startOffset, endOffset } = found
+    const { folder } = place
+    job.check()
+    if (source !== store || folder !== place.sourceFolder) await this.#copyAll(place, found.segments)
+    const target = { ...place, source, store, acceptsLosses, last: found.segments.at(-1) }
+    const tail =
+      found.tail &&
+      (await writeTail(this.#parts, found.tail, {
+        ...target,
+        sequence: sequence + 1,
+        leaderEpoch: found.uploaderEpoch
+      }))
+    const newest = tail ? newestOf(tail) : found.newest
+    const filling = kind === 'compacted' && {
+      claim: tiering.access.claim?.name ?? '',
+      fillsUpTo: newest?.batchesEnd ?? endOffset,
+      ...(acceptsLosses && { acceptsLosses })
     }
+    if (newest === null) return { ...NO_REMOTE_LOG, sequence: sequence + 1, startOffset, endOffset, ...filling }
+    const segments = tail ? [...found.segments, tail.segment] : found.segments
+    const log = await withSegments({ store, folder, random }, { ...NO_REMOTE_LOG, sequence }, segments, newest)
+    return { ...checkRemoteLog({ ...log, startOffset }), ...filling }
   }
 
-  async #copyAll(folder: string, segments: readonly RemoteSegment[]): Promise<void> {
-    const copied = new Set(wholeSegments(await objectsIn(this.#o.own, folder)).map(each => each.id))
+  async #copyAll(place: Place, segments: readonly RemoteSegment[]): Promise<void> {
+    if (segments.length === 0) return
+    const copied = new Set(wholeSegments(await objectsIn(this.#o.own, place.folder)).map(each => each.id))
     const missing = segments.filter(each => !copied.has(each.id))
     await severalAtOnce(AT_ONCE, missing, async segment => {
       try {
-        await this.#copy(folder, segment)
+        await this.#copy(place, segment)
       } catch (error) {
         if (!this.#o.acceptsLosses || !isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-        await this.#copyUnchecked(folder, segment)
+        await this.#copyUnchecked(place, segment)
       }
     })
   }
 
-  async #copy(folder: string, segment: RemoteSegment): Promise<void> {
+  async #copy({ of, folder, sourceFolder }: Place, segment: RemoteSegment): Promise<void> {
     const { source, own } = this.#o
-    const index = await readIndex(source, folder, segment)
+    const index = await readIndex(source, sourceFolder, segment)
     await severalAtOnce(AT_ONCE, objectsOf(segment), object =>
-      this.#put(dataKey(folder, segment, object), () => readObject(source, folder, index, object))
+      this.#put(dataKey(folder, segment, object), () => readObject(source, sourceFolder, index, object))
     )
-    await own.put(indexKey(folder, segment), encodeDocument(INDEX, index))
+    await own.put(indexKey(folder, segment), encodeDocument(INDEX, { ...index, ...of }))
   }
 
-  async #copyUnchecked(folder: string, segment: RemoteSegment): Promise<void> {
-    const keys = [...objectsOf(segment).map(object => dataKey(folder, segment, object)), indexKey(folder, segment)]
-    for (const key of keys) await this.#put(key, () => this.#o.source.get(key))
+  async #copyUnchecked({ folder, sourceFolder }: Place, segment: RemoteSegment): Promise<void> {
+    for (const name of [...dataKeys('', segment), indexKey('', segment)])
+      await this.#put(folder + name, () => this.#o.source.get(sourceFolder + name))
   }
 
   #put(key: string, read: () => Promise<Buffer | null>): Promise<void> {

@@ -1,6 +1,7 @@
 // Backs up the metadata, and leaves the cluster's sign of life. The live broker with the lowest id does this. If two
 // brokers believe that they are this one, both write current metadata, because they catch up first.
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { isRestoring, restoredOf } from '../../../replication/metadata/store-state.ts'
 import { expiryMs } from '../../../storage/files/storage-clock.ts'
@@ -8,7 +9,15 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
-import { ALIVE, CLUSTER, type SignOfLife, savedCluster } from '../stored/cluster.ts'
+import {
+  ALIVE,
+  CLUSTER,
+  type CurrentCut,
+  isWrittenBy,
+  type SavedCluster,
+  type SignOfLife,
+  savedCluster
+} from '../stored/cluster.ts'
 import { offsetsTopicIdOf } from '../stored/groups.ts'
 import {
   type Draft,
@@ -28,9 +37,13 @@ const OLD_OFFSETS_INTERVALS = 10
 export class ClusterBackup {
   readonly #o: BackupParts
   readonly #checks: SweepTimes
+  readonly #currentCut: () => CurrentCut | null
+  /** The digests of the listed documents that are known not to be another cluster's. */
+  #own = new Set<string>()
   #last: { readonly metadataEnd: Offset; readonly draft: Draft } | null = null
 
-  constructor(o: BackupParts) {
+  constructor(o: BackupParts, currentCut: () => CurrentCut | null) {
+    this.#currentCut = currentCut
     this.#o = o
     this.#checks = new SweepTimes(o)
   }
@@ -41,6 +54,7 @@ export class ClusterBackup {
     const store = await tiering.access.openForWriting()
     const takenMs = clock.nowMs()
     const versions = await listVersions(store)
+    await this.#checkWriters(store, versions)
     const checks = this.#checks.isDue
     const isDamaged = checks && (await this.#isDamaged(store, versions))
     const isNew = ({ digest }: Draft): boolean => isDamaged || digest !== versions.get(CLUSTER)?.[0]?.digest
@@ -54,7 +68,9 @@ export class ClusterBackup {
     const stamp = { epoch: Math.max(restoredOf(metadata.image)?.generation ?? 0, ...epochs), takenMs }
     const obsolete = [...versions.values()].flatMap(each => each.slice(VERSIONS_KEPT).map(versionKey))
     if (isNew(draft)) obsolete.push(...(await writeVersion(store, draft, stamp, versions)))
-    const sign: SignOfLife = { intervalMs: config.get('moldau.remote.backup.interval.ms') }
+    this.#own.add(draft.digest)
+    const cut = this.#currentCut()
+    const sign: SignOfLife = { intervalMs: config.get('moldau.remote.backup.interval.ms'), ...(cut && { cut }) }
     obsolete.push(...(await writeVersion(store, draftOf(ALIVE, sign), stamp, versions)))
     if (oldOffsets.length > 0) obsolete.push(...this.#oldOffsets(versions))
     await deleteFromStore(store, [...new Set(obsolete)], { kind: 'obsolete', access: tiering.access })
@@ -62,12 +78,30 @@ export class ClusterBackup {
   }
 
   async #currentDraft(): Promise<Draft> {
-    const { metadata, config, clock, tiering } = this.#o
+    const { metadata, tiering } = this.#o
     await tiering.state.catchUp()
     const metadataEnd = metadata.endOffset
-    const draft = draftOf(CLUSTER, await savedCluster(metadata, key => config.textOf(key), clock))
+    const draft = draftOf(CLUSTER, await savedCluster(this.#o))
     this.#last = { metadataEnd, draft }
     return draft
+  }
+
+  /** While another cluster's objects are copied here, its documents may arrive before its claim. Later generations replace
+   *  the documents of earlier ones. */
+  async #checkWriters(store: ObjectStore, versions: Versions): Promise<void> {
+    const { tiering, metadata } = this.#o
+    const listed =
+      tiering.access.claim?.generation === 1 && restoredOf(metadata.image) === null ? (versions.get(CLUSTER) ?? []) : []
+    for (const version of listed.filter(each => !this.#own.has(each.digest))) {
+      const content = (await readNewest<SavedCluster>(store, [version])).found?.content
+      if (content === undefined || isWrittenBy(content, metadata.image)) continue
+      const choice = 'restore that cluster with moldau restore, or name another prefix'
+      throw new MoldauError(
+        'ERR_REMOTE_STORE',
+        `${store.url} has ${versionKey(version)} of cluster ${content.clusterId}; ${choice}`
+      )
+    }
+    this.#own = new Set(listed.map(each => each.digest))
   }
 
   /** Without this check, a cluster that never changes would never replace a damaged document. */
@@ -78,7 +112,7 @@ export class ClusterBackup {
   /** The documents from the __consumer_offsets of an earlier cluster. */
   #oldOffsets(versions: Versions): string[] {
     const { metadata, clock, config } = this.#o
-    const restoredMs = restoredOf(metadata.image)?.finishedMs ?? Number.NEGATIVE_INFINITY
+    const restoredMs = restoredOf(metadata.image)?.finishedMs ?? Number.POSITIVE_INFINITY
     if (expiryMs(clock) - restoredMs < OLD_OFFSETS_INTERVALS * config.get('moldau.remote.backup.interval.ms')) return []
     const current = metadata.image.topicsByName.get(CONSUMER_OFFSETS)?.topicId
     return [...versions].flatMap(([series, all]) => {

@@ -1,4 +1,6 @@
 // When the rounds of one part of the back-up are due, and when its sweeps are.
+
+import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { Rounds } from '../../runtime/rounds.ts'
 import type { BackupParts } from '../parts.ts'
@@ -17,6 +19,7 @@ export class BackupSchedule {
   readonly #rounds: Rounds
   /** Null while no rounds are wanted. */
   #intervalMs: number | null = null
+  #lastError: Error | null = null
   #hurriedMs = Number.NEGATIVE_INFINITY
 
   constructor({ clock, logger }: Pick<BackupParts, 'clock' | 'logger'>, part: string, work: () => Promise<void>) {
@@ -34,6 +37,7 @@ export class BackupSchedule {
       onBug: err => logger.error({ part, err }, 'backup-failed'),
       onResumed: () => logger.info({ part }, 'backup-resumed'),
       onEnd: error => {
+        this.#lastError = error
         if (error !== null) this.#within(AGAIN_MS)
       }
     })
@@ -49,6 +53,14 @@ export class BackupSchedule {
     this.#intervalMs = intervalMs
     this.#rounds.cancel()
     if (intervalMs !== null) this.#within(Math.min(intervalMs, SOON_MS))
+  }
+
+  /** Resolves when a round that began after the call has ended, and rejects with its failure. */
+  async now(): Promise<void> {
+    if (this.#rounds.isRunning) await this.#rounds.run()
+    if (this.#intervalMs === null) throw new MoldauError('ERR_CLOSED', 'the back-up has stopped')
+    await this.#rounds.run()
+    if (this.#lastError !== null) throw this.#lastError
   }
 
   hurry(): void {

@@ -2,17 +2,20 @@
 // the store, and no secret except the salted keys of SCRAM users.
 import type { Acl } from '../../../protocol/acls.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
-import type { Offset, Uuid } from '../../../protocol/types.ts'
+import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
 import { CLUSTER_ID, clusterIdOf } from '../../../replication/controller/activation.ts'
 import type { RestoredQuota, RestoredUser } from '../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
+import { storeDeletions } from '../../../replication/metadata/store-deletions.ts'
 import { partitionsAmong } from '../../../replication/metadata/store-state.ts'
 import { type BrokerTexts, inheritedText } from '../../config/log-settings.ts'
 import { settingOf } from '../../config/settings/table.ts'
-import type { Clock } from '../../runtime/clock.ts'
 import { inSlices } from '../../runtime/slices.ts'
+import { ownerOf } from '../../tiering/access/claims.ts'
+import { coverageOf } from '../coverage.ts'
+import type { BackupParts } from '../parts.ts'
+import type { CutName } from './cuts.ts'
 import { entryOf, type Kind } from './folders.ts'
 
 export const CLUSTER = 'cluster'
@@ -21,6 +24,14 @@ export const ALIVE = 'alive'
 /** Written in every round. The cluster's document was current at its time. */
 export interface SignOfLife {
   readonly intervalMs: number
+  /** The newest cut, if its broker has taken one. */
+  readonly cut?: CurrentCut
+}
+
+export interface CurrentCut {
+  readonly name: CutName
+  /** The cluster still had this state then. */
+  readonly currentMs: TimestampMs
 }
 
 export type Settings = Readonly<Record<string, string>>
@@ -35,6 +46,8 @@ export interface SavedTopic {
   /** The highest of its partitions. */
   readonly leaderEpoch: number
   readonly settings: Settings
+  /** Where its records are. Releases up to 0.3.0 leave that to the settings. */
+  readonly kind?: Kind | null
   /** For each partition; empty if none has an entry. */
   readonly bounds: Readonly<Record<Kind, readonly Bounds[]>>
 }
@@ -47,6 +60,8 @@ export interface SavedResource {
 
 export interface SavedCluster {
   readonly clusterId: string
+  /** Of the cluster's claim. Absent in releases up to 0.3.0. */
+  readonly writer?: string
   readonly nextProducerId: number
   /** What the topics inherited for DECIDING_SETTINGS. */
   readonly defaults: Settings
@@ -67,16 +82,21 @@ const OF_THESE_NODES =
   /^(listener|advertised\.|ssl\.|sasl\.|principal\.|cordoned\.|moldau\.remote\.store)|\.throttled\.|^max\.connections\.per\.ip\.overrides$/
 
 /** Has at least the changes from before the call. The topics are read over several turns of the event loop. */
-export async function savedCluster(metadata: MetadataCache, broker: BrokerTexts, clock: Clock): Promise<SavedCluster> {
+export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 'clock'>): Promise<SavedCluster> {
+  const { metadata, clock } = o
+  const broker: BrokerTexts = key => o.config.textOf(key)
   const topics: SavedTopic[] = []
   await inSlices(clock, [...metadata.image.topicsById.keys()], topicId => {
     const topic = metadata.image.topicsById.get(topicId)
-    if (topic && !INTERNAL_TOPICS.has(topic.name)) topics.push(savedTopic(metadata.image, topic))
+    if (topic && !INTERNAL_TOPICS.has(topic.name))
+      topics.push({ ...savedTopic(metadata.image, topic), kind: coverageOf(o, topic.name).kind })
   })
   const { image } = metadata
   const withEntries = new Set(Array.from(partitionsAmong(image.configResources()), each => each.topicId))
+  for (const [topicId] of storeDeletions(image)) withEntries.add(topicId)
   return {
     clusterId: clusterIdOf(image) ?? '',
+    writer: ownerOf(image).writer,
     nextProducerId: image.nextProducerId,
     defaults: Object.fromEntries(DECIDING_SETTINGS.map(key => [key, inheritedText(key, broker) ?? ''])),
     topics,
@@ -95,6 +115,17 @@ export async function savedCluster(metadata: MetadataCache, broker: BrokerTexts,
       Array.from(values, ([key, value]) => ({ entity, key, value }))
     )
   }
+}
+
+/** For a cut, which has the entries themselves. */
+export function withoutBounds(cluster: SavedCluster): SavedCluster {
+  return { ...cluster, topics: cluster.topics.map(each => ({ ...each, bounds: { tiered: [], compacted: [] } })) }
+}
+
+/** Whether the cluster with this metadata has written the document. */
+export function isWrittenBy({ writer, clusterId }: SavedCluster, image: MetadataImage): boolean {
+  const owner = ownerOf(image)
+  return writer === undefined ? owner.claim !== null && clusterId === clusterIdOf(image) : writer === owner.writer
 }
 
 function savedTopic(image: MetadataImage, { name, topicId, partitions }: Topic): SavedTopic {

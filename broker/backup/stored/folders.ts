@@ -1,5 +1,5 @@
-// The folders with segments: topics/ for the remote logs, and compacted/ for the copies of compacted partitions. Both have
-// the same layout, and both are described by a RemoteLog in the metadata.
+// The folders with segments: topics/ for the remote logs, and compacted/ for the copies of all other partitions, compacted
+// or not. Both have the same layout, and both are described by a RemoteLog in the metadata.
 import { NO_REMOTE_LOG, parseRemoteLog, type RemoteLog } from '../../../protocol/cluster/remote-log.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -15,13 +15,17 @@ export const ROOTS: Readonly<Record<Kind, string>> = { tiered: TOPICS_FOLDER, co
 /** The names of the entries in the resource of a partition. */
 export const ENTRIES: Readonly<Record<Kind, string>> = { tiered: REMOTE_LOG, compacted: 'backup' }
 
-/** The back-up of a compacted partition: a full copy, followed by increments. `uploadedMs` is the time at which
+/** The back-up of a partition that is not tiered: a full copy, followed by increments. `uploadedMs` is the time at which
  *  `endOffset` was the last stable offset. */
 export interface Copy extends RemoteLog {
   /** The cluster's claim to the store that has the objects. A cluster may move to another store. */
   readonly claim?: string
   /** The topic's delete.retention.ms at `uploadedMs`. */
   readonly deleteRetentionMs?: number
+  /** Whether the log was compacted then. Absent means that it may have been. */
+  readonly compacts?: boolean
+  /** For the filling: damaged objects are left out. */
+  readonly acceptsLosses?: boolean
   /** Set by a restore to the end of the last batch. A leader whose log ends earlier must first append the rest. */
   readonly fillsUpTo?: Offset
 }

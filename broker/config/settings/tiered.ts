@@ -60,13 +60,24 @@ const storeSettings = {
   ),
   'moldau.remote.upload.max.age.ms': long(
     3600000,
-    'Records of tiered topics that have waited this long are uploaded, even if their segment is not full; -1: no limit. A longer remote.copy.lag.ms takes precedence.',
+    'Records of tiered topics that have waited this long are uploaded, even if their segment is not full; -1: no limit. A longer remote.copy.lag.ms takes precedence. If it is set, the copies of other topics also get a segment after this time, instead of after a day.',
     { ...LIVE, min: 1, or: -1 }
   ),
   'moldau.remote.backup.interval.ms': long(
     60000,
-    "How often the cluster's metadata, the offsets of groups and the compacted topics are backed up to the store, if they have changed; -1: never.",
+    'How often a cut of the cluster is saved in the store, if anything has changed; -1: never.',
     { ...LIVE, min: 1, or: -1 }
+  ),
+  'moldau.remote.backup.history.ms': long(
+    86400000,
+    'For how long the store keeps earlier cuts, with the records and topics that were deleted since.',
+    { ...LIVE, min: 0 }
+  ),
+  'moldau.remote.backup.enable': word(
+    'auto',
+    ['auto', 'true', 'false'],
+    "The default of the topic setting. auto: all topics are backed up, but only tiered and compacted ones if moldau 0.3.0 has claimed the cluster's store.",
+    LIVE
   ),
   'moldau.remote.sweep.interval.ms': long(
     21600000,

@@ -85,6 +85,12 @@ export const topicSettings = {
     'The number of replicas that must have a record before a produce request with acks=all is answered.',
     { min: 1 }
   ),
+  'moldau.remote.backup.enable': word(
+    'auto',
+    ['auto', 'true', 'false'],
+    "Whether the topic's records are in the back-up of a cluster with a store.",
+    { onlyIfSet: true }
+  ),
   'moldau.remote.upload.max.age.ms': long(
     3600000,
     'Records of a tiered topic that have waited this long are uploaded, even if their segment is not full; -1: no limit.',
@@ -169,6 +175,7 @@ export const TOPIC_SYNONYMS = {
   'min.cleanable.dirty.ratio': [['log.cleaner.min.cleanable.ratio', 1]],
   'min.compaction.lag.ms': [['log.cleaner.min.compaction.lag.ms', 1]],
   'min.insync.replicas': [['min.insync.replicas', 1]],
+  'moldau.remote.backup.enable': [['moldau.remote.backup.enable', 1]],
   'moldau.remote.upload.max.age.ms': [['moldau.remote.upload.max.age.ms', 1]],
   preallocate: [['log.preallocate', 1]],
   'remote.copy.lag.bytes': [['log.remote.copy.lag.bytes', 1]],

@@ -14,6 +14,7 @@ export const CALL_RIGHTS = {
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
   describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store verify` and `moldau restore`'),
+  node: on('CLUSTER', 'CLUSTER_ACTION', 'for the brokers, when they take a cut for the back-up'),
   alter: on('CLUSTER', 'ALTER', TO_CHANGE),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE)

@@ -1,9 +1,12 @@
-// The requests of `moldau restore` and `moldau store verify`. The broker reads the store, because it has the credentials,
+// The requests of `moldau restore` and `moldau store`, and those between the brokers of a cut.
+// The broker reads the store, because it has the credentials,
 // and a directory may exist only on its machine.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
-import type { JobState } from '../../backup/jobs.ts'
+import { uncoveredTopics } from '../../backup/coverage.ts'
+import type { CutRequest } from '../../backup/cuts/steps.ts'
+import type { Job, JobState } from '../../backup/jobs.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
@@ -20,7 +23,9 @@ export function storeRightsFor(
   context: RequestContext,
   { backup }: StoreNeeds
 ): readonly Needed[] {
+  if (request.action === 'cut') return ['node']
   if (backup.jobs.has(idOf(request, context))) return []
+  if (request.action === 'backup') return ['describeConfigs', 'alter']
   const onlyLooks = request.action === 'status' || request.action === 'verify'
   return onlyLooks ? ['describeConfigs'] : ['describeConfigs', 'alter', 'alterConfigs', 'create']
 }
@@ -49,16 +54,50 @@ async function stateOf(request: StoreRequest, id: string, { backup }: StoreNeeds
   const { action } = request
   if (request.stops) backup.jobs.stop(id)
   if (request.stops || action === 'status') return { isDone: true, result: backup.report }
-  if (action === 'verify') {
-    return await backup.jobs.ask(id, async job => {
-      const { verifyStore } = await import('../../backup/verify.ts')
-      return await verifyStore(backup.parts, request.readsAll, job)
-    })
+  const jobs = action === 'cut' ? backup.cutJobs : backup.jobs
+  return await jobs.ask(id, job => run(request, backup, job))
+}
+
+async function run(request: StoreRequest, backup: StoreNeeds['backup'], job: Job): Promise<unknown> {
+  const { action, acceptsLosses } = request
+  const { parts } = backup
+  const details = detailsOf(request)
+  const atMs = typeof details.atMs === 'number' ? details.atMs : undefined
+  switch (action) {
+    case 'cut':
+      return await backup.answer(details as CutRequest, job)
+    case 'backup':
+      return { ...(await backup.takeCut(details.isFull === true, job)), uncovered: uncoveredTopics(parts) }
+    case 'claim':
+      return { isChanged: await parts.tiering.access.claimAgain(acceptsLosses) }
+    case 'verify':
+      return await (await import('../../backup/verify.ts')).verifyStore(parts, request.readsAll, job)
+    case 'preview-one-topic':
+    case 'one-topic': {
+      const { restoreTopic } = await import('../../backup/restore/one-topic.ts')
+      const options = { ...request, atMs, topic: String(details.topic ?? ''), as: String(details.as ?? '') }
+      return await restoreTopic(parts, options, action !== 'one-topic', job)
+    }
+    case 'preview':
+    case 'topics':
+    case 'finish': {
+      const { runRestore } = await import('../../backup/restore/restore.ts')
+      return await runRestore(
+        parts,
+        action,
+        { ...request, atMs, takesAllRecords: details.takesAllRecords === true },
+        job
+      )
+    }
+    default:
+      throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'this broker does not know the request; upgrade it')
   }
-  if (action !== 'preview' && action !== 'topics' && action !== 'finish')
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'this broker does not know the request; upgrade it')
-  return await backup.jobs.ask(id, async job => {
-    const { runRestore } = await import('../../backup/restore/restore.ts')
-    return await runRestore(backup.parts, action, request, job)
-  })
+}
+
+function detailsOf({ details }: StoreRequest): Record<string, unknown> {
+  try {
+    return { ...JSON.parse(details || '{}') }
+  } catch (cause) {
+    throw new MoldauError('ERR_MALFORMED', 'the details of the request are not JSON', { cause })
+  }
 }

@@ -1,4 +1,7 @@
 // What a broker knows about its object store, for `moldau doctor` and the console.
+
+import { groupedBy } from '../../../protocol/grouped.ts'
+import { uncoveredTopics } from '../../backup/coverage.ts'
 import { inSlices } from '../../runtime/slices.ts'
 import type { Services } from '../base/services.ts'
 
@@ -7,6 +10,7 @@ export type StoreNeeds = Pick<Services, 'tiering' | 'backup' | 'catalog' | 'cloc
 const LATE_INTERVALS = 3
 /** With a short interval, one large table takes longer than a few of them. */
 const LATE_MS_MIN = 60_000
+const NAMES_SHOWN = 10
 const YEAR_MS = 365 * 86_400_000
 
 /** Empty without a store. */
@@ -41,7 +45,22 @@ export async function storeStatusOf({ tiering, backup, catalog, clock }: StoreNe
       backupAgeMs,
       isBackupLate: isLate,
       backupFailure: status?.failure ?? null,
-      isRestoring: status?.isRestoring ?? false
+      isRestoring: status?.isRestoring ?? false,
+      coverage: [
+        {
+          isRefused: health.failure?.isRefusal ?? false,
+          cutAgeMs: status === null || status.cutMs < 0 ? -1 : Math.max(0, Math.round(clock.nowMs() - status.cutMs)),
+          deletionFailure: status?.deletionFailure ?? null,
+          uncovered: Array.from(
+            groupedBy(uncoveredTopics(backup.parts), each => each.reason),
+            ([reason, topics]) => ({
+              reason,
+              count: topics.length,
+              names: topics.slice(0, NAMES_SHOWN).map(each => each.name)
+            })
+          )
+        }
+      ]
     }
   ]
 }

@@ -92,6 +92,15 @@ export class Access implements StoreAccess {
     await this.#current().takeOver()
   }
 
+  async markProgress(): Promise<void> {
+    await this.#current().markProgress()
+  }
+
+  /** For `moldau store claim`. Resolves with false if the store is this cluster's already. */
+  async claimAgain(acceptsLosses: boolean): Promise<boolean> {
+    return await this.#current().claimAgain(acceptsLosses)
+  }
+
   isOwn(url: string): boolean {
     const named = namedStore(this.#o.config)
     return named !== null && placeOf(named.address) === placeOf(storeSettingsOf(this.#o.config, url).address)

@@ -15,6 +15,8 @@ export interface Owner {
   readonly claim: string | null
   /** Where that claim was made. */
   readonly place: string | null
+  /** Absent if moldau 0.3.0 has made the first claim. That release backed up only tiered and compacted topics. */
+  readonly coversAllTopics?: boolean
 }
 
 export interface Claim {
@@ -48,13 +50,17 @@ export function rivalsAmong(claims: readonly Claim[], owner: Owner, generation: 
   return claims.filter(each => each.writer !== owner.writer && each.generation >= generation)
 }
 
-export type Standing = 'owned' | 'taken over' | 'foreign' | 'unclaimed'
+/** `ahead` is found by the marks of progress.ts. */
+export type Standing = 'owned' | 'shared' | 'ahead' | 'taken over' | 'foreign' | 'unclaimed'
 
-/** A rival of the same generation is no threat to a claim that has succeeded: it was written later, so its writer sees
- *  this claim and withdraws. */
+/** A rival of the same generation is an attempt that is about to withdraw, or has come with the objects of another cluster
+ *  that somebody has copied here. */
 export function standingOf(claims: readonly Claim[], owner: Owner): Standing {
   const own = claims.find(each => each.name === owner.claim)
-  if (own !== undefined) return rivalsAmong(claims, owner, own.generation + 1).length > 0 ? 'taken over' : 'owned'
+  if (own !== undefined) {
+    if (rivalsAmong(claims, owner, own.generation + 1).length > 0) return 'taken over'
+    return rivalsAmong(claims, owner, own.generation).length > 0 ? 'shared' : 'owned'
+  }
   return rivalsAmong(claims, owner, 0).length > 0 ? 'foreign' : 'unclaimed'
 }
 

@@ -26,6 +26,7 @@ import {
   sparesAmong,
   standingOf
 } from './claims.ts'
+import { advanced, isKnown, markName, PROGRESS, type ProgressMark, parseMark, progressOf } from './progress.ts'
 import { firstFaultOfCopy, hasClusterData } from './store-checks.ts'
 
 export interface OwnershipParts {
@@ -36,6 +37,7 @@ export interface OwnershipParts {
 }
 
 const ATTEMPTS = 8
+const MARKS_MAX = 8
 const PAUSE_MS_MAX = 200
 const CLAIM_TEXT = Buffer.from('A cluster of moldau writes under this prefix. Do not delete this object.\n')
 
@@ -56,6 +58,8 @@ export class Ownership {
   readonly #place: string
   /** Brokers that name different places would otherwise move the claim back and forth. */
   #mayMove = true
+  /** This cluster's marks in the last listing. */
+  #knownMarks: readonly ProgressMark[] = []
 
   constructor(parts: OwnershipParts, store: ObjectStore, place: string) {
     this.#o = parts
@@ -66,7 +70,8 @@ export class Ownership {
   /** Resolves if a listing that began after the call shows the prefix as this cluster's. Claims it if that loses
    *  nothing. */
   confirm(): Promise<void> {
-    return this.#repeat(async (owner, claims) => {
+    return this.#repeat(async (owner, claims, marks) => {
+      await this.#checkMarks(marks)
       const generation = await this.generationToClaim(owner, claims).catch(async error => {
         if (error instanceof NotOwner) await this.#o.state.catchUp()
         if (this.#owner.sequence !== owner.sequence) return 'outdated' as const
@@ -88,8 +93,66 @@ export class Ownership {
     })
   }
 
+  /** Takes the prefix back from a restored cluster or a clone. A new writer makes a clone a rival. */
+  async claimAgain(acceptsLosses: boolean): Promise<void> {
+    const fault = acceptsLosses ? null : await firstFaultOfCopy(this.#store, this.#o.metadata.image)
+    if (fault !== null)
+      throw new MoldauError(
+        'ERR_REMOTE_CORRUPT',
+        `${fault}, and a tiered topic needs it; put it back, or add --accept-losses`
+      )
+    await this.#commit(this.#owner, { writer: newObjectId(this.#o.random) })
+    await this.takeOver()
+  }
+
+  /** To be called after `confirm`. */
+  async markProgress(): Promise<void> {
+    const { metadata, state, random } = this.#o
+    const { writer } = this.#owner
+    const earlier = this.#knownMarks
+    const from = progressOf(metadata.image)
+    const next = advanced(from, newObjectId(random))
+    const entry = { resource: OF_CLUSTER, name: PROGRESS, value: JSON.stringify(next) }
+    if (!(await state.commit({ ...entry, expectedSequence: from.sequence, leaderEpoch: -1 })))
+      throw new MoldauError('ERR_REQUEST_FAILED', 'another broker has marked the progress meanwhile')
+    await this.#store.put(`${OWNERS}/${markName(writer, next)}`, [CLAIM_TEXT])
+    // Deleting a few at once saves requests.
+    if (earlier.length >= MARKS_MAX)
+      await deleteFromStore(
+        this.#store,
+        earlier.map(each => `${OWNERS}/${each.name}`),
+        { kind: 'no-data' }
+      )
+  }
+
   async claims(): Promise<Claim[]> {
-    return (await namesIn(this.#store, `${OWNERS}/`)).objects.flatMap(name => parseClaim(name) ?? [])
+    return (await this.#list()).claims
+  }
+
+  async #list(): Promise<{ claims: Claim[]; marks: ProgressMark[] }> {
+    const { objects } = await namesIn(this.#store, `${OWNERS}/`)
+    return {
+      claims: objects.flatMap(name => parseClaim(name) ?? []),
+      marks: objects.flatMap(name => parseMark(name) ?? [])
+    }
+  }
+
+  async #checkMarks(marks: readonly ProgressMark[]): Promise<void> {
+    const { metadata, state } = this.#o
+    const own = (): ProgressMark[] => marks.filter(each => each.writer === this.#owner.writer)
+    const areKnown = (): boolean => own().every(each => isKnown(each, progressOf(metadata.image)))
+    if (!areKnown()) await state.catchUp()
+    if (areKnown()) {
+      this.#knownMarks = own()
+      return
+    }
+    const cause = 'this cluster has started on older disks, or a clone of it writes there'
+    const choice =
+      "to get the later state, run moldau restore in an empty cluster; give a clone another store; to go on from this cluster's state, run moldau store claim"
+    throw new NotOwner(
+      'ahead',
+      `${this.#store.url} is ahead of this cluster, which neither writes nor deletes there: ${cause}; ${choice}`
+    )
   }
 
   /** Null if the claim that exists will do. Throws NotOwner. Writes nothing. */
@@ -99,8 +162,16 @@ export class Ownership {
     if (standing === 'taken over')
       throw new NotOwner(
         standing,
-        `${url} was taken over by a cluster that was restored from it; this one writes no more there`
+        `${url} was taken over by a cluster that was restored from it; this one writes no more there; if that was a mistake, stop the other one and run moldau store claim`
       )
+    if (standing === 'shared') {
+      const choice =
+        'restore that cluster with moldau restore, or name another prefix; moldau store claim gives its back-up up'
+      throw new NotOwner(
+        standing,
+        `${url} also has the claim of another cluster, so this one neither writes nor deletes there; ${choice}`
+      )
+    }
     if (standing === 'foreign') {
       const choice = 'name another prefix, or bring that cluster back into an empty one with moldau restore'
       throw new NotOwner(standing, `${url} belongs to another cluster; ${choice}`)
@@ -135,11 +206,13 @@ export class Ownership {
   }
 
   /** `step` returns true if the prefix is this cluster's. */
-  async #repeat(step: (owner: Owner, claims: readonly Claim[]) => Promise<boolean>): Promise<void> {
+  async #repeat(
+    step: (owner: Owner, claims: readonly Claim[], marks: readonly ProgressMark[]) => Promise<boolean>
+  ): Promise<void> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const owner = this.#owner
-      const claims = await this.claims()
-      if (!(await step(owner, claims))) continue
+      const { claims, marks } = await this.#list()
+      if (!(await step(owner, claims, marks))) continue
       this.#mayMove = false
       // What is left stays harmless until the next listing.
       return await this.#deleteSpares(owner, claims).catch(() => {})
@@ -161,7 +234,11 @@ export class Ownership {
       throw new MoldauError('ERR_REMOTE_STORE', `${this.#store.url} does not list the claim that was just written`)
     }
     if (rivalsAmong(claims, owner, generation).length === 0) {
-      await this.#commit(owner, { claim: name, place: this.#place })
+      await this.#commit(owner, {
+        claim: name,
+        place: this.#place,
+        ...(owner.claim === null && { coversAllTopics: true })
+      })
       return
     }
     await this.#withdraw(owner, claims)

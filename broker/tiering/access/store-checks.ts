@@ -7,7 +7,7 @@ import { partitionsAmong, remoteLogOf } from '../../../replication/metadata/stor
 import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
 import { damaged, MissingObject } from '../../../storage/remote/documents.ts'
 import { namesIn } from '../../../storage/remote/garbage.ts'
-import { BACKUP_FOLDER, dataKeys, partitionFolder, TOPICS_FOLDER } from '../../../storage/remote/keys.ts'
+import { BACKUP_FOLDER, CUTS_FOLDER, dataKeys, partitionFolder, TOPICS_FOLDER } from '../../../storage/remote/keys.ts'
 import { readIndex, sizeOfObject } from '../../../storage/remote/segment-index.ts'
 import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
@@ -32,7 +32,7 @@ export async function probe(store: ObjectStore, name: string, isInUse: (name: st
 }
 
 export async function hasClusterData(store: ObjectStore): Promise<boolean> {
-  for (const folder of [TOPICS_FOLDER, BACKUP_FOLDER])
+  for (const folder of [TOPICS_FOLDER, BACKUP_FOLDER, CUTS_FOLDER])
     for await (const page of store.list(folder)) if (page.length > 0) return true
   return false
 }

@@ -3,6 +3,7 @@
 // requests cost money.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
@@ -40,6 +41,7 @@ export class UsedStore {
   hasWorked = false
   readonly #o: UsedStoreParts
   readonly #ownership: Ownership
+  readonly #marking = new Limiter(1)
   /** The claim that the last listing has confirmed. */
   #confirmed: string | null = null
   #seenClaim: string | null
@@ -97,6 +99,27 @@ export class UsedStore {
     await this.#ownership.takeOver()
     await this.confirm()
     void this.check()
+  }
+
+  markProgress(): Promise<void> {
+    return this.#marking.run(async () => {
+      await this.confirm()
+      await this.#ownership.markProgress()
+    })
+  }
+
+  async claimAgain(acceptsLosses: boolean): Promise<boolean> {
+    try {
+      await this.confirm()
+      return false
+    } catch (error) {
+      if (!(error instanceof NotOwner) || ownerOf(this.#o.metadata.image).claim === null) throw error
+      if (error.standing === 'foreign' || error.standing === 'unclaimed') throw error
+    }
+    await this.#ownership.claimAgain(acceptsLosses)
+    await this.confirm()
+    void this.check()
+    return true
   }
 
   /** Sets `failure`, unless the last check is younger than `ageMs`. Never rejects. */

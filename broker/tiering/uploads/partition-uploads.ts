@@ -2,7 +2,7 @@
 // Retention needs no request to the store, so it goes on while an upload waits for one (KAFKA-19952).
 
 import { type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
-import { isBug, isFailure } from '../../../protocol/failure.ts'
+import { isBug, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { expiryMs } from '../../../storage/files/storage-clock.ts'
 import { LocalPart } from '../../../storage/remote/local-part.ts'
@@ -24,6 +24,8 @@ export class PartitionUploads {
   /** The first segment of the first list. While it is retained, the list need not be read. */
   #oldest: RemoteSegment | null = null
   #sweptMs: number
+  /** The records below this offset are uploaded whatever their age is. */
+  #wantedEnd: Offset = 0
 
   constructor(o: UploadParts, partition: Partition) {
     this.#o = o
@@ -54,6 +56,21 @@ export class PartitionUploads {
     }
     this.#retain(this.#oldest === null ? [] : [this.#oldest])
     return this.#rounds.run()
+  }
+
+  /** Uploads all stable records if at least `bytes` are waiting. */
+  async uploadTail(bytes: number): Promise<void> {
+    const pendingOffset = (): Offset => this.#pendingOffset(this.remote.current)
+    if ((await this.#local.bytesFrom(pendingOffset())) < bytes) return
+    const wantedEnd = this.#partition.lastStableOffset
+    this.#wantedEnd = wantedEnd
+    if (this.#rounds.isRunning) await this.#rounds.run()
+    await this.#rounds.run()
+    if (pendingOffset() < wantedEnd)
+      throw new MoldauError(
+        'ERR_REQUEST_FAILED',
+        this.#rounds.failure ?? `the upload of ${this.#partition} was interrupted`
+      )
   }
 
   get status(): UploadStatus {
@@ -137,7 +154,7 @@ export class PartitionUploads {
     const from = this.#pendingOffset(remote)
     // The log start has passed the remote log, whose segments have to expire first.
     if (remote.segments.length > 0 && from > remote.endOffset) return null
-    const pendingSinceMs = this.#appendTimes.earliestOf(from)
+    const pendingSinceMs = from < this.#wantedEnd ? Number.NEGATIVE_INFINITY : this.#appendTimes.earliestOf(from)
     const view = {
       from,
       ranges: this.#local.from(from),

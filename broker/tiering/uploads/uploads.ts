@@ -1,25 +1,28 @@
 // Starts a round for every tiered partition that this broker leads, each remote.log.manager.task.interval.ms. A broker
 // without a store has no timer for this.
+
+import { isBug } from '../../../protocol/failure.ts'
+import { partitionsAmong } from '../../../replication/metadata/store-state.ts'
+import { isFirstBroker } from '../../controller/first-broker.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import { inSlices } from '../../runtime/slices.ts'
 import type { UploadStatus } from '../ports.ts'
-import { DeletedTopics } from './deleted-topics.ts'
 import { PartitionUploads } from './partition-uploads.ts'
 import type { UploadParts } from './parts.ts'
 
 export class Uploads {
   readonly #o: UploadParts
   readonly #led = new Map<Partition, PartitionUploads>()
-  readonly #deletedTopics: DeletedTopics
+  /** Whether an entry has changed since this broker has last marked the progress. */
+  #hasProgress = false
   #timer: Timer | null = null
   #isRunning = false
 
   constructor(o: UploadParts) {
     this.#o = o
-    this.#deletedTopics = new DeletedTopics(o)
     o.metadata.onChange((_, delta) => {
-      if (delta.deletedTopics.size > 0) this.#deletedTopics.noteDeletion()
+      if (this.#isRunning) this.#hasProgress ||= !partitionsAmong(delta.configs).next().done
     })
     o.config.onChange(() => this.#schedule())
   }
@@ -46,7 +49,7 @@ export class Uploads {
   async round(): Promise<void> {
     const { partitions, clock, logger } = this.#o
     for (const [partition, uploads] of this.#led) if (!uploads.remote.isLed) this.#led.delete(partition)
-    const rounds = [this.#deletedTopics.round()]
+    const rounds = [this.#markProgress()]
     try {
       await inSlices(clock, partitions.all(), partition => {
         const uploads = this.#uploadsOf(partition)
@@ -56,6 +59,22 @@ export class Uploads {
       logger.error({ err }, 'remote-copy-failed')
     }
     await Promise.all(rounds)
+  }
+
+  /** For those of the partitions that have at least `bytes` to upload: resolves when their stable records are uploaded. */
+  async uploadTails(partitions: readonly Partition[], bytes: number): Promise<void> {
+    const large = partitions.filter(each => each.log.sizeInBytes >= bytes)
+    await Promise.all(large.map(each => this.#uploadsOf(each)?.uploadTail(bytes)))
+  }
+
+  /** Cuts mark it too, but uploads go on without them. */
+  async #markProgress(): Promise<void> {
+    if (!this.#hasProgress || !isFirstBroker(this.#o)) return
+    this.#hasProgress = false
+    await this.#o.access.markProgress().catch(err => {
+      this.#hasProgress = true
+      if (isBug(err)) this.#o.logger.error({ err }, 'remote-copy-failed')
+    })
   }
 
   #schedule(): void {

@@ -3,6 +3,7 @@
 import { listed } from '../../../protocol/listing.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { ageText, bytesText, plural } from '../quantities.ts'
+import { uncoveredText } from '../store/uncovered.ts'
 import type { Finding } from './finding.ts'
 import type { Status } from './observations.ts'
 
@@ -20,14 +21,43 @@ export function storeFindings(statuses: readonly Pick<Status, 'nodeId' | 'store'
     ...(without.length === 0 ? [] : [unnamedFinding(without, first)]),
     ...backupFindings(stores, working)
   ]
-  if (findings.length > 0) return findings
+  if (findings.length > 0) return [...findings, ...coverageFindings(working)]
   const pendingBytes = stores.reduce((sum, each) => sum + each.pendingBytes, 0)
   const waiting = `${bytesText(pendingBytes)} not uploaded yet, for up to ${ageText(largest(stores, 'pendingMs').pendingMs)}`
   const state = stores.some(each => each.isBeingChecked) ? 'has not failed, but is slow to answer a check' : 'works'
-  return [{ level: 'ok', text: `the store ${first.place} ${state}${pendingBytes === 0 ? '' : `; ${waiting}`}` }]
+  return [
+    { level: 'ok', text: `the store ${first.place} ${state}${pendingBytes === 0 ? '' : `; ${waiting}`}` },
+    ...coverageFindings(working)
+  ]
 }
 
-/** Consumers of old records fail now, but only if the cluster has tiered topics. */
+function coverageFindings(working: readonly Store[]): Finding[] {
+  const all = working.flatMap(each => each.coverage)
+  const ages = all.map(each => each.cutAgeMs).filter(ms => ms >= 0)
+  const findings = (all[0]?.uncovered ?? []).map((each): Finding => {
+    const advice =
+      'moldau config set cluster moldau.remote.backup.enable=true covers all topics; false for a topic excludes it'
+    return each.reason === 'earlier-scope'
+      ? { level: 'warning', text: uncoveredText(each), advice }
+      : { level: 'ok', text: uncoveredText(each) }
+  })
+  const failure = all.find(each => each.deletionFailure !== null)?.deletionFailure
+  if (failure)
+    findings.push({
+      level: 'warning',
+      text: `old cuts or deleted topics stay in the store: ${failure}`,
+      advice: 'see the log of the broker'
+    })
+  const isLate = working.some(each => each.isBackupLate)
+  if (ages.length > 0)
+    findings.push({
+      level: isLate ? 'warning' : 'ok',
+      text: `the newest whole cut of the back-up is ${ageText(Math.min(...ages))} old`
+    })
+  return findings
+}
+
+/** Consumers of old records fail now, but only if the cluster has tiered topics. A refusal does not pass by itself. */
 function outageFinding(failed: readonly Store[]): Finding[] {
   if (failed.length === 0) return []
   const { failure, failedMs } = largest(failed, 'failedMs')
@@ -36,7 +66,7 @@ function outageFinding(failed: readonly Store[]): Finding[] {
   const room = 'until then no record leaves the disks before its retention.ms, so enlarge them if the time is short'
   return [
     {
-      level: isUsed ? 'problem' : 'warning',
+      level: isUsed || failed.some(each => each.coverage[0]?.isRefused) ? 'problem' : 'warning',
       text: isUsed ? `${since}, and ${disksText(failed)}: ${failure}` : `${since}: ${failure}`,
       advice: `repair the store, or correct moldau.remote.store and its keys${isUsed ? `; ${room}` : ''}`
     }

@@ -1,6 +1,6 @@
 // Has a broker work on the object store, and waits for its report. If the broker dies, another one begins anew.
 import { randomUUID } from 'node:crypto'
-import type { BrokerReport, RestoreOptions } from '../../../broker/backup/reports.ts'
+import type { BrokerReport, RestoreOptions, TopicRestoreOptions } from '../../../broker/backup/reports.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
@@ -8,8 +8,9 @@ import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
 
-export interface StoreRequest extends Partial<RestoreOptions> {
-  readonly action: 'preview' | 'topics' | 'finish' | 'verify'
+export interface StoreRequest extends Partial<RestoreOptions & TopicRestoreOptions> {
+  readonly action: 'preview' | 'topics' | 'finish' | 'preview-one-topic' | 'one-topic' | 'verify' | 'backup' | 'claim'
+  readonly isFull?: boolean
   readonly readsAll?: boolean
 }
 
@@ -20,9 +21,19 @@ export interface Watch {
   readonly onWait?: (text: string) => void
 }
 
+const RIGHTS: Readonly<Record<string, string>> = {
+  verify: 'the right DESCRIBE_CONFIGS',
+  backup: 'one of the rights ALTER and DESCRIBE_CONFIGS'
+}
+
 /** Throws ERR_CLOSED after `signal`. */
 export async function storeJob<Report>(remote: Remote, request: StoreRequest, watch: Watch = {}): Promise<Report> {
-  const asked = { ...request, jobId: randomUUID() }
+  const { atMs, takesAllRecords, topic, as, isFull, ...fields } = request
+  const asked = {
+    ...fields,
+    details: JSON.stringify({ atMs, takesAllRecords, topic, as, isFull }),
+    jobId: randomUUID()
+  }
   for (;;) {
     const stops = watch.signal?.aborted ?? false
     const send = async () =>
@@ -54,10 +65,7 @@ function answerIn(
   action: StoreRequest['action']
 ) {
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
-    const rights =
-      action === 'verify'
-        ? 'the right DESCRIBE_CONFIGS'
-        : 'one of the rights ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
+    const rights = RIGHTS[action] ?? 'one of the rights ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
     throw new MoldauError('ERR_REQUEST_FAILED', `this user lacks ${rights} on the cluster; see 'moldau acl allow'`)
   }
   if (answer === undefined)

@@ -1,6 +1,13 @@
 // Leads a cluster through a restore: a broker creates the topics, their leaders take the records from the store, the
 // offsets of the groups are committed from here, and a broker adds the users and rights. All of it can be repeated.
-import type { FinishedRestore, GroupOffsets, RestoreOptions, RestoreReport } from '../../../broker/backup/reports.ts'
+import type {
+  FinishedRestore,
+  GroupOffsets,
+  RestoreOptions,
+  RestoreReport,
+  TopicRestoreOptions,
+  TopicRestoreReport
+} from '../../../broker/backup/reports.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
@@ -45,14 +52,25 @@ export async function restore(
   return report
 }
 
+/** Resolves when the new topic can be read. */
+export async function restoreTopic(
+  remote: Remote,
+  options: TopicRestoreOptions,
+  watch: Watch = {}
+): Promise<TopicRestoreReport> {
+  const report = await storeJob<TopicRestoreReport>(remote, { action: 'one-topic', ...options }, watch)
+  await endsOnceLed(remote, { topics: [report.topic] }, watch)
+  return report
+}
+
 function checkGoesOn({ signal }: Watch): void {
   if (signal?.aborted) throw new MoldauError('ERR_CLOSED', 'interrupted')
 }
 
-/** Waits without a limit, because a leader reads all of a compacted partition before it answers. */
+/** Waits without a limit, because a leader reads all of a partition that is not tiered before it answers. */
 async function endsOnceLed(
   remote: Remote,
-  { topics }: RestoreReport,
+  { topics }: Pick<RestoreReport, 'topics'>,
   watch: Watch
 ): Promise<ReadonlyMap<string, Offset>> {
   const queries = topics.flatMap(({ name, source, partitions }) =>

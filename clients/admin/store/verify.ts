@@ -7,11 +7,18 @@ import { brokerReports, storeJob, type Watch } from './jobs.ts'
 export async function verify(remote: Remote, readsAll: boolean, watch?: Watch): Promise<VerifyReport> {
   const report = await storeJob<VerifyReport>(remote, { action: 'verify', readsAll }, watch)
   if (report.problems.some(each => each.kind === 'owner')) return report
-  const ofBrokers = (await brokerReports(remote)).flatMap(({ nodeId, report }) => {
+  const reports = await brokerReports(remote)
+  const ofBrokers = reports.flatMap(({ nodeId, report }) => {
     const trouble = troubleOf(report)
     return trouble === null ? [] : { kind: 'backup' as const, partition: null, message: `broker ${nodeId} ${trouble}` }
   })
-  return { ...report, problems: [...ofBrokers, ...report.problems] }
+  // A cut that equals the one before is not written again.
+  const newestMs = Math.max(report.cuts?.newestMs ?? 0, ...reports.map(each => each.report?.backup?.cutMs ?? 0))
+  return {
+    ...report,
+    cuts: report.cuts ? { ...report.cuts, newestMs } : null,
+    problems: [...ofBrokers, ...report.problems]
+  }
 }
 
 function troubleOf(report: BrokerReport | null): string | null {

@@ -1,10 +1,20 @@
-// moldau restore: gives an empty cluster what a lost one has left in its object store.
-import type { Command } from 'commander'
-import type { FinishedRestore, RestoreOptions, RestoreReport } from '../../../broker/backup/reports.ts'
+// moldau restore: gives an empty cluster what a lost one has left in its object store, or brings one topic back from
+// the history.
+import { type Command, Option } from 'commander'
+import type {
+  FinishedRestore,
+  RestoreOptions,
+  RestoreReport,
+  TopicRestoreOptions,
+  TopicRestoreReport
+} from '../../../broker/backup/reports.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { TimestampMs } from '../../../protocol/types.ts'
 import { parseStoreUrl } from '../../../storage/store/address.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
-import { previewRestore, restore } from '../../admin/store/restore.ts'
+import { storeJob } from '../../admin/store/jobs.ts'
+import { previewRestore, restore, restoreTopic } from '../../admin/store/restore.ts'
+import { parsePlace } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
@@ -20,7 +30,11 @@ import { note, printable, printJson, printLine, printTable } from '../base/print
 import { timeText, watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
-  readonly from: string
+  readonly from?: string
+  readonly topic?: string
+  readonly as?: string
+  readonly at?: string
+  readonly allRecords?: boolean
   readonly dryRun?: boolean
   readonly takeOver?: boolean
   readonly keepExpired?: boolean
@@ -34,13 +48,26 @@ the old cluster can never write there again. If they have another store, the
 objects are copied to it, and URL is only read. An interrupted restore goes on
 when it is repeated.
 
+With --topic, a running cluster gets a new topic from the history in its store.
+
 Examples:
   moldau restore --from s3://bucket/prod --dry-run
-  moldau restore --from file:///mnt/moldau --take-over`
+  moldau restore --from file:///mnt/moldau --take-over
+  moldau restore --topic prices --at 2h --as prices-before`
 
 export function define(command: Command): void {
   withOutput(withConnection(command))
-    .requiredOption('--from <URL>', 'the moldau.remote.store of the lost cluster')
+    .option('--from <URL>', 'the moldau.remote.store of the lost cluster')
+    .addOption(
+      new Option('--topic <NAME>', "only this topic, from this cluster's history").conflicts([
+        'from',
+        'takeOver',
+        'allRecords'
+      ])
+    )
+    .option('--as <NAME>', 'the name of the new topic; default: the same')
+    .option('--at <TIME>', 'the newest cut up to a time (2026-12-18T09:00) or an age (2h)')
+    .addOption(new Option('--all-records', 'also the uploads after the newest cut').conflicts('at'))
     .option('--dry-run', 'only show what would come back')
     .option('--take-over', 'even if the old cluster has written to the store a moment ago')
     .option('--keep-expired', 'set retention.ms=-1 for topics that have expired records')
@@ -52,18 +79,26 @@ export function define(command: Command): void {
 
 async function run(flags: Flags): Promise<void> {
   const { from, takeOver = false, keepExpired = false, acceptLosses = false, dryRun = false } = flags
+  const common = {
+    keepsExpired: keepExpired,
+    acceptsLosses: acceptLosses,
+    atMs: flags.at === undefined ? undefined : parseAt(flags.at)
+  }
+  if (flags.topic !== undefined)
+    return await runForTopic(flags, { ...common, topic: flags.topic, as: flags.as ?? flags.topic })
+  if (from === undefined)
+    throw new MoldauError('ERR_USAGE', 'name a store with --from URL, or a topic with --topic NAME')
+  if (flags.as !== undefined) throw new MoldauError('ERR_USAGE', '--as needs --topic')
   checkUrl(from)
-  const options = { from, takesOver: takeOver, keepsExpired: keepExpired, acceptsLosses: acceptLosses }
+  const options = { ...common, from, takesOver: takeOver, takesAllRecords: flags.allRecords }
   const isJson = flags.output === 'json'
   await withRemote(flags, async remote => {
     const preview = await watched(null, watch => previewRestore(remote, options, watch))
     if (preview.state === 'finished') return printFinished(preview, isJson)
+    if (flags.at !== undefined && preview.cutMs === undefined)
+      throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker does not know --at; upgrade it')
     if (!isJson) printPreview(preview)
-    if (dryRun || preview.refusals.length > 0) {
-      if (isJson) printJson({ isChanged: false, ...preview })
-      if (preview.refusals.length > 0) throw new MoldauError('ERR_REQUEST_FAILED', preview.refusals.join('\n'))
-      return isJson ? undefined : note('nothing was changed')
-    }
+    if (dryRun || preview.refusals.length > 0) return endWithoutChange(preview, isJson)
     const lines = preview.mode === 'take-over' ? [`no other cluster can write to ${preview.from} afterwards`] : []
     await confirm(flags, () => ({
       lines,
@@ -76,6 +111,45 @@ async function run(flags: Flags): Promise<void> {
     for (const line of [...report.notes, ...report.losses]) if (!shown.has(line)) printLine(printable(line))
     printLine(`restored ${contentsText(report)}`)
   })
+}
+
+async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<void> {
+  const { topic, as } = options
+  const isJson = flags.output === 'json'
+  await withRemote(flags, async remote => {
+    const preview = await watched(null, watch =>
+      storeJob<TopicRestoreReport>(remote, { action: 'preview-one-topic', ...options }, watch)
+    )
+    const { cutMs, refusals } = preview
+    if (!isJson) {
+      printLine(`${printable(topic)} in the cut of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
+      printPartitions([preview.topic])
+      for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
+    }
+    if (flags.dryRun || refusals.length > 0) return endWithoutChange(preview, isJson)
+    await confirm(flags, () => ({ lines: [], question: `Create ${printable(as)} in ${clusterText(remote, flags)}?` }))
+    const report = await watched(null, watch => restoreTopic(remote, { ...options, atMs: cutMs }, watch))
+    if (isJson) return printJson({ isChanged: true, ...report })
+    printLine(printable(`restored ${topic} as ${as}`))
+    note(printable(`restart idempotent producers that have written to ${topic} before they write to ${as}`))
+  })
+}
+
+function endWithoutChange(preview: Pick<RestoreReport, 'refusals'>, isJson: boolean): void {
+  if (isJson) printJson({ isChanged: false, ...preview })
+  if (preview.refusals.length > 0) throw new MoldauError('ERR_REQUEST_FAILED', preview.refusals.join('\n'))
+  if (!isJson) note('nothing was changed')
+}
+
+function parseAt(text: string): TimestampMs {
+  const refusal = new MoldauError(
+    'ERR_USAGE',
+    `--at needs a time (2026-12-18T09:00), an age (2h) or now, not '${text}'`
+  )
+  if (text === 'now') return Number.MAX_SAFE_INTEGER
+  const place = /^\d/.test(text) ? parsePlace(text) : null
+  if (place?.kind !== 'time') throw refusal
+  return place.timestamp
 }
 
 function checkUrl(url: string): void {
@@ -112,6 +186,14 @@ function printPreview(report: RestoreReport): void {
   printLine(
     `back-up of cluster ${printable(clusterId)} from ${timeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
   )
+  printPartitions(topics)
+  const lowered = groups.filter(group => group.offsets.some(each => each.isLowered))
+  if (lowered.length > 0)
+    printLine(`the offsets of ${plural(lowered.length, 'group')} are lowered to the records that exist`)
+  for (const line of [...report.notes, ...report.losses]) printLine(printable(line))
+}
+
+function printPartitions(topics: RestoreReport['topics']): void {
   const rows = topics.flatMap(({ name, source, partitions }) =>
     source === 'none'
       ? []
@@ -131,10 +213,6 @@ function printPreview(report: RestoreReport): void {
   )
   if (rows.length > 0)
     printTable(['TOPIC', 'PARTITION', 'KIND', 'START', 'END', 'SIZE', 'COVERED UP TO', 'EXPIRED'], rows)
-  const lowered = groups.filter(group => group.offsets.some(each => each.isLowered))
-  if (lowered.length > 0)
-    printLine(`the offsets of ${plural(lowered.length, 'group')} are lowered to the records that exist`)
-  for (const line of [...report.notes, ...report.losses]) printLine(printable(line))
 }
 
 function contentsText({ topics, groups, users, acls, quotas }: RestoreReport): string {

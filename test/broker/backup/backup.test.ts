@@ -10,6 +10,7 @@ import { longOnly } from '../../form.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, Site, TIERED } from './fixture.ts'
 
+const HISTORY = 'moldau.remote.backup.history.ms'
 const INTERVAL = 'moldau.remote.backup.interval.ms'
 
 test('only changes are written, and what is not needed is deleted', async t => {
@@ -23,7 +24,7 @@ test('only changes are written, and what is not needed is deleted', async t => {
   await site.backedUp()
   const rangesOf = () => site.copyOf('table').segments.map(each => `${each.baseOffset}-${each.endOffset}`)
   t.strictSame(rangesOf(), ['0-1', '1-3', '3-4'])
-  const lasting = () => [site.services.metadata.endOffset, ...bucket.lasting()]
+  const lasting = () => bucket.lasting()
   const before = lasting()
   for (const _ of [1, 2]) {
     const nowMs = Date.now()
@@ -37,10 +38,12 @@ test('only changes are written, and what is not needed is deleted', async t => {
 
   const folder = `compacted/${site.idOf('table')}/0/`
   const earlier = bucket.copy()
+  await site.set(ALL_BROKERS, { [HISTORY]: '0' })
   await applyTrim(site.remote, [{ topic: 'table', partition: 0, from: 0, to: 2, end: 4 }])
   await deleteEach(site.remote, ['doomed'])
   await until(() => bucket.keys('compacted/').length === 4, 'the deleted records and the deleted topic are gone')
   t.strictSame([site.copyOf('table').startOffset, rangesOf()], [2, ['1-3', '3-4']])
+  await site.set(ALL_BROKERS, { [HISTORY]: '3600000' })
   await site.backedUp()
   const drill = await Site.start(t, new Bucket())
   await drill.restore(bucket)
@@ -51,11 +54,11 @@ test('only changes are written, and what is not needed is deleted', async t => {
   for (const key of earlier.keys('compacted/').filter(key => !kept.includes(key))) {
     cpSync(earlier.path(key), bucket.path(key))
   }
-  cpSync(bucket.path(kept[0]!), bucket.path(`${folder}${site.copyOf('table').sequence + 1}-0123456789abcdef.list`))
-  await site.set(ALL_BROKERS, { 'moldau.remote.sweep.interval.ms': '1' })
+  cpSync(bucket.path(kept[0]!), bucket.path(`${folder}${site.copyOf('table').sequence}-0123456789abcdef.list`))
+  await site.set(ALL_BROKERS, { [HISTORY]: '0', 'moldau.remote.sweep.interval.ms': '1' })
   await until(() => bucket.keys('compacted/').join() === kept.join(), 'the sweep')
-  await site.set(ofTopic('table'), { 'cleanup.policy': 'delete' })
-  await until(() => bucket.keys('compacted/').length === 0, 'a topic that is not compacted has no copy')
+  await site.set(ofTopic('table'), { 'moldau.remote.backup.enable': 'false' })
+  await until(() => bucket.keys('compacted/').length === 0, 'an excluded topic has no copy')
 })
 
 test('a tombstone that compaction has removed leads to a full copy', async t => {
@@ -94,7 +97,9 @@ test('a cluster that moves to another store backs everything up there', longOnly
   await site.set(ALL_BROKERS, { 'moldau.remote.store': second.url })
   await until(() => remoteSegmentCount(site.copyOf('table')) === 1, 'the full copy')
   await site.backedUp()
-  t.strictSame([second.keys('compacted/').length, second.keys('backup/groups').length], [2, 1])
+  const drill = await Site.start(t, new Bucket())
+  await drill.restore(second)
+  t.strictSame([await drill.read('table'), await drill.offsets('billing')], [['0 a=1', '1 b=2'], ['table 1']])
 })
 
 test('verify names missing, short and damaged objects, and counts leftovers', async t => {

@@ -3,10 +3,11 @@ import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
-import type { RestoreOptions, RestoreReport } from '../../../broker/backup/reports.ts'
+import type { RestoreOptions, RestoreReport, TakenCut, TopicRestoreReport } from '../../../broker/backup/reports.ts'
 import { entryOf } from '../../../broker/backup/stored/folders.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
-import { previewRestore, restore } from '../../../clients/admin/store/restore.ts'
+import { storeJob } from '../../../clients/admin/store/jobs.ts'
+import { previewRestore, restore, restoreTopic } from '../../../clients/admin/store/restore.ts'
 import { createEach, whenKnown } from '../../../clients/admin/topics.ts'
 import { connect } from '../../../clients/connection.ts'
 import { type RunningCluster, startCluster } from '../../../clients/launch/in-process/cluster.ts'
@@ -36,6 +37,9 @@ export const QUICK = {
   'share.coordinator.state.topic.num.partitions': '1'
 }
 
+/** As with the defaults, small tails are only in the packs of the cuts, and a cut is taken when the test asks. */
+export const IN_PACKS = { 'moldau.remote.upload.max.age.ms': '3600000', 'moldau.remote.backup.interval.ms': '3600000' }
+
 export class Bucket {
   readonly directory = temporaryDirectory()
   readonly url = pathToFileURL(this.directory).href
@@ -62,6 +66,10 @@ export class Bucket {
     return this.keys(`backup/${series}`).sort((a, b) => b.localeCompare(a, 'en', { numeric: true }))
   }
 
+  keysWith(text: string): string[] {
+    return this.keys().filter(key => /\.(log|pack)$/.test(key) && readIfThere(this.path(key))?.includes(text))
+  }
+
   path(key: string): string {
     return join(this.directory, key)
   }
@@ -74,7 +82,7 @@ export class Bucket {
 
   /** Without the objects that come and go even in an idle cluster. A request of a killed broker may still take effect. */
   lasting(): string[] {
-    return this.keys().filter(key => !/^(backup\/alive|probes)/.test(key))
+    return this.keys().filter(key => !/^(backup\/alive|probes|owners\/at\.)/.test(key))
   }
 
   /** Of the lasting objects below `prefixes`. */
@@ -83,6 +91,15 @@ export class Bucket {
     for (const key of this.lasting().filter(key => prefixes.some(each => key.startsWith(each))))
       cpSync(this.path(key), copy.path(key))
     return copy
+  }
+}
+
+function readIfThere(path: string): Buffer | null {
+  try {
+    return readFileSync(path)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
+    throw error
   }
 }
 
@@ -213,6 +230,17 @@ export class Site {
     await Promise.all(this.all.map(each => each.tiering.state.catchUp()))
     const nowMs = Date.now()
     await until(() => this.all.every(each => each.backup.status!.succeededMs > nowMs), 'a back-up')
+  }
+
+  /** Resolves with the time of the cut, when the clock has passed it. */
+  async cut(isFull = false): Promise<number> {
+    const { takenMs } = await storeJob<TakenCut>(this.remote, { action: 'backup', isFull })
+    await until(() => Date.now() > takenMs, 'the next millisecond')
+    return takenMs
+  }
+
+  restoreTopic(topic: string, as: string, atMs?: number): Promise<TopicRestoreReport> {
+    return restoreTopic(this.remote, { topic, as, atMs, acceptsLosses: false, keepsExpired: false })
   }
 
   /** As if the machines were gone. */

@@ -1,8 +1,6 @@
 // A cluster is lost, and another one is restored from its store.
 import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { type Test, test } from 'tap'
-import { ALIVE } from '../../../broker/backup/stored/cluster.ts'
-import { draftOf } from '../../../broker/backup/stored/versions.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
 import { restore } from '../../../clients/admin/store/restore.ts'
 import { verify } from '../../../clients/admin/store/verify.ts'
@@ -17,7 +15,6 @@ import { longOnly } from '../../form.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, coverageOf, optionsOf, Site, TIERED } from './fixture.ts'
 
-const SLOW_SIGN = draftOf(ALIVE, { intervalMs: 600_000 }).digest
 const WITH_ACLS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS'
@@ -63,7 +60,7 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
     2
   )
   await old.create('table', COMPACTED)
-  await old.create('plain')
+  await old.create('plain', { 'moldau.remote.backup.enable': 'false' })
   const producers = await Promise.all(['commits', 'aborts', 'open'].map(id => old.transactional(t, id)))
   const [commits, aborts, open] = producers as [(typeof producers)[0], (typeof producers)[0], (typeof producers)[0]]
   for (const topic of ['orders', 'table']) {
@@ -72,14 +69,14 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
     await aborts.write(topic, 'd=aborted')
     await open.write(topic, 'e=open')
   }
-  // Their markers lie after the open transaction, and so never reach the store.
+  // Their markers lie after the open transaction, and so are only in the tail.
   await commits.producer.finish(true)
   await aborts.producer.finish(false)
   await old.write('plain', 'p=1')
   await Promise.all([
     old.commit('billing', 'orders', 2),
     old.commit('billing', 'plain', 1),
-    old.commit('ahead', 'table', 8)
+    old.commit('ahead', 'table', 20)
   ])
   await open.producer.commitOffset('billing', 'orders', 4)
   await setShareOffsets(old.remote, 'workers', [{ topic: 'orders', partition: 0, offset: 1 }])
@@ -102,10 +99,10 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
   const early = await site.services.producerIds.next()
   const keys = bucket.lasting()
   const preview = await site.preview(bucket)
-  t.strictSame(coverageOf(preview), ['orders tiered 0-5', 'orders tiered 0-0', 'plain none 0-0', 'table compacted 0-5'])
+  t.strictSame(coverageOf(preview), ['orders tiered 0-8', 'orders tiered 0-0', 'plain none 0-0', 'table compacted 0-8'])
   t.strictSame(preview.notes, [
     'orders, plain, table: retention.ms=-1 is set, because the old brokers had that default',
-    'plain: neither tiered nor compacted, so the records are not in the store',
+    'plain: not covered by the back-up, so the records are not in the store',
     'producers have used this cluster; restart them before they write to the restored topics'
   ])
   t.strictSame([preview.refusals, preview.losses], [[], []])
@@ -116,7 +113,7 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
   for (const topic of ['orders', 'table'])
     t.strictSame(await site.read(topic), ['0 a=1', '1 b=2', '2 a', '3 c=committed'])
   t.strictSame([await site.read('plain'), await site.read('orders', 1)], [[], []])
-  t.strictSame([await site.offsets('billing'), await site.offsets('ahead')], [['orders 2', 'plain 0'], ['table 5']])
+  t.strictSame([await site.offsets('billing'), await site.offsets('ahead')], [['orders 2', 'plain 0'], ['table 8']])
   t.strictSame(
     (await shareOffsets(site.remote, 'workers')).map(each => each.offset),
     [1]
@@ -149,7 +146,7 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
 
   const third = await Site.start(t, bucket, WITH_ACLS)
   await third.restore(bucket)
-  for (const topic of ['orders', 'table']) t.strictSame((await third.read(topic)).slice(3), ['3 c=committed', '7 f=6'])
+  for (const topic of ['orders', 'table']) t.strictSame((await third.read(topic)).slice(3), ['3 c=committed', '9 f=6'])
   t.strictSame(await third.offsets('billing'), ['orders 8', 'plain 0'])
 })
 
@@ -172,10 +169,8 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
 
   // The longer interval keeps the sign of life fresh on a slow machine.
   await old.set(ALL_BROKERS, { 'moldau.remote.backup.interval.ms': '600000' })
-  await until(
-    () => bucket.keys('backup/alive').some(key => key.endsWith(SLOW_SIGN)),
-    'a sign of life with this interval'
-  )
+  await until(() => old.services.backup.status!.intervalMs === 600_000, 'the setting applies')
+  await old.cut()
   // A new cluster may be given the id of the old one, and still does not take the back-up for its own.
   const site = await Site.start(t, bucket, { 'moldau.cluster.id': clusterIdOf(old.services.metadata.image)! })
   await t.rejects(
@@ -221,7 +216,7 @@ test('a restore is refused without a store, without a back-up, and in a cluster 
 })
 
 test('a copy of a bucket without its claims is not taken for an empty one', longOnly, async t => {
-  const bucket = (await copyOfLost(t)).copy(['backup/', 'topics/', 'compacted/'])
+  const bucket = (await copyOfLost(t)).copy(['backup/', 'topics/', 'compacted/', 'cuts/'])
   const keys = bucket.lasting()
   const site = await Site.start(t, bucket)
   await until(() => site.services.backup.status!.failure ?? bucket.keys('owners/').length > 0, 'the first back-up')

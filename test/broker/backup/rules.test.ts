@@ -1,8 +1,10 @@
 // The decisions of back-up and restore that need no cluster.
 import { test } from 'tap'
+import { type KeptPiece, planTail } from '../../../broker/backup/cuts/tail-plan.ts'
+import { oldestToKeep } from '../../../broker/backup/history/history.ts'
 import { Jobs } from '../../../broker/backup/jobs.ts'
 import { chainOf, NO_BOUNDS, wholeSegments } from '../../../broker/backup/restore/chain.ts'
-import { type LogFacts, nextStep } from '../../../broker/backup/rounds/copy-plan.ts'
+import { type LogFacts, nextStep, stepWithSmallTail } from '../../../broker/backup/rounds/copy-plan.ts'
 import { BackupSchedule } from '../../../broker/backup/rounds/rounds.ts'
 import type { Bounds } from '../../../broker/backup/stored/cluster.ts'
 import type { Copy } from '../../../broker/backup/stored/folders.ts'
@@ -19,7 +21,7 @@ function segment(id: string): RemoteSegment {
 }
 
 /** A name that ends with `!` lacks its data. */
-function found(names: string[], bounds: Bounds = NO_BOUNDS, expires = true) {
+function found(names: string[], bounds: Bounds = NO_BOUNDS) {
   const objects = names.map(segment).flatMap((each): ListedObject[] => {
     const common = { id: each.id, sequence: each.sequence, key: '', sizeInBytes: 100 }
     return [
@@ -27,7 +29,7 @@ function found(names: string[], bounds: Bounds = NO_BOUNDS, expires = true) {
       ...(each.id.endsWith('!') ? [] : [{ ...common, kind: 'data' as const }])
     ]
   })
-  const { segments, startOffset, endOffset, lost } = chainOf(wholeSegments(objects), bounds, expires)
+  const { segments, startOffset, endOffset, lost } = chainOf(wholeSegments(objects), bounds)
   return [
     `${startOffset}-${endOffset}`,
     ...segments.map(each => each.id),
@@ -48,24 +50,23 @@ test('the chain is the newest upload with its predecessors', t => {
   )
   t.strictSame(found(['0-5 1 0', '0-5 1 1', '5-7 2 1']), ['0-7', '0-5 1 1', '5-7 2 1'], 'the later leader')
   t.strictSame(found(['0-5 1 0', '5-7 2 0', '0-7 2 0']), ['0-7', '0-7 2 0'], 'a full copy beside an increment')
-  t.strictSame(found(['0-9 1 0', '0-4 2 3'], [1, 0, 9], false), ['0-4', '0-4 2 3'], 'a shorter history is no loss')
+  t.strictSame(found(['0-9 1 0', '0-4 2 3'], [1, 0, 9]), ['0-4', '0-4 2 3'], 'a shorter history is no loss')
   t.strictSame(
     found(['0-5 1 0', '5-9 2 0', '9-12 3 0'], [4, 6, 12]),
     ['6-12', '5-9 2 0', '9-12 3 0'],
     'the start offset'
   )
-  t.strictSame(found(['9-12 3 0'], [3, 0, 12]), ['9-12', '9-12 3 0'], 'retention after the back-up')
-  t.strictSame(found([], [3, 0, 12]), ['12-12'], 'offsets go on when all has expired')
+  t.strictSame(found([], [4, 12, 12]), ['12-12'], 'offsets go on when all has expired')
   t.strictSame(found(['0-5 1 0'], [2, 0, 0]), ['0-0'], 'tiering was turned off')
   t.strictSame(found(['0-5 1 0', '5-8 3 0'], [2, 0, 0]), ['5-8', '5-8 3 0'], 'and on again')
   t.end()
 })
 
-test('what neither retention nor deletion explains is a loss', t => {
+test('a missing object is a loss, whatever the retention is', t => {
   t.strictSame(found(['0-5 1 0', '5-9 2 0 !', '9-12 3 0']), ['9-12', '9-12 3 0', 'lost 0-9'])
   t.strictSame(found(['0-5 1 0'], [2, 0, 9]), ['0-5', '0-5 1 0', 'lost 5-9'])
-  t.strictSame(found(['5-9 2 0'], [2, 0, 9], false), ['5-9', '5-9 2 0', 'lost 0-5'])
-  t.strictSame(found([], [2, 0, 9], false), ['9-9', 'lost 0-9'])
+  t.strictSame(found(['5-9 2 0'], [2, 0, 9]), ['5-9', '5-9 2 0', 'lost 0-5'])
+  t.strictSame(found([], [2, 0, 9]), ['9-9', 'lost 0-9'])
   t.end()
 })
 
@@ -104,11 +105,54 @@ test('a copy gets an increment only if the two add up to the log', t => {
   for (const change of others) t.equal(step(change), 'replace')
   const many = { ...copy, segments: Array.from({ length: 65 }, () => segment('0-10 1 2')) }
   t.strictSame([step({ sizeInBytes: 10_000 }, 0, many), step({ sizeInBytes: 2 ** 30 }, 0, many)], ['replace', 'append'])
+  t.equal(step({ startOffset: 12 }), 'drop')
+  t.equal(step({ compacts: false, sizeInBytes: 49 }, 10_000, { ...many, compacts: false }), 'append', 'no table')
+  t.equal(step({ compacts: false }, 10_000), 'append-if-complete', 'it was a table')
+  const small = (change: Partial<LogFacts>, nowMs = 0, of = copy) => stepWithSmallTail(of, { ...log, ...change }, nowMs)
   t.strictSame(
-    [step({ compacts: false }), step({ startOffset: 12 }), step({ compacts: false }, 0, NO_REMOTE_LOG)],
-    ['drop', 'drop', 'none']
+    [
+      small({}),
+      small({}, 0, NO_REMOTE_LOG),
+      small({ startOffset: 3 }),
+      small({ startOffset: 10 }),
+      small({}, 500),
+      small({ claim: 'b' })
+    ],
+    ['none', 'none', 'trim', 'drop', 'append-if-complete', 'replace']
   )
   t.equal(step({ stableOffset: 0, endOffset: 0, sizeInBytes: 0 }), 'none', 'a lost disk does not take the copy with it')
+  t.end()
+})
+
+test('a day of cuts leaves a tail in few pieces without a gap, and writes each record at most four times', t => {
+  let pieces: KeptPiece[] = []
+  let written = 0
+  let most = 0
+  for (let endOffset = 1; endOffset <= 1440; endOffset++) {
+    const { kept, from, level } = planTail(pieces, 0, endOffset)
+    const piece = { pack: '', position: 0, length: endOffset - from, crc32c: 0, endOffset, maxTimestamp: 0 }
+    pieces = [...kept, { piece, baseOffset: from, level }]
+    written += piece.length
+    most = Math.max(most, pieces.length)
+  }
+  t.strictSame([...pieces.map(each => each.baseOffset), 1440], [0, ...pieces.map(each => each.piece.endOffset)])
+  t.strictSame([pieces.length, most, written <= 4 * 1440], [12, 22, true])
+  t.strictSame(planTail(pieces, 600, 1440), { kept: pieces.slice(1), from: 1440, level: 0 }, 'a new segment')
+  t.strictSame(planTail(pieces.slice(1), 0, 1440), { kept: [], from: 0, level: 0 }, 'a copy that was dropped')
+  t.end()
+})
+
+test('the history keeps the state at its limit, and two cuts at least', t => {
+  const oldest = (times: number[], limitMs: number) =>
+    oldestToKeep(
+      times.map((takenMs, number) => ({ generation: 1, writer: '', number, takenMs })),
+      limitMs
+    )?.takenMs
+  t.strictSame(
+    [9, 10, 25, 99].map(ms => oldest([10, 20, 30, 40], ms)),
+    [undefined, 10, 20, 30]
+  )
+  t.strictSame([oldest([], 99), oldest([10], 99), oldest([10, 50, 5, 60], 20)], [undefined, undefined, 10])
   t.end()
 })
 

@@ -19,6 +19,7 @@ export const UNDER_LOAD = { 'moldau.remote.backup.interval.ms': '200', 'remote.l
 interface Transaction {
   readonly key: string
   outcome: 'open' | 'aborted' | 'committing' | 'committed'
+  confirmedMs: number
   /** By `topic-partition`. */
   readonly offsets: Map<string, number>
 }
@@ -62,18 +63,21 @@ export class TransactionalLoad {
     await eventually(isCovered, Boolean, { what: 'the store has transactions', pauseMs: 200 })
   }
 
-  /** Each partition has all committed records below its end, at their offsets, and no others. */
-  async check(remote: Remote, { topics }: RestoreReport): Promise<void> {
+  /** Each transaction is in all partitions or in none, at its offsets. Those that were confirmed before the cut are there. */
+  async check(remote: Remote, { topics, cutMs }: RestoreReport): Promise<void> {
+    assert.ok(cutMs !== null)
+    const keys = new Set((await committedRecords(remote, 'events', 0)).map(each => /k\d+/.exec(each)?.[0]))
+    const due = this.#transactions.filter(
+      each => each.confirmedMs < cutMs || (each.outcome.startsWith('commit') && keys.has(each.key))
+    )
+    assert.ok(due.length > 0)
     for (const { name, partitions } of topics) {
-      for (const { partition, endOffset } of partitions) {
-        const offsetOf = (each: Transaction): number => each.offsets.get(`${name}-${partition}`) ?? endOffset
-        const textOf = (each: Transaction): string => `${offsetOf(each)} ${each.key}=x`
-        const visible = await committedRecords(remote, name, partition)
-        const isDue = (each: Transaction): boolean =>
-          each.outcome === 'committed' || (each.outcome === 'committing' && visible.includes(textOf(each)))
-        const due = this.#transactions.filter(each => offsetOf(each) < endOffset && isDue(each))
-        assert.ok(due.length > 0)
-        assert.deepEqual(visible, due.sort((a, b) => offsetOf(a) - offsetOf(b)).map(textOf), `${name}-${partition}`)
+      for (const { partition } of partitions) {
+        const offsetOf = (each: Transaction): number => each.offsets.get(`${name}-${partition}`) ?? -1
+        const expected = due
+          .toSorted((a, b) => offsetOf(a) - offsetOf(b))
+          .map(each => `${offsetOf(each)} ${each.key}=x`)
+        assert.deepEqual(await committedRecords(remote, name, partition), expected, `${name}-${partition}`)
       }
     }
   }
@@ -95,7 +99,7 @@ export class TransactionalLoad {
 
   async #transact(open: Awaited<ReturnType<ReturnType<Kafka['producer']>['transaction']>>): Promise<void> {
     const number = this.#transactions.length
-    const transaction: Transaction = { key: `k${number}`, outcome: 'open', offsets: new Map() }
+    const transaction: Transaction = { key: `k${number}`, outcome: 'open', confirmedMs: Infinity, offsets: new Map() }
     this.#transactions.push(transaction)
     const messages = PARTITIONS.map(partition => ({ partition, key: transaction.key, value: 'x' }))
     const topicMessages = Object.keys(TOPICS).map(topic => ({ topic, messages }))
@@ -105,5 +109,6 @@ export class TransactionalLoad {
     if (transaction.outcome === 'aborted') return await open.abort()
     await open.commit()
     transaction.outcome = 'committed'
+    transaction.confirmedMs = Date.now()
   }
 }

@@ -19,7 +19,9 @@ test('a transaction whose marker is beyond the copy comes back as it has ended',
   await until(() => old.copyOf('table').endOffset === 2, 'the copy of both ended transactions')
   await old.backedUp()
   await old.lose()
-  const site = await Site.start(t, bucket)
-  await site.restore(bucket)
-  t.strictSame(await site.read('table'), ['0 a=committed'])
+  for (const source of [bucket.copy(['owners/', 'backup/', 'compacted/']), bucket]) {
+    const site = await Site.start(t, source)
+    const { cutMs } = await site.restore(source)
+    t.strictSame([cutMs !== null, await site.read('table')], [source === bucket, ['0 a=committed']])
+  }
 })

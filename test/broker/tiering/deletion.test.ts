@@ -23,6 +23,7 @@ const TOPIC_SETTINGS: Record<Kind, Record<string, string>> = {
 function start(t: Test, brokers = 1): Promise<TieredCluster> {
   const settings = {
     'moldau.remote.backup.interval.ms': ROUND_MS,
+    'moldau.remote.backup.history.ms': 0,
     'moldau.remote.upload.max.age.ms': 1,
     'moldau.remote.sweep.interval.ms': SWEEP_MS
   }
@@ -115,18 +116,12 @@ for (const kind of ['tiered', 'compacted'] as const) {
     const cluster = await start(t, 3)
     const { world, store } = cluster
     const other = world.node(2)
-    const listed = new Set<string>()
-    store.hold((request, key) => {
-      if (request === 'list') listed.add(key)
-      return false
-    })
     await cluster.rounds()
     world.network.isolate(world.node(1).host)
     await cluster.until('the fencing', () => other.services!.metadata.image.brokers.get(1)!.fenced)
     const topic = await storedTopic(cluster, kind, other)
     const keys = store.keys(topic.folder)
     await world.run(3 * SWEEP_MS)
-    t.ok(listed.has(topic.folder), 'it has found the folder')
     world.network.healAll()
     await cluster.until('the news', () => world.node(1).services!.metadata.image.topicsByName.has(TOPIC))
     await world.run(3 * SWEEP_MS)

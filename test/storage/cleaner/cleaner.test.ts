@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { Cleaner, type CleanerSettings } from '../../../storage/cleaner/cleaner.ts'
-import { isComplete, withoutNewCompaction } from '../../../storage/cleaner/holds.ts'
+import { holdCompaction, isComplete } from '../../../storage/cleaner/holds.ts'
 import { Log } from '../../../storage/log/log.ts'
 import type { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
@@ -151,7 +151,10 @@ test("the cleaner's key map and read buffer stay within their limits", async t =
 test('no compaction begins while a log is held, and its gaps are noticed afterwards', async t => {
   const { clock, log } = await filled(21, 60, 'none')
   const { cleaner, events } = cleanerOver(clock, { 'accounts-0': log })
-  await withoutNewCompaction(log, () => cleaner.cleanAll())
+  const release = holdCompaction(log)
+  holdCompaction(log)()
+  await cleaner.cleanAll()
+  release()
   t.strictSame([events, await isComplete(log, 0, log.logEndOffset)], [[], true])
   await cleaner.cleanAll()
   t.strictSame(events, [['log-cleaned', 'accounts-0']])

@@ -108,6 +108,7 @@ test('each trouble with the store is one finding', async t => {
     backupAgeMs: 600_000,
     isBackupLate: false,
     backupFailure: null,
+    coverage: [],
     isRestoring: false
   }
   const said = (...stores: (Partial<typeof fine> | null)[]) =>

@@ -1,0 +1,219 @@
+// Leads all brokers through the steps of a cut, checks that they were the leaders, and writes the cut's document. The live
+// broker with the lowest id does this. If two believe that they are this one, only one gets the cut's number.
+import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../protocol/constants.ts'
+import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
+import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
+import { NO_LEADER, type Partition } from '../../../replication/metadata/partition.ts'
+import {
+  HISTORY,
+  isRestoring,
+  lastCutNumber,
+  OF_CLUSTER,
+  resourceOf
+} from '../../../replication/metadata/store-state.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import { encodeDocument } from '../../../storage/remote/documents.ts'
+import { newObjectId } from '../../../storage/remote/keys.ts'
+import { type PackExtent, PackWriter } from '../../../storage/remote/packs.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
+import { inSlices } from '../../runtime/slices.ts'
+import type { Claim } from '../../tiering/access/claims.ts'
+import { coverageOf } from '../coverage.ts'
+import { historyStepMs } from '../history/history.ts'
+import type { BackupParts } from '../parts.ts'
+import { type CurrentCut, type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
+import { CUT, type CutDocument, cutKey, packName, packsFolder } from '../stored/cuts.ts'
+import type { Kind } from '../stored/folders.ts'
+import type { CutRequests } from './cut-requests.ts'
+import type { Participant } from './participant.ts'
+import { Sections } from './sections.ts'
+import { type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
+
+/** A leader change or a new topic spoils one attempt. */
+const ATTEMPTS = 4
+const PAUSE_MS = 100
+/** What arrives during a long upload would be written twice, in a pack and later in a segment. */
+const PREPARATIONS = 3
+const QUICK_PREPARATION_MS = 1000
+/** How long a commit waits at most. The limit doubles while it is too short for this cluster. */
+const HOLD_MS_MIN = 100
+const HOLD_MS_MAX = 1600
+
+interface Written extends CurrentCut {
+  readonly claim: string
+  readonly json: string
+  readonly sections: ReadonlyMap<string, PackExtent>
+}
+
+export class CutTaker {
+  /** Makes the next cut use no pack of an earlier one. */
+  wantsFull = false
+  readonly #o: BackupParts
+  readonly #own: Participant
+  readonly #requests: CutRequests
+  #holdMs = HOLD_MS_MIN
+  #written: Written | null = null
+  #isStopped = false
+
+  constructor(o: BackupParts, own: Participant, requests: CutRequests) {
+    this.#o = o
+    this.#own = own
+    this.#requests = requests
+  }
+
+  /** The last one that this broker has taken in the present store. */
+  get current(): CurrentCut | null {
+    const last = this.#written
+    return last !== null && last.claim === this.#o.tiering.access.claim?.name
+      ? { name: last.name, currentMs: last.currentMs }
+      : null
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Calls must not overlap. */
+  async take(): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#attempt()
+      } catch (error) {
+        if (!isFailure(error) || error.code === 'ERR_REMOTE_STORE' || attempt === ATTEMPTS || this.#isStopped)
+          throw error
+      }
+      await pause(this.#o.clock, PAUSE_MS)
+    }
+  }
+
+  async #attempt(): Promise<void> {
+    const { tiering, metadata, random, clock, nodeId } = this.#o
+    const store = await tiering.access.openForWriting()
+    const claim = tiering.access.claim!
+    // From this commit on, leaders leave the deletion of objects to the history.
+    if (lastCutNumber(metadata.image) === 0) await this.#commitNumber(1)
+    const number = lastCutNumber(metadata.image) + 1
+    const isFull = this.wantsFull
+    await this.#checkPartitions(({ leader }) => (leader === NO_LEADER ? 'has no leader' : null))
+    const brokers = [...metadata.image.brokers.values()].filter(each => !each.fenced).map(each => each.brokerId)
+    const cutId = random.uuid()
+    let hasEnded = false
+    const check = (): void => {
+      if (hasEnded || this.#isStopped) throw notNow('the cut was given up')
+    }
+    const ask = (id: BrokerId, step: CutStep): Promise<unknown> =>
+      id === nodeId ? this.#own.take(cutId, step, { check }) : this.#requests.ask(id, { ...step, cutId }, check)
+    const askAll = <Result>(step: CutStep) => {
+      check()
+      return Promise.all(brokers.map(id => ask(id, step) as Promise<Result>))
+    }
+    let whole: CurrentCut | null = null
+    try {
+      for (let count = 0; count < PREPARATIONS; count++) {
+        const beganMs = clock.monotonicMs()
+        await askAll({ kind: 'prepare' })
+        if (clock.monotonicMs() - beganMs < QUICK_PREPARATION_MS) break
+      }
+      const takenMs = Math.floor(clock.nowMs())
+      const leaderships = await this.#noteEnds(askAll)
+      const cluster = await this.#confirmedCluster(leaderships, brokers)
+      const saved = await askAll<SavedSections>({ kind: 'save', number, claim: claim.name, isFull })
+      check()
+      await this.#write({ store, claim, number, takenMs, isFull }, cluster, saved)
+      if (isFull) this.wantsFull = false
+      whole = this.current
+    } finally {
+      hasEnded = true
+      await Promise.all(brokers.map(id => ask(id, { kind: 'end', whole }).catch(ignoreFailure)))
+    }
+  }
+
+  /** All offsets are read before any end, so no group is ahead of the records that its work has produced. */
+  async #noteEnds(askAll: <Result>(step: CutStep) => Promise<Result[]>): Promise<Leaderships[]> {
+    const { clock } = this.#o
+    const limitMs = this.#holdMs
+    const beganMs = clock.monotonicMs()
+    await askAll({ kind: 'hold', limitMs })
+    await askAll({ kind: 'offsets' })
+    await askAll({ kind: 'ends' })
+    const released = await askAll<Released>({ kind: 'release' })
+    const tookMs = Math.ceil(clock.monotonicMs() - beganMs)
+    this.#holdMs = Math.min(HOLD_MS_MAX, 2 * limitMs, Math.max(HOLD_MS_MIN, 2 * tookMs))
+    if (!released.every(each => each.hasHeld))
+      throw notNow(`the brokers needed ${tookMs} ms, and commits wait for ${limitMs} ms at most`)
+    return released.map(each => each.leaderships)
+  }
+
+  /** A broker may have been replaced without knowing. The committed metadata shows that. */
+  async #confirmedCluster(all: readonly Leaderships[], brokers: readonly BrokerId[]): Promise<SavedCluster> {
+    const { tiering, metadata } = this.#o
+    await tiering.state.catchUp()
+    if (isRestoring(metadata.image)) throw notNow('a restore is in progress')
+    const cluster = withoutBounds(await savedCluster(this.#o))
+    await this.#checkPartitions(({ leader, leaderEpoch }, resource, kind) => {
+      const noted = all.flatMap(each => (each[resource] ? [each[resource]] : []))
+      // Its only leader so far did not know it, so it had no records.
+      const isNew = kind !== null && leaderEpoch === 0 && brokers.includes(leader)
+      if (noted.length === 0 ? !isNew : noted.some(each => each[0] !== leaderEpoch)) return 'has a new leader'
+      return noted.every(each => each[1] === kind) ? null : 'is covered differently by the settings of its leader'
+    })
+    return cluster
+  }
+
+  /** Visits the partitions that a cut needs. */
+  async #checkPartitions(
+    faultOf: (partition: Partition, resource: string, kind: Kind | null) => string | null
+  ): Promise<void> {
+    const { clock, metadata } = this.#o
+    await inSlices(clock, [...metadata.image.topicsById.values()], ({ name, topicId, partitions }) => {
+      const { kind } = coverageOf(this.#o, name)
+      if (kind === null && name !== CONSUMER_OFFSETS && name !== TRANSACTION_STATE) return
+      for (const [partition, registered] of partitions.entries()) {
+        const fault = faultOf(registered, resourceOf({ topicId, partition }), kind)
+        if (fault !== null) throw notNow(`${name}-${partition} ${fault}`)
+      }
+    })
+  }
+
+  async #write(
+    {
+      store,
+      claim,
+      number,
+      takenMs,
+      isFull
+    }: { store: ObjectStore; claim: Claim; number: number; takenMs: TimestampMs; isFull: boolean },
+    cluster: SavedCluster,
+    saved: readonly SavedSections[]
+  ): Promise<void> {
+    const { random, tiering, config } = this.#o
+    const last = this.#written
+    const previous = !isFull && last?.claim === claim.name && last.name.number === number - 1 ? last : undefined
+    const packs = new PackWriter(store, packsFolder(claim), () => packName(number, newObjectId(random)))
+    const sections = new Sections(packs, previous?.sections)
+    const document: CutDocument = {
+      cluster: await sections.add(cluster),
+      partitions: saved.flatMap(each => each.partitions),
+      groups: saved.flatMap(each => each.groups)
+    }
+    const json = JSON.stringify(document)
+    // Old cuts expire only behind newer ones, so an idle cluster writes one from time to time.
+    if (previous?.json === json && takenMs - previous.name.takenMs < historyStepMs(config)) {
+      this.#written = { ...previous, currentMs: takenMs }
+      return
+    }
+    await packs.flush()
+    await this.#commitNumber(number)
+    await tiering.access.markProgress()
+    const name = { generation: claim.generation, writer: claim.writer, number, takenMs }
+    await store.put(cutKey(name), encodeDocument(CUT, document))
+    this.#written = { name, currentMs: takenMs, claim: claim.name, json, sections: sections.extents }
+  }
+
+  async #commitNumber(sequence: number): Promise<void> {
+    const { tiering, nodeId } = this.#o
+    const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence, nodeId }) }
+    if (!(await tiering.state.commit({ ...entry, expectedSequence: sequence - 1, leaderEpoch: -1 })))
+      throw notNow('another broker has taken a cut meanwhile')
+  }
+}

@@ -1,0 +1,51 @@
+// Finds the cut that a restore goes back to.
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { TimestampMs } from '../../../protocol/types.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
+import { type Cut, type CutName, listCuts, listSeries, packsFolder, readCut, type Series } from '../stored/cuts.ts'
+import { entriesIn } from '../stored/folders.ts'
+
+export interface ChosenCut extends Cut {
+  /** The sizes of the packs that the store has, by their names. */
+  readonly packs: ReadonlyMap<string, number | null>
+}
+
+/** The cuts of the wanted series up to `atMs`, the newest first. Throws if `atMs` lies before all of them. */
+export async function cutsUpTo(
+  store: ObjectStore,
+  atMs: TimestampMs | undefined,
+  isWanted: (series: Series) => boolean
+): Promise<CutName[]> {
+  const all = (await Promise.all((await listSeries(store)).filter(isWanted).map(each => listCuts(store, each)))).flat()
+  const found = all.filter(each => atMs === undefined || each.takenMs <= atMs).reverse()
+  if (atMs === undefined || found.length > 0) return found
+  const reach = all[0] ? `its history begins at ${new Date(all[0].takenMs).toISOString()}` : 'it has no history'
+  throw new MoldauError('ERR_REQUEST_FAILED', `${store.url} has no cut from that time or earlier; ${reach}`)
+}
+
+export async function openCut(store: ObjectStore, name: CutName): Promise<ChosenCut> {
+  const cut = await readCut(store, name).catch(error => {
+    // Bytes may also be damaged on their way.
+    if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+    return readCut(store, name)
+  })
+  const packs = await entriesIn(store, packsFolder(name))
+  return { ...cut, packs: new Map(packs.map(each => [each.name, each.sizeInBytes])) }
+}
+
+/** `damages` says why the first of the names could not be read. */
+export async function firstReadable(
+  store: ObjectStore,
+  names: readonly CutName[]
+): Promise<{ cut: ChosenCut | null; damages: string[] }> {
+  const damages: string[] = []
+  for (const name of names) {
+    try {
+      return { cut: await openCut(store, name), damages }
+    } catch (error) {
+      if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+      if (damages.length === 0) damages.push(error.message)
+    }
+  }
+  return { cut: null, damages }
+}

@@ -1,0 +1,121 @@
+// A leader whose log is empty although the partition was backed up has lost its disk. Before it leads, it adds the tail of
+// the newest cut to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
+import { formatRemoteLog, hasSegments, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { resourceOf, storeEntry } from '../../../replication/metadata/store-state.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
+import { checkRemoteLog, withSegments } from '../../../storage/remote/remote-log-changes.ts'
+import { readIndex } from '../../../storage/remote/segment-index.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
+import type { Partition } from '../../partitions/partition/partition.ts'
+import type { Attempt, Preparation } from '../../partitions/preparations.ts'
+import { partitionIdOf } from '../../tiering/segment-writer.ts'
+import { coverageOf } from '../coverage.ts'
+import type { BackupParts } from '../parts.ts'
+import { type Cut, HAS_TAIL, listCuts, readCut, savedEntry } from '../stored/cuts.ts'
+import { type Copy, ENTRIES, entryOf, folderOf, type Kind } from '../stored/folders.ts'
+import { newestOf, writeTail } from './tails.ts'
+
+const PARTITIONS_AT_ONCE = 8
+
+export class LostPartitions implements Preparation {
+  readonly comesFirst = true
+  readonly #o: BackupParts
+  readonly #limiter = new Limiter(PARTITIONS_AT_ONCE)
+  readonly #prepared = new WeakMap<Partition, Attempt>()
+  /** The partitions of a disk share one reading. */
+  #reading: Promise<Cut | null> | null = null
+
+  constructor(o: BackupParts) {
+    this.#o = o
+  }
+
+  isNeeded(partition: Partition): boolean {
+    const { metadata, tiering } = this.#o
+    // A mirror fetches its records from its source again.
+    if (partition.logEndOffset > 0 || partition.mirror !== null || !tiering.access.isNamed) return false
+    const id = partitionIdOf(partition)
+    const copy = entryOf(metadata.image, 'compacted', id)
+    const wasSaved =
+      storeEntry(metadata.image, resourceOf(id), HAS_TAIL) !== null ||
+      (copy.endOffset > 0 && copy.fillsUpTo === undefined)
+    return (
+      wasSaved &&
+      !this.#prepared.get(partition)?.isCurrent &&
+      coverageOf(this.#o, partition.topicPartition.topic).gap === null
+    )
+  }
+
+  async run(attempt: Attempt): Promise<void> {
+    const { tiering, metadata, logger } = this.#o
+    const { partition, leaderEpoch } = attempt
+    const id = partitionIdOf(partition)
+    const kind = coverageOf(this.#o, partition.topicPartition.topic).kind!
+    const store = await tiering.access.openForWriting()
+    this.#reading ??= this.#newestCut(store).finally(() => (this.#reading = null))
+    const cut = await this.#reading
+    const entry = entryOf(metadata.image, kind, id)
+    const next = await this.#limiter.run(() => this.#nextEntry(store, attempt, kind, entry, cut))
+    if (next !== entry) {
+      const change = { resource: resourceOf(id), name: ENTRIES[kind], value: formatRemoteLog(next) }
+      if (!(await tiering.state.commit({ ...change, expectedSequence: entry.sequence, leaderEpoch })))
+        throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
+      logger.warn({ ...partition.topicPartition, leaderEpoch, end: next.endOffset }, 'lost-partition-taken-from-store')
+    }
+    this.#prepared.set(partition, attempt)
+  }
+
+  async #newestCut(store: ObjectStore): Promise<Cut | null> {
+    const name = (await listCuts(store, this.#o.tiering.access.claim!)).at(-1)
+    return name === undefined ? null : await readCut(store, name)
+  }
+
+  async #nextEntry(store: ObjectStore, attempt: Attempt, kind: Kind, entry: Copy, cut: Cut | null): Promise<Copy> {
+    const claim = this.#o.tiering.access.claim!.name
+    // A copy with another claim is in another store.
+    const isHere = kind === 'tiered' || !hasSegments(entry) || entry.claim === claim
+    const usable = isHere ? entry : { ...NO_REMOTE_LOG, sequence: entry.sequence }
+    const next = (cut && (await this.#withTail(store, attempt, kind, usable, cut))) ?? usable
+    if (kind === 'tiered') return next
+    const last = next.segments.at(-1)
+    const index = last && (await readIndex(store, folderOf(kind, partitionIdOf(attempt.partition)), last))
+    return {
+      ...next,
+      sequence: entry.sequence + 1,
+      claim,
+      fillsUpTo: index ? newestOf(index).batchesEnd : next.endOffset
+    }
+  }
+
+  /** Null if the cut adds nothing. The entry may be newer than the cut. */
+  async #withTail(
+    store: ObjectStore,
+    { partition, leaderEpoch }: Attempt,
+    kind: Kind,
+    entry: Copy,
+    cut: Cut
+  ): Promise<Copy | null> {
+    const id = partitionIdOf(partition)
+    const saved = cut.partitions.get(resourceOf(id))
+    if (saved?.kind !== kind || entry.lastEpoch > saved.leaderEpoch) return null
+    const { startOffset, tailOffset, tail } = saved
+    const isUnused = tailOffset === startOffset && savedEntry(saved, kind).sequence === entry.sequence
+    const empty = { ...NO_REMOTE_LOG, sequence: entry.sequence, startOffset, endOffset: startOffset }
+    const base = isUnused || entry.endOffset <= startOffset ? empty : entry
+    if (base.endOffset < tailOffset) return null
+    const folder = folderOf(kind, id)
+    const sequence = entry.sequence + 1
+    const target = {
+      store,
+      source: store,
+      folder,
+      of: { ...id, ...partition.topicPartition },
+      last: base.segments.at(-1)
+    }
+    const found = { cut: cut.name, from: base.endOffset, pieces: tail }
+    const index = await writeTail(this.#o, found, { ...target, sequence, leaderEpoch, acceptsLosses: false })
+    if (index === null) return base === entry ? null : { ...base, sequence }
+    const grown = await withSegments({ store, folder, random: this.#o.random }, base, [index.segment], newestOf(index))
+    return checkRemoteLog({ ...grown, startOffset: base.startOffset })
+  }
+}

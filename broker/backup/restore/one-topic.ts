@@ -1,0 +1,97 @@
+// Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
+import { MoldauError } from '../../../protocol/failure.ts'
+import { newTopicRefusals } from '../../../replication/controller/restore.ts'
+import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
+import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
+import { changeDeletion } from '../history/deleted-topics.ts'
+import type { Job } from '../jobs.ts'
+import type { BackupParts } from '../parts.ts'
+import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
+import type { SavedCluster } from '../stored/cluster.ts'
+import { purgedTopicIds, readCutDocument, readSection } from '../stored/cuts.ts'
+import { type ChosenCut, cutsUpTo, openCut } from './chosen-cut.ts'
+import { LOSS_REFUSAL, planRestore } from './plan.ts'
+import { findTopics } from './source.ts'
+import { createTopic, refuse } from './steps.ts'
+import { Transfer } from './transfer.ts'
+
+/** The objects of a copy that was interrupted are deleted after this time. */
+const ABANDONED_MS = 7 * 86_400_000
+
+export async function restoreTopic(
+  o: BackupParts,
+  options: TopicRestoreOptions,
+  isPreview: boolean,
+  job: Job
+): Promise<TopicRestoreReport> {
+  const { tiering, metadata, config, clock, dataClock, random } = o
+  const { as: name, keepsExpired, acceptsLosses } = options
+  if (!tiering.access.isNamed) throw new MoldauError('ERR_CONFIG', 'this cluster has no store; see moldau.remote.store')
+  await tiering.state.catchUp()
+  const store = await tiering.access.openForWriting()
+  const cut = await cutWith(o, store, options, job)
+  const cluster = {
+    ...cut.cluster,
+    topics: cut.cluster.topics.filter(each => each.name === options.topic),
+    resources: []
+  }
+  const [found] = await findTopics({ store, cluster, cut, job, laterUploads: null })
+  if (found === undefined) throw new MoldauError('ERR_REQUEST_FAILED', `topic ${options.topic} was purged`)
+  const topicId = random.uuid()
+  const target = {
+    image: metadata.image,
+    broker: (key: string) => config.textOf(key),
+    nowMs: expiryMs(dataClock),
+    keepsExpired
+  }
+  const { topics, notes, losses, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], [], target)
+  const { coverage, restored } = topics[0]!
+  const refusals = [
+    ...newTopicRefusals(metadata.image, name),
+    ...(found.kind === null ? [`the records of ${options.topic} were not covered by the back-up`] : []),
+    ...plan.refusals,
+    ...(losses.length > 0 && !acceptsLosses ? [LOSS_REFUSAL] : [])
+  ]
+  const report = { cutMs: cut.name.takenMs, topic: coverage, notes, losses, refusals }
+  if (isPreview) return report
+  refuse(refusals)
+  await changeDeletion(o, topicId, null, {
+    name: options.topic,
+    notBeforeMs: Math.floor(latestMs(clock)) + ABANDONED_MS
+  })
+  const entries = await new Transfer(o, { source: store, own: store, job, acceptsLosses }).entriesOf(found, restored)
+  await createTopic(o, job, restored, entries)
+  await tiering.state.catchUp()
+  if (!metadata.image.topicsById.has(topicId)) refuse(['the active controller cannot restore a topic; upgrade it'])
+  o.logger.info({ topic: options.topic, as: name, cutMs: report.cutMs }, 'topic-restored')
+  return report
+}
+
+/** The newest cut up to the wanted time that has the topic. */
+async function cutWith(
+  o: BackupParts,
+  store: ObjectStore,
+  { topic, atMs }: TopicRestoreOptions,
+  job: Job
+): Promise<ChosenCut> {
+  const own = o.tiering.access.claim!
+  const purged = await purgedTopicIds(store)
+  const isPurged = (topicId: string): boolean =>
+    purged.has(topicId) || storeDeletionOf(o.metadata.image, topicId)?.isPurged === true
+  const searched = new Set<string>()
+  for (const name of await cutsUpTo(
+    store,
+    atMs,
+    each => each.generation < own.generation || each.writer === own.writer
+  )) {
+    job.reached(`looking for ${topic} in the cut of ${new Date(name.takenMs).toISOString()}`)
+    const { cluster } = await readCutDocument(store, name)
+    if (searched.has(cluster.pack)) continue
+    searched.add(cluster.pack)
+    const { topics } = await readSection<SavedCluster>(store, name, cluster)
+    if (topics.some(each => each.name === topic && !isPurged(each.topicId))) return await openCut(store, name)
+  }
+  const when = atMs === undefined ? '' : ' up to that time'
+  throw new MoldauError('ERR_REQUEST_FAILED', `the history in ${store.url} has no topic ${topic}${when}`)
+}
