@@ -1,5 +1,6 @@
 // The interface between storage and an object store. Keys consist of letters, digits, `.`, `_` and `-`, with `/` between
-// folders, and are relative to the prefix of the store. A key is written only once, or again with the same bytes.
+// folders, and are relative to the prefix of the store. A key is written only once, or again with the same bytes,
+// except that a purge puts zeros into packs.
 // Every call ends within a time limit. A failure is ERR_REMOTE_STORE, with one line that names the store and the cause.
 // A call that has failed may still take effect, even after later calls.
 

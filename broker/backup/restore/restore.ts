@@ -156,6 +156,7 @@ class Restore {
     const { metadata, tiering, logger } = this.#o
     const saved = await this.#read(true)
     refuse([...(await this.#refusals(saved)), ...saved.refusals])
+    if (saved.damages.length > 0 && !this.#options.acceptsLosses) refuse([`${saved.damages[0]}; ${LOSS_REFUSAL}`])
     const { newest: cluster, version, cut } = saved
     const restore = {
       from: this.#source.url,
