@@ -33,8 +33,10 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/run'
   ],
   ci: [
+    'broker/backup/claims',
     'broker/backup/cluster',
     'broker/backup/commands',
+    'broker/backup/restored-logs',
     'broker/config/effects-compaction',
     'broker/config/effects-connections',
     'broker/config/effects-topics',

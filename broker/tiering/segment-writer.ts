@@ -162,9 +162,8 @@ export class SegmentWriter {
     return lastCutNumber(this.#parts.metadata.image) > 0
   }
 
-  /** Deletes all garbage in the folder. Returns false if another sweep is needed. */
+  /** Deletes all garbage in the folder, or makes it garbage for the history. Returns false if another sweep is needed. */
   async sweep(store: ObjectStore, committed: RemoteLog): Promise<boolean> {
-    if (this.#keepsHistory) return true
     const { keys, hasUnfinished } = await garbageIn(store, this.folder, committed)
     await this.delete(store, committed, keys)
     if (this.#unfinished?.options.name.sequence === committed.sequence + 1) return false

@@ -19,7 +19,6 @@ const DELETION_TEST = 'test/broker/tiering/deletion.test.ts'
 const FOLLOWING_TEST = 'test/broker/mirror/following.test.ts'
 const CHANGE_RIGHTS_TEST = 'test/broker/backup/rights.test.ts'
 const REGISTRY_RIGHTS_TEST = 'test/broker/schemas/registry/rights.test.ts'
-const WITHOUT_OWNER = 'access: { confirmOwner: async () => {} }'
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {
@@ -51,17 +50,10 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     tests: [DELETION_TEST]
   },
   {
-    name: 'replaced-cluster-deletes-tiered-topic',
-    file: 'broker/tiering/uploads/deleted-topics.js',
-    find: 'guards: this.#o',
-    replace: `guards: { ...this.#o, ${WITHOUT_OWNER} }`,
-    tests: [DELETION_TEST]
-  },
-  {
-    name: 'replaced-cluster-deletes-compacted-topic',
-    file: 'broker/backup/rounds/compacted-backup.js',
-    find: 'guards: this.#writerParts',
-    replace: `guards: { ...this.#writerParts, ${WITHOUT_OWNER} }`,
+    name: 'replaced-cluster-deletes-topic',
+    file: 'broker/tiering/deletion.js',
+    find: 'await access.confirmOwner();',
+    replace: '',
     tests: [DELETION_TEST]
   },
   {
@@ -72,11 +64,11 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     tests: [DELETION_TEST]
   },
   {
-    name: 'unknown-topic-is-deleted-without-catching-up',
+    name: 'unknown-topic-is-deleted-without-a-record',
     file: 'broker/tiering/deletion.js',
-    find: 'await guards.state.catchUp();',
+    find: ' && storeDeletionOf(image, topicId)?.erasedMs !== undefined',
     replace: '',
-    tests: [DELETION_TEST]
+    tests: ['test/broker/backup/claims.test.ts']
   },
   {
     name: 'segment-gets-offset-that-it-cannot-hold',

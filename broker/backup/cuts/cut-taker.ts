@@ -198,7 +198,7 @@ export class CutTaker {
     }
     const json = JSON.stringify(document)
     // Old cuts expire only behind newer ones, so an idle cluster writes one from time to time.
-    if (previous?.json === json && takenMs - previous.name.takenMs < historyStepMs(config)) {
+    if (previous?.json === json && Math.abs(takenMs - previous.name.takenMs) < historyStepMs(config)) {
       this.#written = { ...previous, currentMs: takenMs }
       return
     }

@@ -5,7 +5,7 @@ import { isFailure } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { HISTORY, lastCutNumber, OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
-import { expiryMs } from '../../../storage/files/storage-clock.ts'
+import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import { garbageIn, namesIn } from '../../../storage/remote/garbage.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -45,6 +45,10 @@ export function oldestToKeep(cuts: readonly CutName[], limitMs: TimestampMs): Cu
   return cuts[firstYoung - 1]
 }
 
+async function seriesBefore(store: ObjectStore, { generation }: Series): Promise<Series[]> {
+  return (await listSeries(store)).filter(each => each.generation < generation)
+}
+
 export class History {
   readonly #o: BackupParts
   /** No cut with a lower number is left, and none of an earlier generation. */
@@ -79,9 +83,13 @@ export class History {
     const limitMs = expiryMs(clock) - config.get(HISTORY_MS)
     const cuts = await listCuts(store, claim)
     const isOff = config.get('moldau.remote.backup.interval.ms') < 0
-    const oldest = oldestToKeep(cuts, limitMs)
-    if (isOff && cuts.every(each => each.takenMs + historyStepMs(config) <= limitMs)) {
-      await this.#deleteSeries(store, claim)
+    // A cut with a time in the future was taken by a wrong clock. It expires with the cuts after it.
+    const oldest = oldestToKeep(
+      cuts.filter(each => each.takenMs <= latestMs(clock)),
+      limitMs
+    )
+    if (isOff && (await this.#haveAllExpired(store, claim, limitMs - historyStepMs(config)))) {
+      for (const series of [...(await seriesBefore(store, claim)), claim]) await this.#deleteSeries(store, series)
       await tiering.state.commit({
         resource: OF_CLUSTER,
         name: HISTORY,
@@ -91,8 +99,7 @@ export class History {
       })
     } else if (oldest !== undefined) {
       const cut = await readCut(store, oldest)
-      for (const series of await listSeries(store))
-        if (series.generation < claim.generation) await this.#deleteSeries(store, series)
+      for (const series of await seriesBefore(store, claim)) await this.#deleteSeries(store, series)
       await this.#delete(store, cuts.filter(each => each.number < oldest.number).map(cutKey))
       this.#oldest = { claim: claim.name, number: oldest.number }
       const named = new Set(Array.from(extentsOfCut(cut), each => each.pack))
@@ -100,6 +107,11 @@ export class History {
       await this.#sweepFolders(store, cut)
     }
     this.#shortenedMs = clock.monotonicMs()
+  }
+
+  async #haveAllExpired(store: ObjectStore, own: Series, limitMs: TimestampMs): Promise<boolean> {
+    const all = await Promise.all([...(await seriesBefore(store, own)), own].map(each => listCuts(store, each)))
+    return all.flat().every(each => each.takenMs <= limitMs)
   }
 
   async #deleteSeries(store: ObjectStore, series: Series): Promise<void> {

@@ -26,6 +26,7 @@ interface Task {
   readonly attempt: Attempt
   readonly store: ObjectStore
   readonly folder: string
+  readonly startOffset: Offset
   readonly acceptsLosses: boolean
 }
 
@@ -93,7 +94,13 @@ export class Filling implements Preparation {
     if (copy === null || !attempt.isCurrent) return
     const folder = folderOf('compacted', { topicId: partition.topicId, partition: partition.topicPartition.partition })
     const store = await this.#o.tiering.access.open()
-    const task = { attempt, store, folder, acceptsLosses: copy.acceptsLosses ?? this.#restore?.acceptsLosses ?? false }
+    const task = {
+      attempt,
+      store,
+      folder,
+      startOffset: copy.startOffset,
+      acceptsLosses: copy.acceptsLosses ?? this.#restore?.acceptsLosses ?? false
+    }
     const segments: RemoteSegment[] = []
     for await (const some of segmentsOf(store, folder, copy)) segments.push(...some)
     for (const segment of this.#lacksBatches(partition, copy) ? segments : [])
@@ -119,7 +126,7 @@ export class Filling implements Preparation {
         const pieces = await this.#read(task, () => readExtents(store, folder, segment, chunks as [Chunk, ...Chunk[]]))
         // If a marker is lost, an aborted transaction could become a part of its producer's next one.
         const batches = (pieces ?? []).flatMap(splitBatches).filter(each => !acceptsLosses || !isAborted(each, index))
-        await attempt.change(log => append(log, batches, attempt.leaderEpoch))
+        await attempt.change(log => append(log, batches, task))
       }
     }
   }
@@ -183,15 +190,16 @@ function isAborted(batch: Buffer, index: SegmentIndex): boolean {
   return !isControl(batch, 0) && isAbortedAt(index, producerId(batch, 0), baseOffset(batch, 0))
 }
 
-async function append(log: Log, batches: readonly Buffer[], leaderEpoch: number): Promise<void> {
+async function append(log: Log, batches: readonly Buffer[], { attempt, startOffset }: Task): Promise<void> {
   const [first] = batches
-  // The first batch may begin below the log start, which an empty follower has taken from an earlier leader.
-  if (first && log.sizeInBytes === 0 && log.logEndOffset !== baseOffset(first, 0))
-    await log.truncateFullyAndStartAt(baseOffset(first, 0))
+  // The first batch may begin below the log start, which an empty follower has taken from an earlier leader. After
+  // compaction it may begin above, and the offsets of groups in between must stay in range.
+  const from = first && Math.min(startOffset, baseOffset(first, 0))
+  if (from !== undefined && log.sizeInBytes === 0 && log.logEndOffset !== from) await log.truncateFullyAndStartAt(from)
   for (const batch of batches) {
     if (baseOffset(batch, 0) < log.logEndOffset) continue
     log.noteDiskUse(batch.length)
-    log.appendAsFollower(batch, leaderEpoch)
+    log.appendAsFollower(batch, attempt.leaderEpoch)
   }
   await log.flush()
 }

@@ -161,7 +161,9 @@ class Restore {
     const restore = {
       from: this.#source.url,
       generation: version.epoch + 1,
-      firstProducerId: Math.max(cluster.nextProducerId, metadata.image.nextProducerId) + PRODUCER_ID_MARGIN,
+      firstProducerId:
+        Math.max(cluster.nextProducerId, saved.cluster.nextProducerId, metadata.image.nextProducerId) +
+        PRODUCER_ID_MARGIN,
       firstLeaderEpoch: firstEpochAfter(cluster),
       acceptsLosses: this.#options.acceptsLosses,
       cut: cut && cutKey(cut.name)

@@ -56,12 +56,12 @@ export class Transfer {
     return await severalAtOnce(AT_ONCE, used, async ([partition, found]) => {
       const of = { topic: target.name, topicId: target.topicId, partition }
       const place = { of, folder: folderOf(kind, of), sourceFolder: folderOf(kind, { topicId, partition }) }
-      return { partition, name: ENTRIES[kind], value: formatRemoteLog(await this.#entryOf(kind, place, found)) }
+      return { partition, name: ENTRIES[kind], value: formatRemoteLog(await this.#entryOf(kind, place, found, target)) }
     })
   }
 
   /** The sequence is above that of every object, so all that the entry does not name is garbage. */
-  async #entryOf(kind: Kind, place: Place, found: FoundPartition): Promise<Copy> {
+  async #entryOf(kind: Kind, place: Place, found: FoundPartition, { leaderEpoch }: RestoredTopic): Promise<Copy> {
     const { source, own: store, acceptsLosses, job } = this.#o
     const { random, tiering } = this.#parts
     const { sequence, startOffset, endOffset } = found
@@ -74,7 +74,8 @@ export class Transfer {
       (await writeTail(this.#parts, found.tail, {
         ...target,
         sequence: sequence + 1,
-        leaderEpoch: found.uploaderEpoch
+        // If the take-over is undone, this segment with its aborts must not pass for an upload of the old cluster.
+        leaderEpoch: leaderEpoch - 1
       }))
     const newest = tail ? newestOf(tail) : found.newest
     const filling = kind === 'compacted' && {

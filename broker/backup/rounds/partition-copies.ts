@@ -88,7 +88,7 @@ export class PartitionCopies {
     })
     await this.#suspectGarbage().catch(error => failures.push(error))
     await workOn(
-      [...this.#led.values()].filter(each => each.isUntidy),
+      [...this.#led.values()].filter(each => each.isUntidy && lastCutNumber(this.#o.metadata.image) === 0),
       async led => {
         led.isUntidy = !(await led.writer.sweep(
           await tiering.access.openForWriting(),

@@ -5,7 +5,7 @@
 import { MoldauError } from '../../../protocol/failure.ts'
 import { tieredTopics } from '../../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
-import { OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
+import { HISTORY, isRestoring, lastCutNumber, OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { namesIn } from '../../../storage/remote/garbage.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
@@ -71,11 +71,13 @@ export class Ownership {
    *  nothing. */
   confirm(): Promise<void> {
     return this.#repeat(async (owner, claims, marks) => {
-      await this.#checkMarks(marks)
-      const generation = await this.generationToClaim(owner, claims).catch(async error => {
+      const wanted = this.#checkMarks(owner, marks).then(() => this.generationToClaim(owner, claims))
+      const generation = await wanted.catch(async error => {
         if (error instanceof NotOwner) await this.#o.state.catchUp()
         if (this.#owner.sequence !== owner.sequence) return 'outdated' as const
-        if (error instanceof NotOwner && error.standing === 'foreign') await this.#withdraw(owner, claims)
+        // During a restore, a spare claim may be that of its take-over.
+        const isForeign = error instanceof NotOwner && error.standing === 'foreign'
+        if (isForeign && !isRestoring(this.#o.metadata.image)) await this.#withdraw(owner, claims)
         throw error
       })
       if (generation === null || generation === 'outdated') return generation === null
@@ -85,12 +87,23 @@ export class Ownership {
   }
 
   /** For a restore: claims the generation after the highest one, unless the prefix is this cluster's. */
-  takeOver(): Promise<void> {
-    return this.#repeat(async (owner, claims) => {
+  async takeOver(): Promise<void> {
+    await this.#beginHistory()
+    await this.#repeat(async (owner, claims) => {
       if (standingOf(claims, owner) === 'owned') return true
       await this.#attempt(owner, Math.max(0, ...rivalsAmong(claims, owner, 0).map(each => each.generation)) + 1)
       return false
     })
+  }
+
+  /** Without a history, this cluster's leaders would delete objects that the cuts of the former owner need. */
+  async #beginHistory(): Promise<void> {
+    const { metadata, state } = this.#o
+    if (lastCutNumber(metadata.image) > 0) return
+    const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence: 1 }) }
+    await state.commit({ ...entry, expectedSequence: 0, leaderEpoch: -1 })
+    if (lastCutNumber(metadata.image) === 0)
+      throw new MoldauError('ERR_REQUEST_FAILED', 'the controller has refused to begin the history; try again')
   }
 
   /** Takes the prefix back from a restored cluster or a clone. A new writer makes a clone a rival. */
@@ -101,7 +114,10 @@ export class Ownership {
         'ERR_REMOTE_CORRUPT',
         `${fault}, and a tiered topic needs it; put it back, or add --accept-losses`
       )
-    await this.#commit(this.#owner, { writer: newObjectId(this.#o.random) })
+    // A repeated command keeps the new writer, or a late claim of the failed attempt would be a rival.
+    const owner = this.#owner
+    if (owner.writer === parseClaim(owner.claim ?? '')?.writer)
+      await this.#commit(owner, { writer: newObjectId(this.#o.random) })
     await this.takeOver()
   }
 
@@ -137,13 +153,13 @@ export class Ownership {
     }
   }
 
-  async #checkMarks(marks: readonly ProgressMark[]): Promise<void> {
+  async #checkMarks({ writer }: Owner, marks: readonly ProgressMark[]): Promise<void> {
     const { metadata, state } = this.#o
-    const own = (): ProgressMark[] => marks.filter(each => each.writer === this.#owner.writer)
-    const areKnown = (): boolean => own().every(each => isKnown(each, progressOf(metadata.image)))
+    const own = marks.filter(each => each.writer === writer)
+    const areKnown = (): boolean => own.every(each => isKnown(each, progressOf(metadata.image)))
     if (!areKnown()) await state.catchUp()
     if (areKnown()) {
-      this.#knownMarks = own()
+      this.#knownMarks = own
       return
     }
     const cause = 'this cluster has started on older disks, or a clone of it writes there'
