@@ -223,6 +223,7 @@ program
   .option('--machines <N>', 'number of machines that the brokers share; by default each broker has its own')
   .option('--with <LIST>', 'a comma-separated list of voters, directories, throttles, racks and tiering, or all')
   .option('--mirror', 'two clusters, of which the second mirrors the first and is promoted')
+  .option('--backup', 'a cluster with a back-up, and restores, take-overs, old disks and clones')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',

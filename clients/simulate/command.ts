@@ -8,6 +8,7 @@ import { RunProgress } from './progress.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { CLIENT_KINDS, type ClientKind } from './workloads/run-settings.ts'
 import {
+  BACKUP_KINDS,
   FAULT_KINDS,
   type FaultKind,
   featureOf,
@@ -88,13 +89,16 @@ export function optionsFrom(texts: {
   readonly with?: string | undefined
   readonly machines?: string | undefined
   readonly only?: string | undefined
+  readonly backup?: boolean | undefined
   readonly mirror?: boolean | undefined
 }): SimOptions {
   const { clients = 'all' } = texts
   const brokers = wholeFrom('brokers', texts.brokers, 1)
   const features = texts.with === undefined ? [] : namesFrom('with', texts.with, FEATURES)
-  if (texts.mirror && (features.length > 0 || texts.machines !== undefined || clients !== 'all'))
-    throw refused('--mirror has its own clusters and clients, so it takes no --with, --machines or --clients')
+  if (texts.mirror && texts.backup) throw refused('--mirror and --backup are different runs; choose one')
+  const special = texts.mirror ? '--mirror' : texts.backup ? '--backup' : null
+  if (special !== null && (features.length > 0 || texts.machines !== undefined || clients !== 'all'))
+    throw refused(`${special} has its own clusters and clients, so it takes no --with, --machines or --clients`)
   const runs = wholeFrom('runs', texts.runs, 1)
   const hours = numberFrom('hours', texts.hours, 0)
   if (hours > HOURS_MOST) throw refused(`--hours must be at most ${HOURS_MOST}, not ${texts.hours}`)
@@ -108,7 +112,8 @@ export function optionsFrom(texts: {
     ...(texts.machines === undefined ? {} : { machines: machinesFrom(texts.machines, brokers) }),
     ...(features.length === 0 ? {} : { features }),
     ...(texts.mirror ? { hasMirror: true } : {}),
-    kinds: kindsFrom(texts.faults, brokers, kindsWith(features, texts.mirror)),
+    ...(texts.backup ? { hasDisasters: true } : {}),
+    kinds: kindsFrom(texts.faults, brokers, texts.backup ? BACKUP_KINDS : kindsWith(features, texts.mirror), special),
     ...(clients === 'all' ? {} : { clients: clientsFrom(clients) }),
     everyMs: 1000 * numberFrom('every', texts.every, 0.1),
     rest: numberFrom('rest', texts.rest, 1),
@@ -117,7 +122,12 @@ export function optionsFrom(texts: {
   }
 }
 
-function kindsFrom(text: string, brokers: number, possible: FaultKind[]): FaultKind[] {
+function kindsFrom(
+  text: string,
+  brokers: number,
+  possible: readonly FaultKind[],
+  special: string | null
+): readonly FaultKind[] {
   const { kinds, unknown } = parseKinds(text)
   if (unknown.length > 0) {
     throw refused(`unknown kind of fault: ${unknown.join(', ')}; there are ${FAULT_KINDS.join(', ')}, all, none`)
@@ -127,7 +137,8 @@ function kindsFrom(text: string, brokers: number, possible: FaultKind[]): FaultK
   }
   if (text === 'all') return possible
   const impossible = kinds.find(kind => !possible.includes(kind))
-  if (impossible === 'flipped-bit') throw refused('--faults flipped-bit cannot be used with --mirror')
+  if (impossible !== undefined && special !== null)
+    throw refused(`--faults ${impossible} cannot be used with ${special}`)
   if (impossible !== undefined) throw refused(`--faults ${impossible} needs --with ${featureOf(impossible)}`)
   return kinds
 }

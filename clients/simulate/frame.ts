@@ -28,7 +28,7 @@ export class Frame {
   readonly #o: RunOptions
   readonly #world: SimulatedCluster
   readonly #patience: Patience
-  #injector: Injector | null = null
+  #injector: Pick<Injector, 'struck'> | null = null
   #failure: Violation | null = null
 
   constructor(options: RunOptions, world: SimulatedCluster, patience: Patience) {
@@ -82,7 +82,7 @@ export class Frame {
   }
 
   /** From now on, the injector judges each node that ends by itself, and `look` is called every `TICK_MS`, first at once. */
-  watchFaults(injector: Injector, look: () => void): void {
+  watchFaults(injector: Pick<Injector, 'struck' | 'ended'>, look: () => void): void {
     const world = this.#world
     const startedMs = world.nowMs
     this.#injector = injector

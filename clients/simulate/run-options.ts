@@ -1,7 +1,7 @@
 // What a simulated run is given, and what it returns.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { ClientKind } from './workloads/run-settings.ts'
-import type { Fault, FaultKind } from './world/fault-kinds.ts'
+import type { Disaster, Fault, FaultKind } from './world/fault-kinds.ts'
 import type { LayoutOptions } from './world/layout.ts'
 import type { LogLine } from './world/node.ts'
 import type { Statistics, Struck } from './world/statistics.ts'
@@ -19,6 +19,8 @@ export interface RunOptions extends LayoutOptions {
   readonly rest?: number
   /** Uses these faults instead of the faults of the seed. */
   readonly faults?: readonly Fault[]
+  /** With `hasDisasters`: these, in place of those that the seed draws. */
+  readonly disasters?: readonly Disaster[]
   /** Injects only the faults with these numbers. Faults are numbered from 0. */
   readonly only?: readonly number[]
   /** By default, all kinds of clients run, except kafkajs. */

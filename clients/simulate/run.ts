@@ -11,6 +11,7 @@ import { ARCHIVE_PREFIX, Tiers } from './checkers/tiers/tiers.ts'
 import { Watch } from './checkers/watch.ts'
 import { WatchedNode } from './checkers/watched-node.ts'
 import { lackOf } from './checkers/whole.ts'
+import { BackupRun } from './disasters/run.ts'
 import { scheduleFault } from './faults/at-commit.ts'
 import { Injector } from './faults/injector.ts'
 import { WorldArena } from './faults/world-arena.ts'
@@ -39,6 +40,7 @@ const BALANCED_SPREAD = 2
 const ACK_GAP_MS = 5000
 
 export async function simulate(options: RunOptions): Promise<RunResult> {
+  if (options.hasDisasters) return await new BackupRun(options).run()
   const run = options.hasMirror ? new TwoClusters(options) : new Run(options)
   return await run.run()
 }
@@ -72,7 +74,8 @@ class Run {
       layout,
       settings: settingsFor(seed, layout, rest, clients),
       skewMs: SKEW_MS,
-      tieringOf: process => this.#store?.optionsFor(process) ?? {}
+      tieringOf: process =>
+        this.#store?.optionsFor(process, (kind, key) => kind === 'put' && this.#tiers?.cuts.sent(key)) ?? {}
     })
     this.#frame = new Frame(options, this.#world, {
       limitMs: HEAL_LIMIT_MS,
@@ -264,6 +267,7 @@ class Run {
       if (watched.isThere) this.#watch.look(watched)
       this.#tiers?.look(node)
     }
+    this.#tiers?.cuts.look()
     this.#workload.kafkajs?.lookAtCoordinator()
   }
 
@@ -289,6 +293,7 @@ class Run {
     s.voterChanges = this.#watch.voters.changes
     s.directoryMoves = this.#watch.directoryMoves
     s.remoteSegments = this.#tiers?.segmentCount ?? 0
+    s.cuts = this.#tiers?.cuts.written.length ?? 0
     s.leadersFromStore = this.#world.heard.get('leader-began-from-store') ?? 0
     s.lostMarkers = this.#world.heard.get('lost-markers-appended') ?? 0
     s.operations = this.#workload.operatorActs

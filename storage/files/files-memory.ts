@@ -74,6 +74,11 @@ export class MemoryFiles implements Files {
     return next
   }
 
+  /** Another disk with all that is written to this one. */
+  copy(o: MemoryFilesOptions = this.#o): MemoryFiles {
+    return new MemoryFiles(o, this.#root.afterCrash({ below: () => 0 }, 'keep'))
+  }
+
   /** Simulates a killed process on a machine that keeps running. The next process sees all written data, but unsynced
    *  data is still not durable. A pending sync may not have taken effect. */
   abandon(): MemoryFiles {

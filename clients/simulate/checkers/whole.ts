@@ -54,3 +54,10 @@ function lackIn(node: SimNode, count: number): string | null {
   }
   return null
 }
+
+/** Whether the node runs, has its cluster's newest metadata, and knows no replica that is out of sync. */
+export function isWhole({ status, services, id }: SimNode): boolean {
+  if (status !== 'up' || services === null || services.metadata.image.brokers.get(id)?.fenced !== false) return false
+  const partitions = [...services.metadata.image.topicsById.values()].flatMap(each => each.partitions)
+  return partitions.every(({ isr, replicas }) => isr.length === replicas.length)
+}

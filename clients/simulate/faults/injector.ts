@@ -144,6 +144,7 @@ export class Injector {
 
   /** Returns the index of the node to affect, or -1 if no node can be affected. */
   #target(kind: FaultKind, wanted: number): number {
+    if (isOfStore(kind)) return wanted
     const count = this.#arena.nodeCount
     if (DAMAGING.has(kind) && this.#damaged >= 0) return this.#canStrike(kind, this.#damaged) ? this.#damaged : -1
     for (let step = 0; step < count; step++) {
@@ -154,7 +155,6 @@ export class Injector {
   }
 
   #canStrike(kind: FaultKind, node: number): boolean {
-    if (isOfStore(kind)) return true
     const isRunning = this.#arena.isUp(node) && !this.#busy.has(node)
     switch (kind) {
       case 'cut':

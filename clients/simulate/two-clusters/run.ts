@@ -4,6 +4,7 @@
 
 import { pause } from '../../../storage/files/pause.ts'
 import { MirroredTopics } from '../checkers/mirrored-topics.ts'
+import { isWhole } from '../checkers/whole.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { Frame } from '../frame.ts'
@@ -204,11 +205,4 @@ export class TwoClusters {
         new Violation('group-offsets', `broker ${id} has offset ${offset} for a copy that ends at ${end}`)
       )
   }
-}
-
-/** Whether the node runs, has its cluster's newest metadata, and knows no replica that is out of sync. */
-function isWhole({ status, services, id }: SimNode): boolean {
-  if (status !== 'up' || services === null || services.metadata.image.brokers.get(id)?.fenced !== false) return false
-  const partitions = [...services.metadata.image.topicsById.values()].flatMap(each => each.partitions)
-  return partitions.every(({ isr, replicas }) => isr.length === replicas.length)
 }

@@ -57,14 +57,24 @@ const SHORT_METADATA_LOG = {
 }
 
 /** The brokers get a simulated store in place of the named one. */
+export const STORE_URL = 'file:///simulated'
 const TIERING = {
-  'moldau.remote.store': 'file:///simulated',
-  'moldau.remote.backup.interval.ms': 20_000,
+  'moldau.remote.store': STORE_URL,
   'moldau.remote.sweep.interval.ms': 25_000,
   'remote.log.manager.task.interval.ms': 1000,
   'log.retention.check.interval.ms': 1500,
   'log.initial.task.delay.ms': 0,
   'log.segment.delete.delay.ms': 1000
+}
+
+/** Without back-ups the leaders delete objects, and otherwise the history does. No other setting depends on the seed
+ *  modulo 11. */
+function backupFor(seed: number): Record<string, number> {
+  const choice = (seed % 11) % 3
+  return {
+    'moldau.remote.backup.interval.ms': choice === 1 ? -1 : 5000,
+    'moldau.remote.backup.history.ms': choice === 2 ? 0 : 15_000
+  }
 }
 
 /** Records are damaged only below the recovery point, and only the scrub finds that on a follower. */
@@ -109,7 +119,7 @@ export function settingsFor(
     ...(features.includes('throttles') ? { 'replica.fetch.max.bytes': 2000 } : {}),
     ...(features.includes('racks') ? { 'replica.selector.class': RACK_AWARE } : {}),
     ...(features.includes('tiering')
-      ? { ...TIERING, 'follower.fetch.last.tiered.offset.enable': String(seed % 3 === 0) }
+      ? { ...TIERING, ...backupFor(seed), 'follower.fetch.last.tiered.offset.enable': String(seed % 3 === 0) }
       : {}),
     ...(rest > 1 ? CALM : {})
   }

@@ -56,11 +56,11 @@ export class SimDisk {
 
   constructor(parts: DiskParts) {
     this.#o = parts
-    this.#files = this.#empty()
+    this.#files = this.#newFiles()
   }
 
-  #empty(system = this.#o.system): MemoryFiles {
-    const files = new MemoryFiles({
+  #newFiles(system = this.#o.system, from = new MemoryFiles()): MemoryFiles {
+    const files = from.copy({
       system: system ?? 'linux',
       later: (complete, operation) => this.#later(complete, operation),
       maySyncBlock: () => this.#maySyncBlock(),
@@ -132,7 +132,16 @@ export class SimDisk {
 
   /** Replaces the disk by an empty one, which may follow the rules of another system. */
   wipe(system?: System): void {
-    this.#files = this.#empty(system)
+    this.#files = this.#newFiles(system)
+    this.#stores = new MemoryKeyStores()
+  }
+
+  snapshot(): MemoryFiles {
+    return this.#files.copy()
+  }
+
+  replaceBy(snapshot: MemoryFiles): void {
+    this.#files = this.#newFiles(snapshot.system, snapshot)
     this.#stores = new MemoryKeyStores()
   }
 

@@ -112,6 +112,14 @@ export const NEEDS_COPIES: ReadonlySet<FaultKind> = new Set([
 /** Faults that may destroy the only copy if min.insync.replicas is 1. */
 export const LOSES_A_COPY: ReadonlySet<FaultKind> = new Set([...NEEDS_COPIES, 'failed-sync'])
 
+/** The faults of a run with disasters. Only the disasters damage disks, and the checkers rely on the times of cuts. */
+export const BACKUP_KINDS: readonly FaultKind[] = kindsWith(['tiering']).filter(
+  kind => !LOSES_A_COPY.has(kind) && !['disk-full', 'clock-jump', 'unclean-election'].includes(kind)
+)
+
+export const DISASTERS = ['restore', 'restore-earlier', 'take-over', 'old-disks', 'clone', 'lost-partition'] as const
+export type Disaster = (typeof DISASTERS)[number]
+
 /** Faults that affect a single node. The other nodes have to continue their work. */
 export const OF_ONE_NODE: ReadonlySet<FaultKind> = new Set([
   'kill',

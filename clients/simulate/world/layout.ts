@@ -41,6 +41,8 @@ export interface LayoutOptions {
   readonly features?: readonly Feature[]
   /** Two clusters with `brokers` nodes each. The second one mirrors the first. */
   readonly hasMirror?: boolean
+  /** Clusters that follow each other on one object store. */
+  readonly hasDisasters?: boolean
   /** Whose rules the disks follow. By default the seed decides. */
   readonly system?: System
 }

@@ -62,6 +62,8 @@ export interface Statistics {
   mirroredRecords: number
   /** How often a stopped partition of a mirror was copied anew, or its loss accepted. */
   mirrorRemedies: number
+  cuts: number
+  disasters: number
   /** How often a broker got an empty disk because a flipped bit kept it from starting. */
   disksReplaced: number
   /** Metadata snapshots written by all brokers. */
@@ -115,6 +117,8 @@ export function noStatistics(): Statistics {
     lostMarkers: 0,
     mirroredRecords: 0,
     mirrorRemedies: 0,
+    cuts: 0,
+    disasters: 0,
     snapshotsWritten: 0,
     snapshotsFetched: 0,
     faults: Object.fromEntries(FAULT_KINDS.map(kind => [kind, 0])) as Record<FaultKind, number>,
@@ -160,6 +164,7 @@ export function countOf(statistics: Statistics): number {
 export function inOneLine(s: Statistics): string {
   const seconds = s.simulatedMs / 1000
   const head = `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, `
+  if (s.disasters > 0) return `${head}${s.transactions} transactions, ${s.cuts} cuts, ${s.disasters} disasters`
   if (s.mirroredRecords > 0)
     return `${head}${s.transactions} transactions, ${s.mirrorRemedies} stopped partitions mended`
   return (
@@ -197,6 +202,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
     `${s.remoteSegments} segments uploaded; ${s.leadersFromStore} leaders began from the store, ${s.lostMarkers} lacked markers`,
+    `${s.cuts} cuts written, ${s.disasters} disasters`,
     `${s.mirroredRecords} mirrored records checked, ${s.mirrorRemedies} stopped partitions mended`,
     `${countOf(s)} fault${countOf(s) === 1 ? '' : 's'}:`
   ].filter(line => /[1-9]/.test(line))

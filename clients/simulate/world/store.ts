@@ -66,7 +66,11 @@ export class SimStore {
     Object.assign(this.bucket.faults, HEALTHY, this.#isUnreliable ? UNRELIABLE : {}, ...this.#active)
   }
 
-  optionsFor(process: SimProcess): Pick<BrokerOptions, 'store' | 'listLimits'> {
+  /** `onChange` is called when the request is sent. */
+  optionsFor(
+    process: SimProcess,
+    onChange?: (kind: 'put' | 'delete', key: string) => void
+  ): Pick<BrokerOptions, 'store' | 'listLimits'> {
     const client = this.bucket.client()
     const delivered = <T>(response: Promise<T>): Promise<T> =>
       new Promise(resolve => {
@@ -77,6 +81,7 @@ export class SimStore {
       url: client.url,
       put: (key, pieces) => {
         this.#checkUnchanged(key, pieces)
+        onChange?.('put', key)
         return delivered(client.put(key, pieces))
       },
       get: (key, range) => delivered(client.get(key, range)),
@@ -85,7 +90,10 @@ export class SimStore {
         for (let page = await delivered(pages.next()); !page.done; page = await delivered(pages.next()))
           yield page.value
       },
-      deleteObjects: keys => delivered(client.deleteObjects(keys)),
+      deleteObjects: keys => {
+        for (const key of keys) onChange?.('delete', key)
+        return delivered(client.deleteObjects(keys))
+      },
       close: () => client.close()
     }
     return { store, listLimits: LIST_LIMITS }

@@ -29,6 +29,8 @@ export interface SimulatedClusterOptions {
   readonly skewMs?: number
   /** Gives each process of a broker its object store. */
   readonly tieringOf?: NodeParts['tieringOf']
+  /** The cluster then has its own network, and shares the time and the log lines of this one, which must run the events. */
+  readonly beside?: SimulatedCluster
 }
 
 /** A simulated machine for a client of the test. */
@@ -45,8 +47,8 @@ const LINES_KEPT = 5000
 const SLAB_BYTES = 8 * 1024
 
 export class SimulatedCluster {
-  readonly agenda = new Agenda()
-  readonly trace = new Trace()
+  readonly agenda: Agenda
+  readonly trace: Trace
   readonly dice: Dice
   readonly network: SimNetwork
   readonly layout: Layout
@@ -71,11 +73,16 @@ export class SimulatedCluster {
     const { seed, brokers = 1, settings = {}, latency = { leastUs: 50, mostUs: 500 }, skewMs = 0 } = options
     const layout = options.layout ?? layoutOf({ brokers })
     this.layout = layout
-    // With small slabs, the memory pool reuses memory sooner. So code that reads memory after releasing it is more
-    // likely to get wrong data and be detected.
-    memoryPool.renew(SLAB_BYTES)
-    memoryPool.isPoisonous = true
-    renewEncoder()
+    const { beside } = options
+    this.agenda = beside?.agenda ?? new Agenda()
+    this.trace = beside?.trace ?? new Trace()
+    if (beside === undefined) {
+      // With small slabs, the memory pool reuses memory sooner. So code that reads memory after releasing it is more
+      // likely to get wrong data and be detected.
+      memoryPool.renew(SLAB_BYTES)
+      memoryPool.isPoisonous = true
+      renewEncoder()
+    }
     this.dice = new Dice(String(seed))
     const { agenda, trace } = this
     this.network = new SimNetwork({ agenda, trace, dice: this.dice.of('network'), latency })
@@ -96,7 +103,7 @@ export class SimulatedCluster {
         onEvent: node => {
           if (!this.active.includes(node)) this.active.push(node)
         },
-        onLine: line => this.#hear(line),
+        onLine: line => (beside ?? this).#hear(line),
         onEnded: node => this.onEnded?.(node)
       })
     })

@@ -2,6 +2,7 @@
 // replacement for the text. Some are bugs that a real system had. The others leave out a step that prevents the loss of
 // data.
 
+import type { RunOptions } from '../../../clients/simulate/run-options.ts'
 import type { ClientKind } from '../../../clients/simulate/workloads/run-settings.ts'
 import type { FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
 import type { LayoutOptions } from '../../../clients/simulate/world/layout.ts'
@@ -19,7 +20,7 @@ export interface Plant {
   readonly clients?: readonly ClientKind[]
   /** The test file that finds a bug which the simulator needs too many seeds for. It is tried with the known bugs. */
   readonly foundBy?: string
-  readonly layout?: Partial<LayoutOptions>
+  readonly layout?: Partial<LayoutOptions & Pick<RunOptions, 'disasters'>>
 }
 
 export const one = (file: string, find: string, replace: string): Plant['changes'] => [{ file, find, replace }]

@@ -13,6 +13,7 @@ import type { Invariant } from '../../../clients/simulate/world/violation.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { PLANTS, type Plant } from './planted.ts'
+import { BACKUP_PLANTS } from './planted-backup.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { CLOCK_PLANTS } from './planted-clocks.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
@@ -31,6 +32,7 @@ export const ALL_PLANTS: readonly Plant[] = [
   ...SCHEMA_PLANTS,
   ...CHANGE_PLANTS,
   ...TIERING_PLANTS,
+  ...BACKUP_PLANTS,
   ...MIRROR_PLANTS,
   ...KAFKAJS_PLANTS,
   ...CLOCK_PLANTS

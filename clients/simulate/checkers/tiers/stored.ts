@@ -54,15 +54,20 @@ export class Stored {
     return rows
   }
 
-  #read(segment: RemoteSegment): Row[] {
+  chunksOf(segment: RemoteSegment): Buffer[] {
     const { chunks } = this.#document<SegmentIndex>(indexKey(this.#folder, segment))
-    return chunks.flatMap(({ object, position, length }) => {
-      const bytes = this.#bytes(dataKey(this.#folder, segment, object)).subarray(position, position + length)
-      return Array.from(batchesOf(bytes), at => {
+    return chunks.map(({ object, position, length }) =>
+      this.#bytes(dataKey(this.#folder, segment, object)).subarray(position, position + length)
+    )
+  }
+
+  #read(segment: RemoteSegment): Row[] {
+    return this.chunksOf(segment).flatMap(bytes =>
+      Array.from(batchesOf(bytes), at => {
         checkBatch(bytes, at)
         return this.#known.intern(wholeRowAt(bytes, at))
       })
-    })
+    )
   }
 
   #document<T>(key: string): T {

@@ -69,8 +69,8 @@ export class TieredPartition {
   #checkUpload(segment: RemoteSegment): void {
     const { baseOffset, endOffset, uploaderEpoch } = segment
     const name = `${this.name}: the segment ${baseOffset}-${endOffset} of epoch ${uploaderEpoch}`
-    const leader = this.leaders.get(uploaderEpoch)
-    const isCommitted = leader !== undefined && endOffset <= leader.highWatermark
+    const leader = this.leaders.get(uploaderEpoch) ?? this.#refilled(name, segment)
+    const isCommitted = endOffset <= leader.highWatermark
     demand(isCommitted, 'one-history', () => `${name} ends above the high watermark`)
     const rows = this.stored.rowsOf(segment)
     const expected = leader.rows.filter(row => row.last >= baseOffset && row.base < endOffset)
@@ -86,6 +86,26 @@ export class TieredPartition {
     this.#checkedSegments.add(segment.id)
     this.#highest.remoteEnd = Math.max(this.#highest.remoteEnd, endOffset)
     this.#highest.uploaderEpoch = Math.max(this.#highest.uploaderEpoch, uploaderEpoch)
+  }
+
+  /** A broker with an empty log adds the tail of a cut before it leads. That has the committed batches of one earlier
+   *  leader, and then only markers. Returns the log with which the broker is going to begin. */
+  #refilled(name: string, segment: RemoteSegment): LeaderLog {
+    const { baseOffset, endOffset, uploaderEpoch } = segment
+    const rows = this.stored.rowsOf(segment)
+    const copied = rows.slice(0, rows.findLastIndex(row => row.epoch < uploaderEpoch || !row.isControl) + 1)
+    const isContiguous = rows.every((row, index) => row.base === (rows[index - 1]?.last ?? baseOffset - 1) + 1)
+    const wasCommitted = [...this.leaders.values()].some(each =>
+      copied.every(row => row.last < each.highWatermark && each.at(row.base) === row)
+    )
+    demand(
+      isContiguous && wasCommitted,
+      'one-history',
+      () => `${name} has ${rows.map(shown)}, which no leader has committed`
+    )
+    const log = new LeaderLog(this.name, uploaderEpoch, rows, this.#results)
+    log.highWatermark = endOffset
+    return log
   }
 
   /** `latestMs` is the latest time that the clock of any broker has shown. */

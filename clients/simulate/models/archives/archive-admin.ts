@@ -66,7 +66,7 @@ export class ArchiveAdmin {
   }
 
   /** Moves the replicas to random brokers, and the leadership to the first of them. */
-  async move({ topic, replicationFactor }: Archive): Promise<void> {
+  async move({ topic, replicationFactor }: Omit<Archive, 'watched'>): Promise<void> {
     const { bootstrap, random } = this.#courier.room
     const left = [...bootstrap.keys()]
     const replicas = Array.from({ length: replicationFactor }, () => left.splice(random.below(left.length), 1)[0]!)
