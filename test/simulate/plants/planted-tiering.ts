@@ -2,6 +2,7 @@
 import { one, type Plant } from './planted.ts'
 
 const NEW_LEADERS = 'broker/tiering/replicas/new-leaders.js'
+const WRITER = 'broker/tiering/segment-writer.js'
 const UPLOADS = 'broker/tiering/uploads/partition-uploads.js'
 
 const BUGS: readonly Plant[] = [
@@ -61,11 +62,10 @@ const BUGS: readonly Plant[] = [
   {
     name: 'tiering: a repeated upload has the keys of the failed one',
     expected: ['objects-unchanged'],
-    changes: one(
-      'broker/tiering/segment-writer.js',
-      'newObjectId(random)',
-      "'0'.repeat(8) + String(baseOffset).padStart(8, '0')"
-    ),
+    changes: [
+      ...one(WRITER, 'if (isNext &&', 'if (false &&'),
+      ...one(WRITER, 'newObjectId(random)', "'0'.repeat(8) + String(baseOffset).padStart(8, '0')")
+    ],
     kinds: ['store-lost-answers']
   }
 ]
