@@ -4,6 +4,7 @@
 
 import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { configResourceKey } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { ownSettingRefusal } from '../metadata/own-features.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
@@ -69,11 +70,11 @@ function decideEach<R extends { readonly resourceType: number; readonly resource
 ): Decision<AlteredConfig[]> {
   const records: MetadataRecord[] = []
   const counts = new Map<string, number>()
-  const keyOf = ({ resourceType, resourceName }: R): string => `${resourceType} ${resourceName}`
-  for (const resource of resources) counts.set(keyOf(resource), (counts.get(keyOf(resource)) ?? 0) + 1)
+  for (const resource of resources)
+    counts.set(configResourceKey(resource), (counts.get(configResourceKey(resource)) ?? 0) + 1)
   const response = resources.map(resource => {
     const { resourceType, resourceName } = resource
-    const isTwice = counts.get(keyOf(resource)) !== 1
+    const isTwice = counts.get(configResourceKey(resource)) !== 1
     const outcome = isTwice
       ? refused(ErrorCode.INVALID_REQUEST, 'Each resource must appear at most once.')
       : changeOne(image, resourceType, resourceName, changesOf(resource), records, rules)

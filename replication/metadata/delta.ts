@@ -50,7 +50,8 @@ export class MetadataDelta {
   }
 
   configChanged(resourceType: number, resourceName: string): void {
-    this.#configs.set(`${resourceType} ${resourceName}`, { resourceType, resourceName })
+    const resource = { resourceType, resourceName }
+    this.#configs.set(configResourceKey(resource), resource)
   }
 }
 
@@ -62,4 +63,8 @@ export class IgnoredDelta extends MetadataDelta {
   override partitionChanged(): void {}
   override aclChanged(): void {}
   override configChanged(): void {}
+}
+
+export function configResourceKey({ resourceType, resourceName }: ConfigResource): string {
+  return `${resourceType} ${resourceName}`
 }

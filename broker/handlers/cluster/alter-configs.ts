@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
-import type { ConfigResource } from '../../../replication/metadata/delta.ts'
+import { type ConfigResource, configResourceKey } from '../../../replication/metadata/delta.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
@@ -119,18 +119,14 @@ async function alter<R extends Named>(
   const answer = async () => ({ responses: inOrder(asked, [], await decide(asked)) })
   const { responses } = listener === 'controller' ? await answer() : await forward(asked, answer)
   // A controller of Apache Kafka answers in any order, and only once for a resource that is named twice.
-  const outcomes = new Map(responses.map(each => [keyOf(each), each]))
+  const outcomes = new Map(responses.map(each => [configResourceKey(each), each]))
   return {
     responses: inOrder(
       resources,
       here,
-      asked.map(each => outcomes.get(keyOf(each)) ?? NO_RESULT)
+      asked.map(each => outcomes.get(configResourceKey(each)) ?? NO_RESULT)
     )
   }
-}
-
-function keyOf({ resourceType, resourceName }: Named): string {
-  return `${resourceType} ${resourceName}`
 }
 
 /** Returns the same result for all resources. */
