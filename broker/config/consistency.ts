@@ -14,6 +14,15 @@ export function checkTogether(settings: Settings): void {
   checkLimits(settings)
   parseFirstTopics(settings.get('moldau.topics'), 'moldau.topics')
   checkAuthorizer(settings.get('authorizer.class.name'))
+  const refusal = encryptionRefusal(settings)
+  if (refusal !== null) fail(refusal)
+}
+
+/** S3 would refuse every upload. These settings can also change while the broker runs. */
+export function encryptionRefusal(settings: Settings): string | null {
+  const name = 'moldau.remote.store.encryption'
+  if (settings.get(name) !== 'AES256' || !settings.get(`${name}.key.id`)) return null
+  return `${name}=AES256 takes no KMS key; remove ${name}.key.id, or set ${name}=aws:kms`
 }
 
 /**

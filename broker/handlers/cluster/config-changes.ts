@@ -5,6 +5,7 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
 import { isTiered } from '../../../replication/controller/tiering-checks.ts'
+import { encryptionRefusal } from '../../config/consistency.ts'
 import { cordonRefusal } from '../../config/directories.ts'
 import { settingOf, settingRefusal } from '../../config/settings/table.ts'
 import { dynamicRefusal, keyOfListener } from '../../config/sources/sources.ts'
@@ -150,6 +151,8 @@ function storeRefusal(
   if (![...configs.map(each => each.name), ...(isLegacy ? before.keys() : [])].some(isStoreSetting)) return null
   const after = changed(before, configs, isLegacy)
   const copy = resourceName === '' ? config.withOverrides(brokerOverrides, after) : config.withOverrides(after)
+  const conflict = encryptionRefusal(copy)
+  if (conflict !== null) return Promise.resolve(invalidConfig(conflict))
   return tiering.access.settingsRefusal(copy).then(invalidConfig)
 }
 

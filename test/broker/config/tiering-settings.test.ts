@@ -130,3 +130,11 @@ test('the store and its keys can be given in variables', async t => {
     ['file:///cold', 'x']
   )
 })
+
+test('a KMS key is refused together with AES256', async t => {
+  const withKey = (algorithm: string) =>
+    broker(`moldau.remote.store.encryption=${algorithm}`, 'moldau.remote.store.encryption.key.id=alias/a')
+  t.throws(() => withKey('AES256'), /AES256 takes no KMS key; remove moldau.remote.store.encryption.key.id/)
+  for (const each of ['auto', 'aws:kms', 'aws:kms:dsse']) t.doesNotThrow(() => withKey(each))
+  t.doesNotThrow(() => broker('moldau.remote.store.encryption=AES256'))
+})
