@@ -99,6 +99,7 @@ const ORDERS: Record<string, readonly string[]> = {
     'runtime',
     'net',
     'config',
+    'audit',
     'limits',
     'security',
     'quotas',

@@ -173,6 +173,10 @@ function isSensitive(setting: Setting | undefined): boolean {
   return setting === undefined || setting.type === 'password'
 }
 
+export function isSensitiveSetting(scope: Scope, name: string): boolean {
+  return isSensitive(known(scope, name))
+}
+
 function shown(scope: Scope, name: string, value: string | null): string | null {
   const setting = known(scope, name)
   if (setting === undefined || isSensitive(setting) || value === null) return null

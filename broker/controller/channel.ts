@@ -23,12 +23,13 @@ import { type AutoCreation, autoTopics } from '../../replication/controller/auto
 import { mayHaveOlderNodes } from '../../replication/controller/features.ts'
 import { decideAssignReplicasToDirs } from '../../replication/controller/replica-directories.ts'
 import { answerIn, envelopeOf } from '../net/envelopes.ts'
+import { errorCodeOf } from '../net/error-code.ts'
 import type { Network } from '../net/network.ts'
 import { PeerLink } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
-import type { ControllerChannel } from './controller-channel.ts'
+import type { ControllerChannel, OnCreation } from './controller-channel.ts'
 
 export interface ChannelOptions {
   readonly controller: Controller
@@ -162,7 +163,7 @@ export class Channel implements ControllerChannel {
     return this.#call({ api: createTopics, version: CREATE_TOPICS_VERSION, request, local, lane: 'clients', timeoutMs })
   }
 
-  async autoCreate(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
+  async autoCreate(names: readonly string[], onCreation?: OnCreation): Promise<ReadonlyMap<string, number>> {
     const { controller, autoCreation, settled, requestTimeoutMs } = this.#o
     try {
       const response = await this.#call({
@@ -174,10 +175,12 @@ export class Channel implements ControllerChannel {
         timeoutMs: Math.min(requestTimeoutMs(), AUTO_CREATE_MS),
         attemptMs: requestTimeoutMs()
       })
+      for (const { name, errorCode } of response.topics) onCreation?.(name, errorCode)
       await settled()
       return new Map(response.topics.map(({ name, errorCode }) => [name, orExisting(errorCode)]))
     } catch (error) {
       if (!isFailure(error)) throw error
+      for (const name of names) onCreation?.(name, errorCodeOf(error))
       const errorCode = error.code === 'ERR_LIMIT' ? ErrorCode.POLICY_VIOLATION : ErrorCode.LEADER_NOT_AVAILABLE
       return new Map(names.map(name => [name, errorCode]))
     }
@@ -189,11 +192,17 @@ export class Channel implements ControllerChannel {
     local: () => Promise<readonly Buffer[]>
   ): Promise<readonly Buffer[]> {
     const timeoutMs = this.#o.requestTimeoutMs()
-    const send = (link: PeerLink, limitMs: number) => link.send(envelope, 0, envelopeOf(frame, context), limitMs)
+    let attempts = 0
+    const counted = <T>(attempt: T): T => {
+      if (++attempts > 1) context.isRepeated = true
+      return attempt
+    }
+    const send = (link: PeerLink, limitMs: number) =>
+      counted(link.send(envelope, 0, envelopeOf(frame, context), limitMs))
     const response = await this.#retry(
       { name: envelope.name, lane: 'clients', timeoutMs, attemptMs: timeoutMs },
       send,
-      local
+      () => counted(local())
     )
     if (Array.isArray(response)) return response
     await this.#o.settled()

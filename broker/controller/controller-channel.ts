@@ -7,6 +7,9 @@ import type { Api, RequestDraft, ResponseDraft, ResponseOf } from '../../protoco
 import type { RequestContext } from '../net/request-context.ts'
 import type { RegistrationChannel } from './registration.ts'
 
+/** Gets NONE only for a topic that this very request has created. */
+export type OnCreation = (name: string, errorCode: number) => void
+
 /** Requests to the active controller, which runs on this node or on another node. The promises reject with ERR_TIMEOUT
  *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */
 export interface ControllerChannel extends RegistrationChannel {
@@ -23,7 +26,7 @@ export interface ControllerChannel extends RegistrationChannel {
   /** Creates missing topics, for a client or for the broker itself, and returns an error code for each name. NONE means
    *  that the topic can be used on this broker. LEADER_NOT_AVAILABLE means that no controller has responded. The
    *  promise never rejects. */
-  autoCreate(names: readonly string[]): Promise<ReadonlyMap<string, number>>
+  autoCreate(names: readonly string[], onCreation?: OnCreation): Promise<ReadonlyMap<string, number>>
   /** Forwards a client's request to the active controller in an envelope (KIP-590). `frame` consists of the header and
    *  the body, without the size. If this node is the active controller, `local` is called instead. Returns the frame of
    *  the response, with its size. */

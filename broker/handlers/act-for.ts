@@ -28,6 +28,8 @@ export function actFor(
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', `API key ${envelope.key} is not supported on this listener`)
   }
   const isAllowed = authorizer.allows(connection.caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
+  const own = connection.proxy?.own ?? connection.caller
+  if (isAllowed) connection.proxy = { own, user: { principal: principal.principal, clientHost } }
   // The caller is switched only if there is an authorizer; without an authorizer, any client could switch users to use
   // another user's quotas. `isDelegated` keeps the connection from creating or reading the user's delegation tokens.
   if (isAllowed && authorizer.isEnabled)

@@ -26,6 +26,7 @@ import { MeteredRequest } from '../quotas/metered-request.ts'
 import type { ErrorCounts } from '../runtime/error-counts.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
+import { type LogChanges, watchChanges } from './audit/watch.ts'
 import type { Handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 import { bodyOf, encodeWithinLimit, refuseUndecoded, whileWaiting } from './request-limits.ts'
@@ -122,19 +123,22 @@ export class Dispatch {
         memory => {
           timer.begun(clock.monotonicMs())
           const limited = metered?.beginFetch(request) ?? request
-          return this.#work(found, header, limited, withMemory(context, memory), timer, metered)
+          return this.#work(found, header, limited, withMemory(context, memory), timer, metered, null)
         },
         holds,
         reader
       )
     }
     const timer = new RequestTimer(this.#times[found.api.key]!, arrivedMs)
+    // A broker that forwards for its client logs the changes itself.
+    const logChanges =
+      connection.forwardedFor === null ? watchChanges(found.api, request, context, this.#services) : null
     if (found.forwards === 'whole' && listener === 'broker' && !found.isCheckedFirst(request)) {
-      const response = this.#forward(found, header, request, context, frame, metered)
+      const response = this.#forward(found, header, request, context, frame, metered, logChanges)
       metered?.chargeTime()
       return response.finally(() => timer.done(clock.monotonicMs()))
     }
-    return this.#work(found, header, request, context, timer, metered)
+    return this.#work(found, header, request, context, timer, metered, logChanges)
   }
 
   #readerOf(found: Handler, request: RequestOf<Api>, listener: Listener): PeerKind {
@@ -148,15 +152,18 @@ export class Dispatch {
     request: RequestOf<Api>,
     context: RequestContext,
     timer: RequestTimer,
-    metered: MeteredRequest | null
+    metered: MeteredRequest | null,
+    logChanges: LogChanges | null
   ): Answer {
     const { clock } = this.#services
     const encoded = (body: object | null): Response => {
+      logChanges?.(body ?? {})
       const buffers = this.#encode(found.api, header, body, metered)
       timer.done(clock.monotonicMs())
       return buffers
     }
     const failed = (error: unknown): Response => {
+      logChanges?.({ errorCode: errorCodeOf(error) })
       timer.done(clock.monotonicMs())
       return this.#encode(found.api, header, this.#failed(found, header, request, context, error), metered)
     }
@@ -179,20 +186,25 @@ export class Dispatch {
     request: RequestOf<Api>,
     context: RequestContext,
     frame: Buffer,
-    metered: MeteredRequest | null
+    metered: MeteredRequest | null,
+    logChanges: LogChanges | null
   ): Promise<Response> {
     const here = async () => {
       const body = await found.handle(request, context, this.#services)
+      // The change is made even if its response is too large to be encoded.
+      logChanges?.(body ?? {})
       return body === null ? [] : encodeWithinLimit(found.api, header, body, this.#services.limits)
     }
     try {
       const response = await this.#services.channel.forward(frame, context, here)
       // Decode the controller's response, because this broker counts its errors, and has to update its throttle time.
       const { body } = decodeResponse(found.api, header.apiVersion, Buffer.concat(response).subarray(4))
+      logChanges?.(body)
       if (metered !== null) return this.#encode(found.api, header, body, metered)
       this.#errors[header.apiKey]!.count(header.apiVersion, body)
       return response
     } catch (error) {
+      logChanges?.({ errorCode: errorCodeOf(error) })
       if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
       return this.#encode(found.api, header, this.#failed(found, header, request, context, error), metered)
     }
@@ -270,6 +282,7 @@ function contextOf(
     principal: requester.principal,
     clientHost: requester.clientHost,
     isDelegated: requester.isDelegated,
+    proxy: connection.proxy,
     listenerName: connection.listenerName,
     listener,
     localAddress: connection.localAddress,

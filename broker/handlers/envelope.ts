@@ -9,6 +9,7 @@ import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { clientHostIn, principalIn } from '../net/envelopes.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
+import { type LogChanges, watchChanges } from './audit/watch.ts'
 import { on } from './base/check.ts'
 import { type Handler, handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
@@ -44,7 +45,8 @@ export function envelopeHandler(handlers: () => readonly Handler[]) {
       if (!inner) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
       if (!services.controller.isActive) return { errorCode: ErrorCode.NOT_CONTROLLER }
       const client = { apiVersion, correlationId, clientId, ...principal, clientHost, isForwarded: true }
-      return answer(found, inner, { ...context, ...client }, services)
+      const ofClient = { ...context, ...client }
+      return answer(found, inner, ofClient, services, watchChanges(found.api, inner, ofClient, services, context))
     }
   })
 }
@@ -53,16 +55,19 @@ async function answer(
   found: Handler,
   request: RequestOf<Api>,
   context: RequestContext,
-  services: Services
+  services: Services,
+  logChanges: LogChanges | null
 ): Promise<Answer> {
   let body: ResponseDraft<Api> | null
   try {
     body = await found.handle(request, context, services)
   } catch (error) {
+    logChanges?.({ errorCode: errorCodeOf(error) })
     // Another node has become the active controller. The sender of the envelope will ask that node.
     if (isFailure(error, 'ERR_NOT_CONTROLLER')) return { errorCode: ErrorCode.NOT_CONTROLLER }
     body = refusal(found, request, context, services, error)
   }
+  logChanges?.(body ?? {})
   const frame = Buffer.concat(encodeResponse(found.api, context.apiVersion, context.correlationId, body ?? {}))
   return { errorCode: ErrorCode.NONE, responseData: frame.subarray(4) }
 }

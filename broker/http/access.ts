@@ -206,7 +206,7 @@ export class Access {
  * Returns the client's address. A socket that was reset has no address. The request is then refused, because a request
  * without an address would bypass every ACL that denies a host.
  */
-function addressOf({ socket }: FastifyRequest): string {
+export function addressOf({ socket }: FastifyRequest): string {
   if (socket.remoteAddress === undefined) throw new Refusal(403, 'the connection has ended')
   return plainAddress(socket.remoteAddress)
 }

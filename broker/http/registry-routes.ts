@@ -3,10 +3,11 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { isLoopback } from '../net/network.ts'
+import { ANONYMOUS } from '../net/request-context.ts'
 import type { RegistryResponse } from '../schemas/registry/calls.ts'
 import { RegistryError } from '../schemas/registry/errors.ts'
 import { isRegistryOn, REQUEST_BYTES_MAX } from '../schemas/registry-thread.ts'
-import { type Access, Refusal } from './access.ts'
+import { type Access, addressOf, Refusal } from './access.ts'
 import type { Bodies } from './bodies.ts'
 import { hostProblem, originProblem, sourceOf } from './guard.ts'
 import { bodyOf, busy, paced, receive } from './transfers.ts'
@@ -73,6 +74,7 @@ async function answer(request: FastifyRequest, response: FastifyReply, context: 
   const { method, url } = request
   if (!isRegistryOn(config)) throw new Refusal(403, 'this broker has moldau.schema.registry=off')
   checkSource(request, context)
+  const clientHost = addressOf(request)
   let caller = (await access?.callerOf(request, response)) ?? null
   const memory = bodyOf(request, response, bodies, caller?.principal ?? null)
   const isRead = method === 'GET' || method === 'HEAD'
@@ -88,7 +90,12 @@ async function answer(request: FastifyRequest, response: FastifyReply, context: 
   if (access !== null && !isRead) caller = await access.callerOf(request, response)
   const registry = broker.readiness === 'starting' ? undefined : broker.assembled?.schemas
   if (registry === undefined) throw new Refusal(503, 'the broker is starting; try again')
-  const result = answerOf(await registry.call({ method, url, body: received?.toString() ?? '' }, caller))
+  const sender = {
+    principal: caller?.principal ?? ANONYMOUS,
+    clientHost,
+    clientId: request.headers['user-agent'] ?? null
+  }
+  const result = answerOf(await registry.call({ method, url, body: received?.toString() ?? '' }, sender))
   memory.waitsForClient = true
   if (!isRead) bodies.force(memory, result.body.length)
   else if (!bodies.resize(memory, result.body.length)) throw busy()

@@ -14,7 +14,7 @@ import { ConnectionMemory } from './memory/connection-memory.ts'
 import { SMALL_ANSWER_BYTES } from './memory/responses.ts'
 import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
-import { ANONYMOUS, type Caller } from './request-context.ts'
+import { ANONYMOUS, type Caller, type ProxyCallers } from './request-context.ts'
 import { type Answer, abandon, DeferredRequest, DONE, memoryOf, type Response, type Slot } from './slot.ts'
 import { GREEDY_BYTES_MAX, type GreedyWork, REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
 
@@ -67,6 +67,7 @@ export class Connection {
   caller: Caller
   /** Set if another broker sends the requests of its client on this connection. */
   forwardedFor: Caller | null = null
+  proxy: ProxyCallers | null = null
   /** False after a request that kafkajs would not send. */
   mayBeKafkajs = true
   /** True after a write to a partition that another broker could take over. */

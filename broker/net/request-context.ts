@@ -16,6 +16,13 @@ export interface Caller {
   readonly isDelegated?: boolean | undefined
 }
 
+/** A connection that acts for a user (handlers/act-for.ts). */
+export interface ProxyCallers {
+  readonly user: Caller
+  /** The login and the address of the connection itself. */
+  readonly own: Caller
+}
+
 /** Properties of the current request. */
 export interface RequestContext extends Caller {
   readonly apiVersion: number
@@ -31,6 +38,9 @@ export interface RequestContext extends Caller {
   readonly localPort: number
   /** True if the request came in an envelope from another broker (KIP-590). */
   readonly isForwarded: boolean
+  readonly proxy?: ProxyCallers | null
+  /** Set when this broker sends the request to the controller again, after an attempt that may have had an effect. */
+  isRepeated?: boolean
   /** Identifies the connection within this process. */
   readonly connectionId: number
   /** Aborted when the connection has ended or the broker stops. A waiting request can then be dropped. */

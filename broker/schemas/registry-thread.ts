@@ -2,15 +2,16 @@
 // request starts the thread, and nothing of the registry is loaded before.
 import { isFailure } from '../../protocol/failure.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import type { AuditLog, Change, Sender } from '../audit/audit-log.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { httpAddress } from '../config/endpoints.ts'
 import { threadHeapMb } from '../config/process-memory.ts'
 import { type Address, isLoopback } from '../net/network.ts'
-import type { Caller } from '../net/request-context.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Thread } from '../runtime/thread.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 import type { Security } from '../security/security.ts'
+import { resultOfWrite } from './logged-changes.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
 import type { Level } from './registry/config.ts'
 import { CANNOT_LOG_IN, RegistryError, storeFailed } from './registry/errors.ts'
@@ -20,6 +21,7 @@ import type { RegistrySettings } from './topic/registry.ts'
 export interface RegistryThreadOptions {
   readonly config: BrokerConfig
   readonly logger: Logger
+  readonly audit: AuditLog
   readonly metadata: MetadataCache
   readonly authorizer: Authorizer
   readonly security: Pick<Security, 'interBrokerProperties'>
@@ -50,7 +52,8 @@ export function isRegistryOn(config: BrokerConfig): boolean {
 }
 
 interface Waiting {
-  readonly caller: Caller | null
+  readonly caller: Sender | null
+  changes: readonly Change[]
   readonly characters: number
   readonly resolve: (response: RegistryResponse) => void
 }
@@ -87,7 +90,7 @@ export class RegistryThread {
   }
 
   /** Never rejects. Without a caller, the request has all rights. */
-  readonly call = (request: RegistryRequest, caller: Caller | null = null): Promise<RegistryResponse> => {
+  readonly call = (request: RegistryRequest, caller: Sender | null = null): Promise<RegistryResponse> => {
     const characters = request.url.length + request.body.length
     const refusal = this.#refusalOf(characters) ?? this.#prepareThread()
     if (refusal !== null) return Promise.resolve(refusal.response)
@@ -95,7 +98,7 @@ export class RegistryThread {
     const known = checked ? { principal: caller.principal, clientHost: caller.clientHost } : null
     return new Promise(resolve => {
       const id = ++this.#lastId
-      this.#waiting.set(id, { caller: known, characters, resolve })
+      this.#waiting.set(id, { caller, changes: [], characters, resolve })
       this.#waitingCharacters += characters
       this.#thread.post({ kind: 'request', id, request, caller: known })
       if (this.#waiting.size === 1) this.#thread.keepProcessAlive(true)
@@ -168,7 +171,10 @@ export class RegistryThread {
     const { logger, authorizer } = this.#o
     if (message.kind === 'changed') for (const listener of this.#listeners) listener(message.mayHaveRemoved)
     else if (message.kind === 'bug') logger.error({ err: message.error }, 'schema-registry-failed')
-    else if (message.kind === 'unreadable') {
+    else if (message.kind === 'writing') {
+      const waiting = this.#waiting.get(message.id)
+      if (waiting) waiting.changes = message.changes
+    } else if (message.kind === 'unreadable') {
       if (!this.#hasLoggedUnreadable) logger.warn({ offset: message.offset }, 'schema-record-skipped')
       this.#hasLoggedUnreadable = true
     } else {
@@ -185,6 +191,10 @@ export class RegistryThread {
     this.#waiting.delete(id)
     this.#waitingCharacters -= waiting?.characters ?? 0
     if (this.#waiting.size === 0 && !this.#isClosed) this.#thread.keepProcessAlive(false)
+    const result = resultOfWrite(response)
+    if (waiting?.caller && result) {
+      for (const each of waiting.changes) this.#o.audit.write(waiting.caller, 'SchemaRegistry', each, result)
+    }
     waiting?.resolve(response)
   }
 

@@ -4,12 +4,14 @@ import type { Acl } from '../../protocol/acls.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { loadFormat } from '../../protocol/schema-formats/formats.ts'
+import type { Change } from '../audit/audit-log.ts'
 import type { Network } from '../net/network.ts'
 import type { Caller } from '../net/request-context.ts'
 import { systemClock, systemRandom } from '../runtime/clock.ts'
 import { DecisionCache } from '../security/acls/decision-cache.ts'
 import { bitOf, policyOf } from '../security/acls/rules.ts'
 import { clientNetwork } from '../security/client-network.ts'
+import { loggedChangeOf } from './logged-changes.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
 import { CANNOT_LOG_IN, storeFailed } from './registry/errors.ts'
 import { type Need, Rights } from './registry/rights.ts'
@@ -34,6 +36,8 @@ export type FromRegistry =
       readonly response: RegistryResponse
       readonly denied: Need | null
     }
+  /** Sent before the write, so that the changes are logged even if the thread ends during it. */
+  | { readonly kind: 'writing'; readonly id: number; readonly changes: readonly Change[] }
   | { readonly kind: 'changed'; readonly mayHaveRemoved: boolean }
   | { readonly kind: 'unreadable'; readonly offset: number }
   | { readonly kind: 'bug'; readonly error: unknown }
@@ -79,7 +83,9 @@ async function answer(id: number, request: RegistryRequest, rights: Rights): Pro
   let response: RegistryResponse
   try {
     await loggedIn
-    response = await registry.answer(request, rights)
+    response = await registry.answer(request, rights, changes =>
+      post({ kind: 'writing', id, changes: changes.flatMap(each => loggedChangeOf(each) ?? []) })
+    )
   } catch (error) {
     const isLogin = isFailure(error, 'ERR_CONFIG')
     if (!isLogin) post({ kind: 'bug', error })

@@ -4,6 +4,7 @@ import type { MoldauError } from '../../protocol/failure.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { nameRulesOf } from '../../storage/files/name-rules.ts'
+import { AuditLog } from '../audit/audit-log.ts'
 import { Backup } from '../backup/backup.ts'
 import { advertised, advertisedControllers, type BoundListener, ownAddress } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -308,7 +309,9 @@ function servicesOf(
   const { nodeId } = config
   const { metadata } = controller
   const authorizer = new Authorizer({ config, metadata, logger, clock, cacheLimit: limits['acl-cache'] })
+  const audit = new AuditLog(logger, clock)
   const schemas = new RegistryThread({
+    audit,
     config,
     logger,
     metadata,
@@ -328,6 +331,7 @@ function servicesOf(
     metadata,
     security,
     limits,
+    audit,
     waitingRequests: new WaitingRequests(limits['waiting-requests']),
     authorizer,
     leaderThrottle: new ReplicationThrottle('leader', { nodeId, config, metadata, clock }),

@@ -2,6 +2,7 @@
 
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
+import type { AuditLog } from '../../audit/audit-log.ts'
 import type { Backup } from '../../backup/backup.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Controller } from '../../controller/controller.ts'
@@ -38,6 +39,7 @@ export interface Services extends TransactionServices {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
+  readonly audit: AuditLog
   /** Counters for /metrics. */
   readonly measures: Measures
   readonly health: Health

@@ -19,8 +19,10 @@ import {
   type Topology,
   topicsIn
 } from '../../groups/streams/topology.ts'
+import { errorCodeOf } from '../../net/error-code.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
+import { autoCreationLog } from '../audit/auto-creation.ts'
 import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -28,7 +30,7 @@ import { describeEach, describeGuard, disabledRefusal, heartbeatGuard } from './
 import { clientOf } from './classic.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'authorizer' | 'channel' | 'quotas'>
+type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'authorizer' | 'channel' | 'quotas' | 'audit'>
 
 const CREATE_TIMEOUT_MS = 30_000
 
@@ -61,7 +63,7 @@ function namesRefusal(topology: Topology | null): Refusal | null {
 async function create(
   missing: readonly InternalTopic[],
   caller: RequestContext,
-  { authorizer, quotas, channel }: Needs
+  { authorizer, quotas, channel, audit }: Needs
 ): Promise<string | null> {
   const names = missing.map(({ name }) => name)
   if (!authorizer.wouldAllow(caller, 'CREATE', 'CLUSTER', CLUSTER_NAME)) {
@@ -78,14 +80,17 @@ async function create(
     replicationFactor: replicationFactor || -1,
     configs: topicConfigs.map(({ key, value }) => ({ name: key, value }))
   }))
+  const log = autoCreationLog(streamsGroupHeartbeat, caller, { audit })
   try {
     const response = await channel.createTopics({ topics, timeoutMs: CREATE_TIMEOUT_MS })
+    for (const { name, errorCode } of response.topics) log(name, errorCode)
     const failed = response.topics.find(
       ({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
     )
     return failed ? `${failed.name} could not be created: ${failed.errorMessage}` : null
   } catch (error) {
     if (!isFailure(error)) throw error
+    for (const { name } of topics) log(name, errorCodeOf(error))
     return `the topics could not be created: ${error.message}`
   }
 }

@@ -12,6 +12,7 @@ import { topicNameRefusal } from '../../../replication/controller/topic-names.ts
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
+import { autoCreationLog } from '../audit/auto-creation.ts'
 import type { Response } from '../base/answer.ts'
 import { divide, on } from '../base/check.ts'
 import { liveEndpoints, offlineReplicas } from '../base/endpoints.ts'
@@ -21,7 +22,16 @@ import type { Services } from '../base/services.ts'
 /** The parts of the broker that this file uses. */
 type Needs = Pick<
   Services,
-  'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'channel' | 'authorizer' | 'quotas'
+  | 'nodeId'
+  | 'clusterId'
+  | 'config'
+  | 'hostGateway'
+  | 'metadata'
+  | 'controller'
+  | 'channel'
+  | 'authorizer'
+  | 'quotas'
+  | 'audit'
 >
 
 type Request = RequestOf<typeof metadata>
@@ -69,7 +79,9 @@ export const onMetadata = handler({
     }
     const missing = toCreate(request, context, services)
     if (missing === null) return response(request, NOTHING, context, services)
-    return services.channel.autoCreate(missing).then(created => response(request, created, context, services))
+    return services.channel
+      .autoCreate(missing, autoCreationLog(metadata, context, services))
+      .then(created => response(request, created, context, services))
   }
 })
 

@@ -42,11 +42,15 @@ const PREFERRED_MS = 1000
 /** The time for the comparisons of one request, during which this node's registry answers no other. */
 const DECISION_MS = 3000
 
+/** Called before each attempt to write. The changes of an attempt replace those of the one before. */
+type OnWrite = (changes: Decision['changes']) => void
+
 interface Task {
   readonly request: Request
   readonly route: Route
   readonly rights: Rights
   readonly beganMs: number
+  readonly onWrite: OnWrite | undefined
 }
 
 export class Registry {
@@ -66,10 +70,16 @@ export class Registry {
   }
 
   /** Rejects only with a bug. */
-  async answer(given: RegistryRequest, rights: Rights): Promise<RegistryResponse> {
+  async answer(given: RegistryRequest, rights: Rights, onWrite?: OnWrite): Promise<RegistryResponse> {
     try {
       const request = new Request(given)
-      const body = await this.#run({ request, route: routeOf(request), rights, beganMs: this.#o.clock.monotonicMs() })
+      const body = await this.#run({
+        request,
+        route: routeOf(request),
+        rights,
+        onWrite,
+        beganMs: this.#o.clock.monotonicMs()
+      })
       return { status: body === '' ? 204 : 200, body }
     } catch (error) {
       if (error instanceof RegistryError) return error.response
@@ -97,7 +107,12 @@ export class Registry {
     if (changes.length === 0) return body
     await this.#retry(task, () => this.#prepareToWrite())
     const reading = caughtUp.topicId === null ? this.#reader.reading : caughtUp
-    const wanted = { decide: () => this.#decideNow(task), reading, deadlineMs: task.beganMs + REQUEST_MS }
+    const decide = (): Decision => {
+      const decision = this.#decideNow(task)
+      task.onWrite?.(decision.changes)
+      return decision
+    }
+    const wanted = { decide, reading, deadlineMs: task.beganMs + REQUEST_MS }
     return await this.#withFormats(() => this.#changes.commit(wanted))
   }
 

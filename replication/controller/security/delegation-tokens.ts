@@ -67,7 +67,7 @@ export function decideExpireToken(
   { secret, requester, nowMs }: TokenFacts
 ): Expiry {
   const refusal = (errorCode: number): Expiry => ({ records: [], response: { errorCode, expiryTimestampMs: 0 } })
-  const token = [...image.delegationTokens.values()].find(each => hasHmac(each, secret, hmac))
+  const token = tokenWith(image, secret, hmac)
   if (token === undefined) return refusal(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
   if (![token.owner, ...token.renewers].includes(requester)) return refusal(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
   if (periodMs < 0) {
@@ -84,6 +84,10 @@ export function decideRemoveExpiredTokens(image: MetadataImage, nowMs: number): 
   const expired = [...image.delegationTokens.values()].filter(each => each.expirationTimestamp < nowMs)
   const records = expired.slice(0, RECORDS_MAX).map(each => recordFor(image)('RemoveDelegationTokenRecord', each))
   return { records, response: null }
+}
+
+export function tokenWith(image: MetadataImage, secret: string, hmac: Buffer): DelegationToken | undefined {
+  return [...image.delegationTokens.values()].find(each => hasHmac(each, secret, hmac))
 }
 
 function hasHmac(token: DelegationToken, secret: string, hmac: Buffer): boolean {

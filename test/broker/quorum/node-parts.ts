@@ -1,5 +1,6 @@
 // Parts of a node in a QuorumWorld. They are in this file because they need only a few modules of the broker.
 
+import { AuditLog } from '../../../broker/audit/audit-log.ts'
 import { handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import {
@@ -45,7 +46,13 @@ export const HANDLERS = [
 /** Returns the services that request handlers can use before the metadata log is open. The other services for the
  *  quorum are added later. */
 export function servicesOf(parts: Pick<Services, 'config' | 'logger' | 'clock'>) {
-  return { ...parts, measures: new Measures(), quotas: { hasClientQuotas: false }, health: { isolation: 'none' } } as {
+  return {
+    ...parts,
+    audit: new AuditLog(parts.logger, parts.clock),
+    measures: new Measures(),
+    quotas: { hasClientQuotas: false },
+    health: { isolation: 'none' }
+  } as {
     -readonly [K in keyof Services]: Services[K]
   }
 }

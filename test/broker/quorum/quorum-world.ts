@@ -266,6 +266,7 @@ export class QuorumNode {
     })
     services.controller = { metadataLog: log } as unknown as Services['controller']
     services.metadata = log.cache
+    services.authorizer = { wouldAllow: () => true } as unknown as Services['authorizer']
     services.limits = limitsOf({ config, clock, logger })
     services.waitingRequests = new WaitingRequests(services.limits['waiting-requests'])
     dispatch = new Dispatch(services, handlers)

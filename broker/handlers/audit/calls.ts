@@ -1,0 +1,120 @@
+// The rules for moldau's own calls (../cluster/calls.ts). The compiler refuses a call or an action of mirrors without
+// an entry.
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { restoreOf } from '../../../replication/metadata/store-state.ts'
+import { shortened } from '../../audit/bounds.ts'
+import { withoutUrlSecrets } from '../../audit/secrets.ts'
+import type { MirrorRequest } from '../../mirror/reports.ts'
+import { parseMirrorRequest } from '../../mirror/request-checks.ts'
+import type { Services } from '../base/services.ts'
+import type { Part } from '../cluster/call.ts'
+import type { CallField } from '../cluster/calls.ts'
+import { type Attempt, rule } from './rule.ts'
+
+type Request = RequestOf<typeof describeCluster>
+type ReadCall = (request: Request, response: Part, services: Services) => Attempt | null
+
+/** Null for a call that changes nothing. */
+const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
+  storeRequest: ofStore,
+  mirrorRequest: ofMirror,
+  // The registry logs its changes itself, because they also arrive over HTTP.
+  schemaRequest: null,
+  includeStatus: null,
+  includeDetails: null,
+  includeTrafficHistory: null,
+  lagHistoryOf: null,
+  includeMeasures: null,
+  includePrograms: null,
+  includePlacement: null
+}
+
+/** All other actions are logged, so that a new one cannot be forgotten. */
+const STORE_READS = ['status', 'verify', 'preview']
+const RESTORE_ACTIONS = new Map([
+  ['topics', 'restore-topics'],
+  ['finish', 'finish-restore']
+])
+
+const CHANGES_MIRROR: Readonly<Record<MirrorRequest['action'], boolean>> = {
+  status: false,
+  refresh: false,
+  create: true,
+  update: true,
+  'accept-losses': true,
+  promote: true,
+  delete: true
+}
+
+const REFUSALS = ['ERR_USAGE', 'ERR_CONFIG', 'ERR_UNKNOWN_NAME', 'ERR_UNSUPPORTED_VERSION', 'ERR_REQUEST_FAILED']
+/** The other failures of a mirror's calls are refusals, or come from the source before anything has changed. */
+const INTERRUPTIONS = ['ERR_TIMEOUT', 'ERR_CLOSED']
+
+/** Returns null if the call was refused, or if another call of the request was carried out instead. */
+function codeOfCall(
+  { errorCode }: Part,
+  result: { readonly failure?: string | null | undefined } | undefined,
+  isRefusal: (failure: string) => boolean
+): number | null {
+  if (result === undefined) return errorCode === ErrorCode.UNKNOWN_SERVER_ERROR ? errorCode : null
+  if (!result.failure) return ErrorCode.NONE
+  if (isRefusal(result.failure)) return null
+  return result.failure === 'ERR_TIMEOUT' ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.UNKNOWN_SERVER_ERROR
+}
+
+/** The command repeats its request until the work is done. Running work is logged too, because the command may end first. */
+function ofStore({ storeRequest: [asked] }: Request, response: Part, { audit, metadata }: Services): Attempt | null {
+  if (asked === undefined || asked.stops || STORE_READS.includes(asked.action)) return null
+  const result = response.storeResponse?.[0]
+  // A restore can be refused after some of its steps.
+  const isRestoring = Boolean(restoreOf(metadata.image))
+  const errorCode = codeOfCall(response, result, failure => !isRestoring && REFUSALS.includes(failure))
+  if (errorCode === null) return null
+  const { jobId, from, takesOver, acceptsLosses, keepsExpired } = asked
+  const action = RESTORE_ACTIONS.get(asked.action) ?? shortened(asked.action)
+  const isRunning = errorCode === ErrorCode.NONE && !result?.report?.length
+  if (isRunning && !audit.repeats.mayLog(`store ${action} ${shortened(jobId)}`)) return null
+  const details = { takesOver, acceptsLosses, keepsExpired }
+  return { resource: 'store', name: withoutUrlSecrets(from), action, details, errorCode, isRunning }
+}
+
+function ofMirror({ mirrorRequest }: Request, response: Part): Attempt | null {
+  const errorCode = codeOfCall(response, response.mirrorResponse?.[0], failure => !INTERRUPTIONS.includes(failure))
+  if (mirrorRequest === null || errorCode === null) return null
+  const asked = parsedOrNull(mirrorRequest)
+  if (asked === null || !CHANGES_MIRROR[asked.action] || (asked.action === 'create' && asked.validateOnly)) return null
+  return { resource: 'mirror', name: asked.name ?? '', action: asked.action, details: detailsOf(asked), errorCode }
+}
+
+function parsedOrNull(json: Buffer): MirrorRequest | null {
+  try {
+    return parseMirrorRequest(json)
+  } catch (error) {
+    if (isFailure(error)) return null
+    throw error
+  }
+}
+
+function detailsOf(asked: MirrorRequest): object | undefined {
+  if (asked.action === 'delete') return { deletesTopics: asked.deletesTopics }
+  if (asked.action !== 'create' && asked.action !== 'update') return undefined
+  const { settings, properties } = asked
+  const names = ['topics', ...Object.keys(DEFAULT_MIRROR_SETTINGS)] as (keyof MirrorSettings)[]
+  const from = settings.from?.map(({ host, port }) => `${host}:${port}`)
+  return {
+    setsProperties: properties !== null,
+    set: { ...Object.fromEntries(names.map(name => [name, settings[name]])), from }
+  }
+}
+
+export const FOR_CALLS = [
+  rule(
+    describeCluster,
+    (request, _context, services) => response =>
+      Object.values(OF_CALL).flatMap(read => read?.(request, response, services) ?? [])
+  )
+]
