@@ -11,6 +11,7 @@ import type { RunningReplay } from './api/records/replays.ts'
 export interface ApiRequest {
   readonly method: string
   readonly url: string
+  readonly remoteAddress: string
   readonly headers: Readonly<Record<string, string>>
   readonly body: Uint8Array | null
   /** Null on a broker without security. */

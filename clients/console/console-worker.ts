@@ -28,6 +28,7 @@ async function answer({
   id,
   method,
   url,
+  remoteAddress,
   headers,
   body,
   security
@@ -37,6 +38,7 @@ async function answer({
     const response = await api.respond(id, security, {
       method: method as 'GET',
       url,
+      remoteAddress,
       headers,
       ...(body !== null && { payload: Buffer.from(body.buffer, body.byteOffset, body.byteLength) })
     })

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { advertised, ownAddress } from '../../broker/config/broker-settings.ts'
 import { PROTOCOLS } from '../../broker/config/endpoints.ts'
-import { type Access, type HttpCaller, Refusal } from '../../broker/http/access.ts'
+import { type Access, addressOf, type HttpCaller, Refusal } from '../../broker/http/access.ts'
 import { type Allowed, hostProblem, originProblem, sourceOf } from '../../broker/http/guard.ts'
 import type { HttpContext } from '../../broker/http/server.ts'
 import { bodyOf, busy, paced, receive } from '../../broker/http/transfers.ts'
@@ -136,18 +136,21 @@ function replayProblem(caller: HttpCaller, { topic, into }: RunningReplay, acces
 }
 
 async function passOn(
-  { method, url, headers }: FastifyRequest,
+  incoming: FastifyRequest,
   body: Buffer,
   caller: HttpCaller | null,
   thread: ConsoleThread,
   context: HttpContext
 ): Promise<ApiResponse> {
   const { access } = context
+  const { method, url, headers } = incoming
+  const remoteAddress = addressOf(incoming)
   const contentType = headers['content-type']
   try {
     const request = {
       method,
       url,
+      remoteAddress,
       security: securityOf(caller, context),
       headers: contentType === undefined ? {} : { 'content-type': contentType },
       body: body.length > 0 ? body : null

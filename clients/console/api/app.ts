@@ -130,10 +130,13 @@ async function run(
   try {
     const result = await callers.use(security?.caller ?? null, cluster => {
       cluster.beginRequest(security)
-      return route.handle(request, cluster, {
-        requestId: Number(request.headers[REQUEST_ID]),
-        clusters: () => callers.states
-      })
+      const address = security === null && route.method !== 'GET' ? request.ip : null
+      return cluster.changing.run(address, () =>
+        route.handle(request, cluster, {
+          requestId: Number(request.headers[REQUEST_ID]),
+          clusters: () => callers.states
+        })
+      )
     })
     if (route.method !== 'GET') for (const each of callers.states) each.changed()
     return result

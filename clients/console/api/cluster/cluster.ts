@@ -1,6 +1,7 @@
 // The cluster as one caller sees it: connections with the rights of that caller, and all data that was read through
 // these connections. On a broker without security, all pages share a single instance.
 import { isDeepStrictEqual } from 'node:util'
+import { consoleClientFor } from '../../../../broker/audit/console-client.ts'
 import { type Address, type Network, nodeNetwork } from '../../../../broker/net/network.ts'
 import type { Caller } from '../../../../broker/net/request-context.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
@@ -18,6 +19,7 @@ import { MoveRuns } from '../moves/runs.ts'
 import { LiveFeeds } from '../records/live.ts'
 import { Replays } from '../records/replays.ts'
 import { Cached } from './cached.ts'
+import { ChangingClients } from './changing-clients.ts'
 import { groupFindings } from './group-findings.ts'
 import { trafficHistory } from './history.ts'
 import { Lags } from './lags.ts'
@@ -75,8 +77,9 @@ export class ClusterAccess {
   readonly replays = new Replays()
   readonly moves = new MoveRuns()
   readonly lags = new Lags()
+  readonly changing = new ChangingClients(address => this.#connect(address))
   readonly nodes = new Surveys(
-    () => this.remote(),
+    () => this.#shared(),
     () => {
       this.changed()
       this.disks.forget()
@@ -147,8 +150,12 @@ export class ClusterAccess {
 
   /** Returns the caller's client of the cluster. If connecting fails, the next call tries again. */
   remote(): Promise<Remote> {
+    return this.changing.current() ?? this.#shared()
+  }
+
+  #shared(): Promise<Remote> {
     if (this.#remote !== null) return this.#remote
-    const connecting = this.#connect()
+    const connecting = this.#connect(null)
     this.#remote = connecting
     connecting.catch(() => {
       if (this.#remote === connecting) this.#remote = null
@@ -161,11 +168,11 @@ export class ClusterAccess {
     return this.nodes.reader()
   }
 
-  async #connect(): Promise<Remote> {
+  async #connect(userAddress: string | null): Promise<Remote> {
     if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'the console has closed the connections of this caller')
     return await Remote.connect({
       addresses: [this.options.address],
-      clientId: 'moldau-console',
+      clientId: consoleClientFor(userAddress),
       network: await networkFor(this.#security),
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       apiTimeoutMs: API_TIMEOUT_MS
@@ -174,6 +181,7 @@ export class ClusterAccess {
 
   #disconnect(): void {
     this.nodes.reset()
+    this.changing.close()
     this.#remote?.then(
       remote => remote.close(),
       () => {}
@@ -184,7 +192,7 @@ export class ClusterAccess {
   /** Opens a separate client for reading many records. A broker answers the requests of a connection in order, so a
    *  long read on the shared client would delay all other requests. */
   async another(): Promise<Remote> {
-    return await (await this.remote()).another()
+    return await (await this.#shared()).another()
   }
 
   /** Called for each request from a page. Keeps the traffic measurement running until the requests stop for

@@ -69,7 +69,8 @@ export const moveRoutes: readonly Route[] = [
     response: MoveRun,
     handle: async ({ body }, cluster) => {
       requireAlter(cluster)
-      return await cluster.moves.begin(await cluster.another(), body.preview)
+      const remote = await cluster.remote()
+      return await cluster.moves.begin(await remote.another(), body.preview)
     }
   }),
   route({

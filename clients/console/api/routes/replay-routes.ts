@@ -119,7 +119,7 @@ async function start(
     if (request.dryRun) {
       return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [] }
     }
-    if (known === undefined) await createLike(remote, topic, into)
+    if (known === undefined) await createLike(await cluster.remote(), topic, into)
     const target = known ?? (await whenKnown(remote, into))
     if (cluster.caller !== null && replays.running >= RUNNING_MAX) {
       throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; stop one or let one finish`)
