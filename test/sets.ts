@@ -33,6 +33,9 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/run'
   ],
   ci: [
+    'broker/audit/cluster',
+    'broker/audit/http',
+    'broker/audit/requests',
     'broker/backup/cluster',
     'broker/backup/commands',
     'broker/config/effects-compaction',
