@@ -94,6 +94,8 @@ test('a request to /api that cannot succeed gets a status and one line that says
   for (const path of ['livez', 'readyz', 'metrics']) {
     const response = await fetch(`${address}/${path}`, { headers: { origin: 'http://evil.example' } })
     t.equal(response.status, 200, `/${path} is served to every caller`)
+    // An unread body keeps its socket open until it is garbage collected.
+    await response.arrayBuffer()
   }
 })
 
