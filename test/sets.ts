@@ -33,6 +33,9 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/run'
   ],
   ci: [
+    'broker/audit/cluster',
+    'broker/audit/http',
+    'broker/audit/requests',
     'broker/backup/claims',
     'broker/backup/cluster',
     'broker/backup/commands',
