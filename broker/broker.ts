@@ -308,6 +308,7 @@ async function enter(
   running.services.tiering.start()
   running.services.backup.start()
   running.services.mirrors.start()
+  running.services.keptTopics.start()
   running.services.repairs.scrub.start()
   progress.stage = 'entered'
   logger.info(node, 'broker-started')
@@ -338,6 +339,7 @@ async function stopBackgroundWork({ services, partitions }: Running): Promise<vo
   services.tiering.uploads.stop()
   services.backup.stop()
   services.mirrors.stop()
+  services.keptTopics.stop()
 }
 
 function closeSchemas({ services }: Running): Promise<void> {

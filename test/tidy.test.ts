@@ -106,6 +106,7 @@ const ORDERS: Record<string, readonly string[]> = {
     'health',
     'partitions',
     'controller',
+    'undelete',
     'tiering',
     'repair',
     'coordination',

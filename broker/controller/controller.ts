@@ -43,6 +43,8 @@ import {
 } from '../../replication/controller/decision.ts'
 import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
+import { type Keeping } from '../../replication/controller/kept-entries.ts'
+import { decideKeptStep, parseKeptStep } from '../../replication/controller/kept-steps.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
 import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
@@ -350,8 +352,14 @@ export class Controller implements MachineState<MetadataRecord> {
     return response
   }
 
-  async deleteTopics(topics: RequestOf<typeof deleteTopics>['topics'], admits?: AdmitsPartitions) {
-    const response = await this.decideAndShow((image, rules) => decideDeleteTopics(image, topics, rules, admits))
+  async deleteTopics(
+    topics: RequestOf<typeof deleteTopics>['topics'],
+    admits?: AdmitsPartitions,
+    keeping?: Keeping | null
+  ) {
+    const response = await this.decideAndShow((image, rules) =>
+      decideDeleteTopics(image, topics, rules, admits, keeping)
+    )
     for (const { name, topicId, errorCode } of response) {
       if (errorCode === ErrorCode.NONE) this.#o.logger.info({ topic: name, topicId }, 'topic-deleted')
     }
@@ -465,6 +473,7 @@ export class Controller implements MachineState<MetadataRecord> {
   alterPartition(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {
     if (request.restoreStep !== null) return this.#takeRestoreStep(request, request.restoreStep)
     if (request.mirrorStep !== null) return this.#takeMirrorStep(request, request.mirrorStep)
+    if (request.keptStep !== null) return this.#takeKeptStep(request, request.keptStep)
     if (request.storeChanges.length > 0) return this.#changeStoreState(request)
     return this.decide((image, rules) => decideAlterPartition(image, request, rules))
   }
@@ -483,6 +492,20 @@ export class Controller implements MachineState<MetadataRecord> {
     const metadataEnd = this.metadataLog.highWatermark
     await this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
     return { mirrorOutcome: [{ refusals, metadataEnd }] }
+  }
+
+  async #takeKeptStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
+    let notes: readonly string[] = []
+    let createsTopic = false
+    const [refusal = null] = await this.#takeStep(request, (image, rules) => {
+      const { records, response } = decideKeptStep(image, parseKeptStep(step), rules)
+      notes = response.notes
+      createsTopic = records.some(each => each.type === 'TopicRecord')
+      return { records, response: response.refusal === null ? [] : [response.refusal] }
+    })
+    const metadataEnd = this.metadataLog.highWatermark
+    if (createsTopic) await this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
+    return { keptOutcome: [{ refusal, notes, metadataEnd }] }
   }
 
   /** Returns the refusals. */

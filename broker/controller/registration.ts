@@ -15,6 +15,7 @@ import { CHECKS_SCHEMAS } from '../../replication/controller/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/tiering-checks.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import {
+  KEEPS_TOPICS,
   KNOWS_HEALTH,
   KNOWS_KAFKAJS,
   KNOWS_MIRRORS,
@@ -325,7 +326,7 @@ export class Registration {
 
   #self() {
     const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories, health } = this.#o
-    const marks = [CHECKS_SCHEMAS, KNOWS_KAFKAJS, KNOWS_MIRRORS, ...(health ? [KNOWS_HEALTH] : [])]
+    const marks = [CHECKS_SCHEMAS, KNOWS_KAFKAJS, KNOWS_MIRRORS, KEEPS_TOPICS, ...(health ? [KNOWS_HEALTH] : [])]
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',

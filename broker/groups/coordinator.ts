@@ -5,6 +5,7 @@
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
+import { type Uuid } from '../../protocol/types.ts'
 import { Coordinator } from '../coordination/coordinator.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import type { CoordinatorClock, CoordinatorLogger, Snapshots } from '../coordination/ports.ts'
@@ -270,6 +271,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
    *  topic of the same name. If the new topic exists already, the offsets committed for the new topic are kept. */
   async forgetTopics(topics: readonly DeletedTopicId[]): Promise<void> {
     await Promise.all([...this.shards.values()].map(shard => shard.forgetTopics(topics)))
+  }
+
+  /** Called when topics were deleted, undeleted or given up (kept-offsets.ts). */
+  moveOffsets(deletedIds: ReadonlyMap<string, Uuid>): void {
+    for (const shard of this.shards.values()) shard.moveOffsets(deletedIds)
   }
 
   /** The latest changes of the group's state, beginning with the oldest. */

@@ -1,7 +1,8 @@
 // Creates the group coordinator of this broker, and gives it the logs of the `__consumer_offsets` partitions that the
 // broker leads or follows.
 import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
-import type { TopicPartition } from '../../protocol/types.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import { haveKeptTopicsChanged, isKept } from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -52,6 +53,11 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
     ...roleListenerOf(coordinator),
     forgetTopics: topics => coordinator.forgetTopics(topics)
   })
+  // Not queued behind the partitions, because the next request may commit an offset for a new topic of the same name.
+  metadata.onChange((_, delta) => {
+    if (delta.deletedTopics.size === 0 && !haveKeptTopicsChanged(delta)) return
+    coordinator.moveOffsets(new Map(Array.from(delta.deletedTopics.values(), each => [each.name, each.topicId])))
+  })
   return coordinator
 }
 
@@ -77,6 +83,7 @@ function topicsOf(metadata: MetadataCache): Topics {
     get byId() {
       return metadata.image.topicsById
     },
+    isKept: (topicId: Uuid) => isKept(metadata.image, topicId),
     version: 0,
     namesVersion: 0
   }

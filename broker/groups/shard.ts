@@ -4,7 +4,7 @@
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
-import type { Offset } from '../../protocol/types.ts'
+import type { Offset, Uuid } from '../../protocol/types.ts'
 import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardParts } from '../coordination/shard.ts'
@@ -19,6 +19,7 @@ import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
 import { KafkajsGroups } from './kafkajs-groups.ts'
+import { offsetMoves } from './kept-offsets.ts'
 import {
   checkCommit,
   checkTransactionalCommit,
@@ -75,6 +76,10 @@ export class GroupShard extends Shard<GroupChange> {
   #live: LiveGroups
   /** Topics that were deleted while the state was loading. */
   readonly #toForget: DeletedTopicId[] = []
+  /** The log end offset after the last move of offsets. */
+  #movedUpto: Offset = 0
+  readonly #movedGroups = new Set<string>()
+  #movesAfterMarker = false
 
   constructor(parts: GroupShardParts) {
     const state = new GroupsState(new GroupMemory(parts.limit))
@@ -161,7 +166,9 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   endTransaction(marker: Marker): Promise<Outcome<null>> {
-    return this.write(() => ({ records: [{ kind: 'marker', ...marker }], response: null }))
+    const written = this.write(() => ({ records: [{ kind: 'marker', ...marker }], response: null }))
+    if (this.#movesAfterMarker) this.moveOffsets()
+    return written
   }
 
   async #seek(groupId: string, { records, response }: Decision<TopicCodes[]>): Promise<Outcome<TopicCodes[]>> {
@@ -198,6 +205,9 @@ export class GroupShard extends Shard<GroupChange> {
       if (this.log.hasTooFewReplicas) return refuse(ErrorCode.NOT_COORDINATOR)
       return this.submit(() => ({ records: [NO_CHANGE], response: newest() }), ErrorCode.NOT_COORDINATOR)
     }
+    // Without the offsets of an undeleted topic, a consumer would apply its reset policy.
+    if (this.#movedUpto > this.log.highWatermark && this.#movedGroups.has(groupId))
+      return this.submit(() => ({ records: [], response: newest() }), ErrorCode.NOT_COORDINATOR)
     const mustWait = requireStable || (group !== undefined && hasPendingSeek(group))
     if (mustWait && (!this.log.hasTooFewReplicas || this.#state.hasUncommittedMarker(groupId))) {
       // Fail with NOT_COORDINATOR, because consumers before Kafka 3.9 do not expect COORDINATOR_NOT_AVAILABLE in an
@@ -262,6 +272,17 @@ export class GroupShard extends Shard<GroupChange> {
     for (const group of this.assigned.all.values())
       void this.assigned.run(group, (_, context) => group.topicsMayBeGone(context))
     await this.#appendAll(offsetsOfDeleted(this.#state, topics))
+  }
+
+  moveOffsets(deletedIds: ReadonlyMap<string, Uuid> = new Map()): void {
+    if (this.status !== 'active') return
+    const { records, awaitsMarker } = offsetMoves(this.#state, this.#parts.surroundings.topics, deletedIds)
+    this.#movesAfterMarker = awaitsMarker
+    if (records.length === 0) return
+    if (this.#movedUpto <= this.log.highWatermark) this.#movedGroups.clear()
+    for (const { group } of records) this.#movedGroups.add(group)
+    void this.#appendAll(records)
+    this.#movedUpto = this.log.logEndOffset
   }
 
   /** Deletes expired offsets, and deletes groups that have no data left. Yields to the event loop every few hundred
@@ -372,6 +393,7 @@ export class GroupShard extends Shard<GroupChange> {
   protected activated(load: Load | null): void {
     const { logger, index } = this.#parts
     this.watch.loadedAtMs = this.#parts.clock.nowMs()
+    this.moveOffsets()
     this.assigned.start()
     this.#live.start()
     if (this.#toForget.length > 0) void this.forgetTopics(this.#toForget.splice(0))
@@ -381,6 +403,7 @@ export class GroupShard extends Shard<GroupChange> {
 
   protected resigned(errorCode: number): void {
     this.#toForget.length = 0
+    this.#movedUpto = 0
     for (const { groupId } of this.list({ statesFilter: [], typesFilter: [] })) this.#parts.evidence.forget(groupId)
     this.assigned.close()
     this.assigned = this.#newAssigned()

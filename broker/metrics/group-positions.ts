@@ -40,7 +40,7 @@ export function startOffsets(groupId: string, sources: Sources): Promise<Positio
 }
 
 async function collectStartOffsets(groupId: string, { groups, shareState }: Sources, found: Position[]): Promise<void> {
-  const topics = await groups.ask(ShareGroup, groupId, false, group => group.usedTopics)
+  const topics = await groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics))
   if (topics instanceof Refusal) return
   const reading = topics.flatMap(({ topicId, topicName, partitions }) =>
     partitions.map(async index => {

@@ -25,6 +25,8 @@ export interface OpenPartitionsOptions {
   readonly catalog: Catalogs
   /** The catalog of a replica; undefined if the replica cannot be opened now. */
   readonly homeOf: (topic: Topic, index: number) => Catalog | undefined
+  /** Whether the replica may have a log from before a deletion. */
+  readonly mayHaveKeptLog: (topic: Topic, index: number) => boolean
   readonly metadata: MetadataCache
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -107,6 +109,7 @@ export class OpenPartitions {
     if (topic.partitions[index]?.replicas.length !== 1 || INTERNAL_TOPICS.has(topic.name)) return false
     const { topicId, name } = topic
     if (this.get(topicId, index) || this.#o.catalog.has({ topic: name, partition: index })) return false
+    if (this.#o.mayHaveKeptLog(topic, index)) return false
     return this.#o.metadata.image.configs(STORE_RESOURCE, resourceOf({ topicId, partition: index })).size === 0
   }
 
@@ -179,7 +182,10 @@ export class OpenPartitions {
   }
 
   #configure(partition: Partition): void {
-    partition.log.config = this.#configOf(partition.topicPartition.topic)
+    const { topic } = partition.topicPartition
+    // A deleted topic must not get the retention of the defaults, or of a new topic with its name.
+    if (this.#o.metadata.image.topicsByName.get(topic)?.topicId !== partition.topicId) return
+    partition.log.config = this.#configOf(topic)
     partition.configured(this.#o.config.get('replica.lag.time.max.ms'))
   }
 

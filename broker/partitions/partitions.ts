@@ -7,6 +7,7 @@ import { isFailedAssertion, MoldauError } from '../../protocol/failure.ts'
 import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
+import { existsOrIsKept, haveKeptTopicsChanged, noLongerKept } from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
@@ -20,6 +21,7 @@ import { ReplicaDirectories } from './directories/directories.ts'
 import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fetchers.ts'
+import { KeptReplicas } from './kept-replicas.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
 import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
@@ -55,6 +57,7 @@ export class Partitions {
   readonly #options: PartitionsOptions
   readonly #open: OpenPartitions
   readonly #damaged: DamagedLogs
+  readonly #kept: KeptReplicas
   readonly #roles: RoleChanges
   readonly #preparations: Preparations
   #work: Promise<void> = Promise.resolve()
@@ -82,11 +85,20 @@ export class Partitions {
     const lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
     const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
     this.#damaged = new DamagedLogs(withOpen)
+    this.#kept = new KeptReplicas(withOpen)
     this.directories = new ReplicaDirectories(withOpen)
     this.moves = new DirectoryMoves(withOpen, this.directories)
     const homeOf = (topic: Topic, index: number) => this.directories.homeOf(topic, index)
     const onFailedAssertion = (error: unknown): void => this.#assertionFailed(error)
-    this.#open = new OpenPartitions({ ...options, homeOf, lagMs, onFailedAssertion, isrUpdates: this.#isrUpdates })
+    const mayHaveKeptLog = (topic: Topic, index: number) => this.#kept.mayHaveLog(topic, index)
+    this.#open = new OpenPartitions({
+      ...options,
+      homeOf,
+      mayHaveKeptLog,
+      lagMs,
+      onFailedAssertion,
+      isrUpdates: this.#isrUpdates
+    })
     this.#preparations = new Preparations({
       clock,
       logger,
@@ -96,6 +108,7 @@ export class Partitions {
     this.#roles = new RoleChanges({
       preparations: this.#preparations,
       metadata: options.metadata,
+      clock,
       config,
       logger,
       fetchers: this.#fetchers,
@@ -105,6 +118,7 @@ export class Partitions {
     options.metadata.onChange((image, delta) => {
       // The topic settings are applied first, because the handling of in-sync sets depends on min.insync.replicas.
       this.#open.configureTopics(delta)
+      this.#kept.noteDeletions(delta)
       this.#enqueue(() => this.#follow(image, delta))
     })
     options.config.onChange(() => this.#open.configureAll())
@@ -176,6 +190,7 @@ export class Partitions {
 
   /** Called when the metadata is current, before the registration. Resolves when all logs are open. */
   async openLogs(): Promise<void> {
+    this.#enqueue(() => this.#kept.caughtUp())
     await this.#applied()
     const undecided = await this.directories.caughtUp()
     for (const [topicId, index] of this.#removedEarly.splice(0)) {
@@ -184,7 +199,7 @@ export class Partitions {
     }
     this.#enqueue(() => this.#placeAll(undecided))
     await this.#applied()
-    await this.directories.setAsideStrays()
+    await this.directories.setAsideStrays(topic => this.#kept.awaitsDeletion(topic, null))
     this.#placeUnblocked()
     await this.#applied()
   }
@@ -359,8 +374,7 @@ export class Partitions {
 
   async #follow(image: MetadataImage, delta: MetadataDelta): Promise<void> {
     if (this.#stopped) return
-    for (const topic of delta.deletedTopics.values()) await this.#deleteTopic(topic)
-    this.#roles.deleted([...delta.deletedTopics.values()])
+    if (delta.deletedTopics.size > 0 || haveKeptTopicsChanged(delta)) await this.#followDeletions(delta)
     await this.#placeAll(
       (function* () {
         for (const [topicId, indexes] of delta.partitions) {
@@ -377,8 +391,23 @@ export class Partitions {
     await this.#enter()
   }
 
+  async #followDeletions(delta: MetadataDelta): Promise<void> {
+    await this.#kept.keepUnopened()
+    for (const topic of delta.deletedTopics.values()) await this.#deleteTopic(topic)
+    this.#kept.eraseUnneeded()
+    const { image } = this.#options.metadata
+    const ended = [
+      ...delta.deletedTopics.values(),
+      ...noLongerKept(image, delta).map(topicId => ({ name: '', topicId }))
+    ]
+    this.#roles.deleted(ended.filter(each => !existsOrIsKept(image, each.topicId)))
+  }
+
   async #place(topic: Topic, index: number): Promise<void> {
     const { nodeId, replication } = this.#options
+    const closing = this.#kept.closing(topic.topicId)
+    if (closing) await closing
+    if (this.#kept.awaitsDeletion(topic.name, topic.topicId)) return
     const registered = topic.partitions[index]
     if (registered === undefined) return
     if (!registered.replicas.includes(nodeId)) return await this.#remove(topic, index)
@@ -430,8 +459,21 @@ export class Partitions {
   /** Starts deleting the files and returns at once, so that leader changes are not delayed. Creating a new topic with
    *  the same name waits for the deletion. */
   #discard(removed: readonly TopicPartition[]): void {
-    const { catalog, logger } = this.#options
-    const removals = removed.map(each => catalog.remove(each))
+    this.#awaitRemovals(removed.map(each => this.#options.catalog.remove(each)))
+  }
+
+  /** Frees the names of a kept topic's logs that could not be opened. One that is undeleted again stays refused, because an
+   *  empty log in its place could be elected. */
+  #setAsideUnusable({ name, topicId, partitions }: Topic): Promise<void>[] {
+    const { catalog, metadata } = this.#options
+    if (!this.#kept.isCaughtUp || metadata.image.topicsById.get(topicId)?.name === name) return []
+    return [...partitions.keys()]
+      .filter(index => this.#damaged.isRefused(name, index) || this.#damaged.isBlocked(name, index))
+      .map(partition => catalog.remove({ topic: name, partition }, 'stray'))
+  }
+
+  #awaitRemovals(removals: readonly Promise<void>[]): void {
+    const { logger } = this.#options
     this.#removals = Promise.all([this.#removals, ...removals]).then(
       () => this.#placeUnblocked(),
       error => logger.error({ err: error }, 'metadata-change-failed')
@@ -451,7 +493,9 @@ export class Partitions {
     return await this.#open.open(topic, index)
   }
 
-  async #deleteTopic({ topicId, name, partitions: { length } }: Topic): Promise<void> {
+  async #deleteTopic(topic: Topic): Promise<void> {
+    const { topicId, name } = topic
+    const { length } = topic.partitions
     const partitions = this.#open.of(topicId) ?? new Map<number, Partition>()
     this.#open.dropTopic(topicId)
     this.directories.forgetTopic(topicId, length)
@@ -460,6 +504,8 @@ export class Partitions {
       this.#roles.dropped(name, index)
     }
     for (const partition of partitions.values()) await this.#released(partition)
+    const keeping = this.#kept.keep(topic, [...partitions.values()])
+    if (keeping !== null) return this.#awaitRemovals([keeping, ...this.#setAsideUnusable(topic)])
     // A directory name contains the topic's name but not its id, so after a restart the directory may belong to a newer
     // topic of the same name. Therefore delete only the files of open partitions, whose topic id has been checked. Also
     // delete damaged logs, because they would block the newer topic.

@@ -4,12 +4,14 @@ import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import { type Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { ReplicaFetchers } from './fetchers/replica-fetchers.ts'
 import type { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { leaderRole } from './partition/roles.ts'
 import type { Preparations } from './preparations.ts'
+import { writeMissedMarkers } from './undeleted-transactions.ts'
 
 /** Notified when this broker starts or stops leading a partition of a coordinator's topic. */
 export interface RoleListener {
@@ -28,6 +30,7 @@ export interface RoleListener {
 export interface RoleChangesOptions {
   readonly metadata: MetadataCache
   readonly config: BrokerConfig
+  readonly clock: Clock
   readonly logger: Logger
   /** Null if this broker follows no other broker. */
   readonly fetchers: ReplicaFetchers | null
@@ -88,6 +91,7 @@ export class RoleChanges {
       return false
     }
     partition.becomeLeader(role)
+    if (isNew) writeMissedMarkers(partition, metadata.image, this.#o.clock)
     if (this.degraded.size > 0) partition.degradedChanged(this.degraded)
     this.store?.checkEpochs(partition)
     return true
@@ -122,8 +126,8 @@ export class RoleChanges {
     this.#listeners.get(topic)?.dropPartition?.(index)
   }
 
-  /** Called when the topics do not exist any more. */
-  deleted(topics: readonly Topic[]): void {
+  /** Called when the topics are gone for good. One that was kept has no name any more. */
+  deleted(topics: readonly Pick<Topic, 'name' | 'topicId'>[]): void {
     if (topics.length === 0) return
     const deleted = topics.map(({ name, topicId }) => ({ name, topicId }))
     for (const listener of this.#listeners.values()) {

@@ -52,6 +52,7 @@ import { type Shares, setUpShares } from '../shares/setup.ts'
 import { type ShareStateServices, setUpShareState } from '../shares/state/setup.ts'
 import { Tiering, type TieringOptions } from '../tiering/tiering.ts'
 import { setUpTransactions, type Transactions } from '../transactions/writes/setup.ts'
+import { KeptTopics } from '../undelete/kept-topics.ts'
 
 export interface AssemblyOptions extends Pick<TieringOptions, 'store' | 'listLimits'> {
   readonly config: BrokerConfig
@@ -156,15 +157,10 @@ export async function assemble(
   const producerIds = new ProducerIds(() =>
     channel.allocateProducerIds({ brokerId: nodeId, brokerEpoch: registration.brokerEpoch })
   )
-  const tiering = new Tiering({
-    ...o,
-    nodeId,
-    metadata,
-    channel,
-    partitions,
-    brokerEpoch: () => registration.brokerEpoch
-  })
-  const base = { catalog, controller, channel, partitions, stalls, measures, health, producerIds, tiering }
+  const ofBroker = { ...o, nodeId, metadata, channel, partitions, brokerEpoch: () => registration.brokerEpoch }
+  const tiering = new Tiering(ofBroker)
+  const keptTopics = new KeptTopics({ ...ofBroker, catalog, network: toBrokers })
+  const base = { catalog, controller, channel, partitions, stalls, measures, health, producerIds, tiering, keptTopics }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
@@ -234,7 +230,7 @@ function copiesOf(
 function coordinatorsOf(
   o: AssemblyOptions,
   base: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions' | 'stalls'> &
-    Pick<Services, 'measures' | 'producerIds' | 'tiering'>
+    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'keptTopics'>
 ) {
   const { catalog, controller, stalls } = base
   const awakeMs = (): number => o.dataClock.monotonicMs() - stalls.totalMs
@@ -300,7 +296,7 @@ function registrationOf(
 function servicesOf(
   { config, clock, random, logger, hostGateway, security, limits }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> &
-    Pick<Services, 'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors' | 'repairs'>,
+    Pick<Services, 'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors' | 'repairs' | 'keptTopics'>,
   bound: readonly BoundListener[]
 ): Omit<Services, 'kafkajs'> {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
@@ -346,6 +342,7 @@ function servicesOf(
     repairs: parts.repairs,
     backup: parts.backup,
     mirrors: parts.mirrors,
+    keptTopics: parts.keptTopics,
     groups,
     shareState,
     shares,

@@ -23,7 +23,7 @@ export interface TransactionParts extends Omit<ShardParts, keyof ShardPlace> {
   level(): number
   nextProducerId(): Promise<{ readonly errorCode: number; readonly producerId: number }>
   /** Makes one attempt to write the marker. Resolves with the partitions in which the marker may still be missing. */
-  writeMarkers(marker: Marker, partitions: PartitionSet): Promise<PartitionSet>
+  writeMarkers(marker: Marker, partitions: PartitionSet, startMs: number): Promise<PartitionSet>
   /** Called when a request exceeds a limit, so that the reason can be logged. The response has only an error code. */
   onRefused(id: string, reason: string): void
 }

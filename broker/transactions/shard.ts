@@ -146,7 +146,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
     let missing = prepared.partitions
     for (let attempt = 1; leadership === this.leadership; attempt++) {
       const marker = { producerId, producerEpoch, commits, coordinatorEpoch: this.log.leaderEpoch, transactionVersion }
-      if (missing.size > 0) missing = await this.#parts.writeMarkers(marker, missing)
+      if (missing.size > 0) missing = await this.#parts.writeMarkers(marker, missing, prepared.startMs)
       if (leadership !== this.leadership) return
       if (missing.size === 0) void this.#store(id, completed(prepared, latestMs(clock)))
       if (this.state.all.get(id) !== prepared) {

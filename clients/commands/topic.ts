@@ -27,6 +27,7 @@ import { topicLosses } from './base/losses.ts'
 import { printJson, printLine, printTable } from './base/print.ts'
 import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
 import { defineTopicMove } from './cluster/moves.ts'
+import { definePurge, defineUndelete, listDeleted, purgeJustDeleted } from './deleted-topics.ts'
 import { defineElect } from './partitions/elect.ts'
 import { defineTrim } from './partitions/trim.ts'
 
@@ -36,6 +37,7 @@ export function define(command: Command): void {
   withOutput(withConnection(command.command('list')))
     .description('List the topics.')
     .option('--internal', 'also list the internal topics')
+    .option('--deleted', 'list the deleted topics that can be undeleted')
     .action(list)
   withOutput(withConnection(command.command('describe')))
     .description('Show partitions, replicas, offsets and changed settings.')
@@ -61,8 +63,11 @@ export function define(command: Command): void {
     .description('Delete topics with all their records.')
     .argument('<TOPIC...>')
     .option('--if-exists', 'succeed if a topic does not exist')
+    .option('--purge', "erase them for good, so that 'topic undelete' cannot bring them back")
     .addOption(yesOption())
     .action(remove)
+  defineUndelete(command.command('undelete'))
+  definePurge(command.command('purge'))
   defineTrim(command.command('trim'))
   defineTopicMove(command.command('move'))
   defineElect(command.command('elect'))
@@ -73,7 +78,8 @@ function count(text: string): number {
   return Number(text)
 }
 
-async function list(flags: Flags & { internal?: boolean }): Promise<void> {
+async function list(flags: Flags & { internal?: boolean; deleted?: boolean }): Promise<void> {
+  if (flags.deleted) return await listDeleted(flags)
   const [topics, mirrors] = await withRemote(
     flags,
     async remote => [await topicsOf(remote, null), await mirrorsOfTopics(remote)] as const
@@ -233,7 +239,7 @@ async function alter(name: string, flags: AlterFlags, command: Command): Promise
   })
 }
 
-type DeleteFlags = ConnectionFlags & ConfirmFlags & { readonly ifExists?: boolean }
+type DeleteFlags = ConnectionFlags & ConfirmFlags & { readonly ifExists?: boolean; readonly purge?: boolean }
 
 async function existing(remote: Remote, names: readonly string[]): Promise<readonly string[]> {
   const { topics } = await remote.metadata(names)
@@ -249,12 +255,15 @@ async function remove(typed: readonly string[], flags: DeleteFlags): Promise<voi
     // Reports an unknown name before anything is deleted.
     const topics = await topicsOf(remote, names)
     await confirm(flags, () => topicLosses(remote, topics, flags))
+    const toPurge = flags.purge ? (await remote.metadata(names)).topics : []
     const mirrors = await mirrorsOfTopics(remote)
     const failures: Error[] = []
     for (const { name, error } of await deleteEach(remote, names)) {
       const anew = mirrors.has(name) ? `; mirror ${mirrors.get(name)} copies it anew, unless you exclude it` : ''
       if (error === null) printLine(`deleted ${name}${anew}`)
       else failures.push(error)
+      const topicId = toPurge.find(each => each.name === name)?.topicId
+      if (error === null && topicId) await purgeJustDeleted(remote, name, topicId).catch(each => failures.push(each))
     }
     throwAll(failures)
   })

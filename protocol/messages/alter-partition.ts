@@ -37,7 +37,9 @@ export const alterPartition = api({
     /** A RestoreStep of replication/controller/restore.ts as JSON. Nothing else in the request counts then. */
     restoreStep: bytes.orNull().tag(1020, 2).default(null),
     /** A MirrorStep (replication/controller/mirrors/steps.ts) as JSON. */
-    mirrorStep: bytes.orNull().tag(1030, 2).default(null)
+    mirrorStep: bytes.orNull().tag(1030, 2).default(null),
+    /** A KeptStep (replication/controller/kept-steps.ts) as JSON. */
+    keptStep: bytes.orNull().tag(1060, 2).default(null)
   },
   response: {
     throttleTimeMs: i32,
@@ -59,6 +61,8 @@ export const alterPartition = api({
     /** What the controller has refused of the restore step. */
     restoreRefusals: array(text).orNull().tag(1020, 2).default(null),
     /** One entry if the controller knows mirrors. */
-    mirrorOutcome: array({ refusals: array(text), metadataEnd: i64 }).tag(1030, 2)
+    mirrorOutcome: array({ refusals: array(text), metadataEnd: i64 }).tag(1030, 2),
+    /** One entry if the controller keeps deleted topics. */
+    keptOutcome: array({ refusal: text.orNull(), notes: array(text), metadataEnd: i64 }).tag(1060, 2)
   }
 })

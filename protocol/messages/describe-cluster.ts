@@ -74,6 +74,18 @@ export const describeCluster = api({
     }).tag(1020, 0),
     /** A MirrorRequest (broker/mirror/reports.ts) as JSON. */
     mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
+    /** At most one request about deleted topics. The actions are the keys of KeptAnswers (../cluster/kept-topics.ts). */
+    keptRequest: array({
+      action: text,
+      name: text,
+      /** Chooses among the deleted topics of that name. */
+      topicId: text.orNull().default(null),
+      newName: text.orNull().default(null),
+      acceptsLoss: bool,
+      allowsNewReaders: bool,
+      /** For `copies`: how far the broker must have read the metadata. */
+      metadataEnd: i64
+    }).tag(1060, 0),
     /** Asks for `programs` and `ownFeatures`. */
     includePrograms: bool.tag(1040, 0),
     /** At most one request to the schema registry, as it would be sent over HTTP. */
@@ -198,6 +210,8 @@ export const describeCluster = api({
     storeResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1020, 0),
     /** One entry: the code and the message of a failure, or the report as JSON. */
     mirrorResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1030, 0),
+    /** Like `mirrorResponse`. */
+    keptResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1060, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */
     programs: array({ nodeId: i32, isBroker: bool, runsKafka: bool, newestLevel: i16 }).tag(1040, 0),
     ownFeatures: array({ kind: text, name: text, text }).tag(1041, 0),

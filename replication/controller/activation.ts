@@ -9,10 +9,11 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
-import { KNOWS_HEALTH, KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
+import { KEEPS_TOPICS, KNOWS_HEALTH, KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
 import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features.ts'
+import { droppedKeptEntries } from './kept-entries.ts'
 import { KNOWS_TIERING } from './tiering-checks.ts'
 
 /** The first metadata.version that has UnregisterControllerRecord (4.4-IV2). */
@@ -97,7 +98,7 @@ export function decideRegisterController(
   if (!runsKafka(request)) return { records: [record], response: DONE }
   const refusal = kafkaJoinRefusal(image, controllerId)
   if (refusal !== null) return { records: [], response: refused(ErrorCode.UNSUPPORTED_VERSION, refusal) }
-  return { records: [...droppedStoreEntries(image), record], response: DONE }
+  return { records: [...droppedStoreEntries(image).concat(droppedKeptEntries(image)), record], response: DONE }
 }
 
 /** Unregisters a controller that is permanently gone (KIP-1312; ClusterControlManager.unregisterController). */
@@ -132,7 +133,14 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
 const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
 
 export function controllerFeatures(isBroker: boolean): Registration['features'] {
-  return [...OWN_FEATURES, KNOWS_TIERING, KNOWS_MIRRORS, KNOWS_HEALTH, ...(isBroker ? [] : [WITHOUT_BROKER])]
+  return [
+    ...OWN_FEATURES,
+    KNOWS_TIERING,
+    KNOWS_MIRRORS,
+    KNOWS_HEALTH,
+    KEEPS_TOPICS,
+    ...(isBroker ? [] : [WITHOUT_BROKER])
+  ]
 }
 
 /** Whether the node of a controller is also a broker. Null if the controller is not registered. */

@@ -28,6 +28,7 @@ import {
   refused
 } from './decision.ts'
 import { featureRefusal } from './features.ts'
+import { droppedKeptEntries, uncleanReturnRecords } from './kept-entries.ts'
 import { partitionChange } from './partition-change.ts'
 import { decideSickReplicas, withReport } from './sick-replicas.ts'
 import { KNOWS_TIERING, tieredTopics } from './tiering-checks.ts'
@@ -61,7 +62,9 @@ export function decideRegisterBroker(
   // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
   // partitions may still list its id and its old directory.
   const returned = isSameIncarnation ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
-  const records = runsKafka(request) ? droppedStoreEntries(image).concat(returned) : returned
+  const records = runsKafka(request) ? droppedStoreEntries(image).concat(droppedKeptEntries(image), returned) : returned
+  const mayHaveLostRecords = !isSameIncarnation && request.previousBrokerEpoch !== existing?.brokerEpoch
+  if (mayHaveLostRecords && !runsKafka(request)) records.push(...uncleanReturnRecords(image, brokerId))
   const brokerEpoch = isSameIncarnation ? existing.brokerEpoch : o.endOffset + records.length
   records.push(
     recordFor(image)('RegisterBrokerRecord', {

@@ -9,6 +9,7 @@ import { ownSettingRefusal } from '../metadata/own-features.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { CLUSTER_ID } from './activation.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, type Rules, recordFor, refused } from './decision.ts'
+import { protectionSettingRefusal } from './kept-entries.ts'
 import { clearOutdatedElr } from './lowered-min-isr.ts'
 import { schemaChecksRefusal } from './schema-checks.ts'
 import { emptiedRemoteLogs } from './store-state.ts'
@@ -104,7 +105,9 @@ function changeOne(
     ownSettingRefusal(image, resourceType, changes, rules.voters) ??
     (resourceType === ResourceType.BROKER ? tieredBrokerRefusal(image, resourceName, all) : null) ??
     (resourceType === ResourceType.TOPIC
-      ? (schemaChecksRefusal(image, changes) ?? tieredTopicRefusal(image, resourceName, all, rules.voters))
+      ? (schemaChecksRefusal(image, changes) ??
+        protectionSettingRefusal(image, changes, rules.voters) ??
+        tieredTopicRefusal(image, resourceName, all, rules.voters))
       : null)
   if (refusal !== null) return refused(ErrorCode.INVALID_CONFIG, refusal)
   const missing = existenceRefusal(image, resourceType, resourceName)

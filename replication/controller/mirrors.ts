@@ -30,6 +30,7 @@ import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../metadata/progra
 import type { MetadataRecord } from '../metadata/records.ts'
 import { ConfigOperation, decideIncrementalAlterConfigs } from './configs.ts'
 import { type Decision, type Outcome, RECORDS_MAX, type Rules, recordFor } from './decision.ts'
+import { protectionRefusal } from './kept-entries.ts'
 import { decideCreateAcls } from './security/acls.ts'
 import { storeDeletionRecords } from './store-deletions.ts'
 import { decideCreatePartitions, decideCreateTopics, mirrorEntryRemovals } from './topics.ts'
@@ -218,6 +219,10 @@ function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, ru
       `mirror ${name} is promoted, and its topics are ordinary ones; delete them with 'moldau topic delete'`
     )
   if (deletesTopics && !rules.deleteTopicEnable) return refuse('topics cannot be deleted: delete.topic.enable=false')
+  for (const topicId of deletesTopics ? topicIds : []) {
+    const protection = protectionRefusal(image, image.topicsById.get(topicId)?.name ?? '')
+    if (protection !== null) return refuse(protection)
+  }
   if (!deletesTopics && !isPromoted(mirror) && topicIds.length > 0)
     return refuse(`mirror ${name} has topics; promote it first to keep them, or add --with-topics to delete them`)
   const records: MetadataRecord[] = []

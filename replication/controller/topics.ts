@@ -2,7 +2,7 @@
 // (metadata/.../ReplicationControlManager.java). A request is one atomic batch; each topic in it succeeds or fails
 // independently.
 
-import { METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
+import { INTERNAL_TOPICS, METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { createPartitions } from '../../protocol/messages/create-partitions.ts'
@@ -29,6 +29,7 @@ import {
   refused
 } from './decision.ts'
 import { newPartition } from './election.ts'
+import { type Keeping, keepingRecords, protectionRefusal, protectionSettingRefusal } from './kept-entries.ts'
 import { machineCount, Placement, replicasRefusal } from './placement.ts'
 import { schemaChecksRefusal } from './schema-checks.ts'
 import { storeDeletionRecords } from './store-deletions.ts'
@@ -82,7 +83,7 @@ export function decideCreateTopics(
 }
 
 /** The existing topic names by collision key. Empty if none of the new names can collide. */
-function collisionNames(image: MetadataImage, topics: readonly CreatableTopic[]): Map<string, string> {
+function collisionNames(image: MetadataImage, topics: readonly { readonly name: string }[]): Map<string, string> {
   if (!topics.some(({ name }) => mayCollide(name))) return new Map()
   return new Map([...image.topicsByName.keys()].map(name => [collisionKey(name), name]))
 }
@@ -110,6 +111,7 @@ function createOne(
   const configRefusal =
     rules.configRefusal(ResourceType.TOPIC, topic.name, configs) ??
     ownSettingRefusal(image, ResourceType.TOPIC, configs, rules.voters) ??
+    protectionSettingRefusal(image, configs, rules.voters) ??
     schemaChecksRefusal(image, configs) ??
     tieredTopicRefusal(image, topic.name, configs, rules.voters)
   if (configRefusal !== null) return refused(ErrorCode.INVALID_CONFIG, configRefusal)
@@ -128,6 +130,13 @@ function createOne(
   const replicationFactor = partitions[0]!.replicas.length
   const created = { name: topic.name, topicId, partitionCount: partitions.length, replicationFactor, configs, ...DONE }
   return { records, created }
+}
+
+/** Why an undeleted topic cannot have this name, or null. */
+export function newNameRefusal(image: MetadataImage, name: string): string | null {
+  if (INTERNAL_TOPICS.has(name) || name === METADATA_TOPIC) return `${name} is the name of an internal topic`
+  const taken = { byCollisionKey: collisionNames(image, [{ name }]), directories: new DirectoryNames(image) }
+  return nameRefusal(image, name, taken)?.errorMessage ?? null
 }
 
 function nameRefusal(image: MetadataImage, name: string, taken: TakenNames): Outcome | null {
@@ -284,7 +293,8 @@ export function decideDeleteTopics(
   image: MetadataImage,
   topics: readonly Wanted[],
   rules: Rules,
-  admits: AdmitsPartitions = ALWAYS
+  admits: AdmitsPartitions = ALWAYS,
+  keeping: Keeping | null = null
 ): Decision<DeletedTopic[]> {
   const records: MetadataRecord[] = []
   const make = recordFor(image)
@@ -295,6 +305,8 @@ export function decideDeleteTopics(
     if (isDuplicate) return { ...named, ...refused(ErrorCode.INVALID_REQUEST, 'Duplicate topic name or id.') }
     if ('errorCode' in found) return { ...named, ...found }
     if (!rules.deleteTopicEnable) return { ...named, ...refused(ErrorCode.TOPIC_DELETION_DISABLED) }
+    const protection = protectionRefusal(image, found.name)
+    if (protection !== null) return { ...named, ...refused(ErrorCode.POLICY_VIOLATION, protection) }
     if (doomed.has(found.topicId)) {
       const message = 'The provided topic name maps to an ID that was already supplied.'
       return { ...named, ...refused(ErrorCode.INVALID_REQUEST, message) }
@@ -305,7 +317,8 @@ export function decideDeleteTopics(
     records.push(...storeDeletionRecords(image, found))
     return { name: found.name, topicId: found.topicId, ...DONE }
   })
-  return { records, response }
+  const deleted = Array.from(doomed, topicId => image.topicsById.get(topicId)!)
+  return { records: keepingRecords(image, deleted, keeping, rules.voters).concat(records), response }
 }
 
 export function mirrorEntryRemovals(image: MetadataImage, topicId: Uuid): MetadataRecord[] {

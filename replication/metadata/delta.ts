@@ -10,7 +10,7 @@ export interface ConfigResource {
 
 export class MetadataDelta {
   readonly createdTopics = new Set<Uuid>()
-  /** Deleted topics, in their state before the deletion. */
+  /** Deleted topics, in their state before the first deletion. One that was undeleted is also among the created ones. */
   readonly deletedTopics = new Map<Uuid, Topic>()
   /** New or changed partitions by topic id, without those of deleted topics. */
   readonly partitions = new Map<Uuid, Set<number>>()
@@ -36,7 +36,7 @@ export class MetadataDelta {
   topicDeleted(topic: Topic): void {
     this.createdTopics.delete(topic.topicId)
     this.partitions.delete(topic.topicId)
-    this.deletedTopics.set(topic.topicId, topic)
+    if (!this.deletedTopics.has(topic.topicId)) this.deletedTopics.set(topic.topicId, topic)
   }
 
   partitionChanged(topicId: Uuid, partitionId: number): void {

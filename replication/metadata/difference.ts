@@ -8,9 +8,13 @@ import type { Topic } from './partition.ts'
 export function deltaBetween(before: MetadataImage, after: MetadataImage): MetadataDelta {
   const delta = new MetadataDelta()
   for (const topic of before.topicsById.values()) {
-    if (!after.topicsById.has(topic.topicId)) delta.topicDeleted(topic)
+    // A topic has another name if it was deleted and undeleted.
+    if (after.topicsById.get(topic.topicId)?.name !== topic.name) delta.topicDeleted(topic)
   }
-  for (const topic of after.topicsById.values()) changedPartitions(before.topicsById.get(topic.topicId), topic, delta)
+  for (const topic of after.topicsById.values()) {
+    const earlier = delta.deletedTopics.has(topic.topicId) ? undefined : before.topicsById.get(topic.topicId)
+    changedPartitions(earlier, topic, delta)
+  }
   for (const id of changedKeys(before.brokers, after.brokers)) delta.brokers.add(id)
   for (const id of changedKeys(before.controllers, after.controllers)) delta.controllers.add(id)
   changedConfigs(before, after, delta)

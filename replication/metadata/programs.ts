@@ -76,6 +76,7 @@ export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSuppor
 export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
 /** The node answers pings and requests for committed metadata, and reports its health in heartbeats. */
 export const KNOWS_HEALTH = mark('moldau.knows.health')
+export const KEEPS_TOPICS = mark('moldau.keeps.topics')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 
 export function hasMark({ features }: Registration, { name }: { name: string }): boolean {

@@ -18,6 +18,7 @@ import type { ShortLogs } from './directory/short-logs.ts'
 import type { Suspects } from './directory/suspects.ts'
 import { asFailure, DirectoryFailure } from './directory-failure.ts'
 import { Housekeeping } from './housekeeping.ts'
+import { KeptLogs } from './kept-logs.ts'
 import { LogOpener } from './log-opener.ts'
 import { TopicCounts } from './topic-counts.ts'
 import { UnreadableLogs } from './unreadable-logs.ts'
@@ -42,6 +43,7 @@ export interface CatalogParts extends LoadedDirectory {
   readonly failure: DirectoryFailure
   readonly deletions: Deletions
   readonly cutRecords: CutRecords
+  readonly kept: KeptLogs
   readonly housekeeping: Housekeeping
   readonly reports: LogReports
   readonly unreadable: UnreadableLogs
@@ -114,6 +116,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     failure,
     deletions,
     cutRecords,
+    kept: new KeptLogs({ files, directory, checkpoints, logs, opener, deletions }, names),
     housekeeping,
     reports,
     unreadable,

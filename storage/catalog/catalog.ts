@@ -230,6 +230,10 @@ export class Catalog {
     return this.#unclaimed.has(name) || this.#refused.has(name)
   }
 
+  get unopenedNames(): string[] {
+    return [...this.#unclaimed, ...this.#refused.keys()]
+  }
+
   owns(log: Log): boolean {
     return log.state.options.diskSpace === this.diskSpace
   }
@@ -274,6 +278,34 @@ export class Catalog {
       this.spellings.forget(name)
       if (renamed === null || fate !== 'delete') return
       this.parts.deletions.schedule(renamed, this.diskSpace.isLow ? 0 : delayMs)
+    })
+  }
+
+  /** Closes the open log of a deleted topic and frees its name. `getOrCreate` with this topic id brings the log back,
+   *  under any name. A disk without room for that deletes it. */
+  keep(topicPartition: TopicPartition, topicId: Uuid): Promise<void> {
+    const name = partitionName(topicPartition)
+    return this.#inTurn(name, async () => {
+      this.#checkOpen()
+      const { logs, checkpoints, kept, failure, deletions } = this.parts
+      const log = logs.get(name)
+      if (log?.state.options.topicId !== topicId) return
+      const isKept = await this.#slots.run(() => {
+        this.#checkOpen()
+        // A crash before the rename must find the log's offsets.
+        this.#wanted.add(name)
+        checkpoints.retain([name])
+        logs.delete(name)
+        return kept.take(log, topicId).catch(async error => {
+          await failure.lose(asFailure(error))
+          throw error
+        })
+      })
+      this.#wanted.delete(name)
+      this.#unclaimed.add(name)
+      const renamed = await this.#retire(topicPartition, 'delete')
+      this.spellings.forget(name)
+      if (!isKept && renamed !== null) deletions.schedule(renamed, 0)
     })
   }
 
@@ -375,6 +407,8 @@ export class Catalog {
     const name = partitionName(topicPartition)
     const isMetadata = topicPartition.topic === METADATA_TOPIC
     try {
+      if (topicId !== null && this.parts.kept.has(topicId, topicPartition.partition))
+        await this.#bringBack(topicPartition, topicId)
       const known = this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
       const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
       if (isMetadata && !known) await this.#forgetRemovedMetadata(name)
@@ -402,6 +436,16 @@ export class Catalog {
       else if (isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_NO_SPACE')) await this.parts.failure.lose(error)
       throw isMetadata ? withMetadataAdvice(error, path.join(this.directory, name)) : error
     }
+  }
+
+  async #bringBack(topicPartition: TopicPartition, topicId: Uuid): Promise<void> {
+    const name = partitionName(topicPartition)
+    if (this.#unclaimed.has(name) || this.parts.logs.has(name)) {
+      if ((await this.topicIdOf(name)) === topicId) return
+      await this.#retire(topicPartition, 'stray')
+    }
+    await this.parts.kept.bringBack(topicPartition, topicId)
+    this.#unclaimed.add(name)
   }
 
   /** Lets the metadata log begin empty if its directory was moved away (damaged-metadata.ts). The directory may exist

@@ -28,6 +28,11 @@ export class Deletions {
     return this.#doomed.length
   }
 
+  /** True while a directory is being deleted, or is due. */
+  get isBusy(): boolean {
+    return this.#working !== null || (this.#doomed[0]?.dueMs ?? Infinity) <= this.#clock.monotonicMs()
+  }
+
   schedule(path: string, delayMs: number): void {
     const dueMs = this.#clock.monotonicMs() + delayMs
     let at = this.#doomed.length

@@ -34,7 +34,12 @@ export async function remove(log: LogState, renamed: string): Promise<void> {
   // still true after that, nothing was ever appended, and there is no directory to rename.
   if (log.isUnmade) await discard(log)
   if (!log.isUnmade) log.options.files.rename(log.directory, renamed)
+  noteRenamed(log, renamed)
+  await discard(log)
+}
+
+/** Work that is still under way must not touch the files of a new log with the old name. */
+export function noteRenamed(log: LogState, renamed: string): void {
   log.directory = renamed
   for (const each of [log.snapshots, ...log.segments]) each.moveTo(renamed)
-  await discard(log)
 }

@@ -37,6 +37,16 @@ export const ownSettings = {
     'The longest time between the beginnings of two rounds of the scrub, if its rate allows. Small logs are read more often: the scrub works for a hundredth of the time, and rests for a minute at least.',
     { min: 1000, update: 'cluster-wide' }
   ),
+  'moldau.deleted.topics.retention.ms': long(
+    86400000,
+    "How long a deleted topic stays on the disks, so that 'moldau topic undelete' can bring it back. It goes earlier if a disk gets short. 0: deleted topics are not kept.",
+    { min: 0, max: 315360000000, update: 'cluster-wide' }
+  ),
+  'moldau.deleted.topics.max': int(
+    1000,
+    'How many deleted topics are kept. Beyond this, those that were deleted first go.',
+    { min: 1, max: 5000, update: 'cluster-wide' }
+  ),
   'moldau.log.give.up.damaged': list(
     '',
     'Damaged ranges whose records are given up if no good copy is found, each as TOPIC:PARTITION@FIRST-LAST/ID, with the first 8 characters of the topic id. Readers then skip these offsets.',

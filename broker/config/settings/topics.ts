@@ -85,6 +85,9 @@ export const topicSettings = {
     'The number of replicas that must have a record before a produce request with acks=all is answered.',
     { min: 1 }
   ),
+  'moldau.deletion.protection': boolean(false, 'Whether requests to delete the topic are refused.', {
+    onlyIfSet: true
+  }),
   'moldau.remote.upload.max.age.ms': long(
     3600000,
     'Records of a tiered topic that have waited this long are uploaded, even if their segment is not full; -1: no limit.',

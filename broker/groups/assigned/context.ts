@@ -18,6 +18,8 @@ export interface Topic {
 export interface Topics {
   readonly byName: ReadonlyMap<string, Topic>
   readonly byId: ReadonlyMap<Uuid, Topic>
+  /** Whether the topic is deleted, and can still be undeleted. */
+  isKept(topicId: Uuid): boolean
   /** Changes whenever a topic or the number of its partitions may have changed. */
   readonly version: number
   /** Changes whenever a topic or an ACL is created or deleted. */

@@ -1,6 +1,7 @@
 // The records of a share group (KIP-932). In addition to its members, the group lists the partitions for which the
 // share coordinator has or may have a state.
 import type { Uuid } from '../../../protocol/types.ts'
+import { type Topics } from '../assigned/context.ts'
 import { AssignedGroup } from '../assigned/group.ts'
 import { Subscriptions } from '../assigned/subscriptions.ts'
 import type { ValueOf } from '../assigned/table.ts'
@@ -45,6 +46,14 @@ export abstract class ShareGroupState extends AssignedGroup {
   /** The partitions that are initialized or being initialized. */
   get usedTopics(): ListedTopic[] {
     return changed(this.lists.initializedTopics, this.lists.initializingTopics, true)
+  }
+
+  /** Like `usedTopics`, without deleted topics, and with the names that undeleted ones have now. */
+  existingTopics({ byId }: Topics): ListedTopic[] {
+    return this.usedTopics.flatMap(each => {
+      const topicName = byId.get(each.topicId)?.name
+      return topicName === undefined ? [] : { ...each, topicName }
+    })
   }
 
   /** The topics in any of the lists. */

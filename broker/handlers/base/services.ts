@@ -30,6 +30,7 @@ import type { Shares } from '../../shares/setup.ts'
 import type { ShareStateServices } from '../../shares/state/setup.ts'
 import type { Tiering } from '../../tiering/tiering.ts'
 import type { TransactionServices } from '../../transactions/writes/setup.ts'
+import { type KeptTopics } from '../../undelete/kept-topics.ts'
 
 export interface Services extends TransactionServices {
   readonly nodeId: number
@@ -65,6 +66,7 @@ export interface Services extends TransactionServices {
   readonly repairs: Repairs
   readonly backup: Backup
   readonly mirrors: Mirrors
+  readonly keptTopics: KeptTopics
   readonly groups: GroupCoordinator
   readonly shareState: ShareStateServices
   readonly shares: Shares

@@ -16,7 +16,11 @@ export const CALL_RIGHTS = {
   describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store verify` and `moldau restore`'),
   alter: on('CLUSTER', 'ALTER', TO_CHANGE),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
-  create: on('CLUSTER', 'CREATE', TO_CHANGE)
+  create: on('CLUSTER', 'CREATE', TO_CHANGE),
+  deleteTopic: on('TOPIC', 'DELETE', 'to undelete or purge it'),
+  createTopic: on('TOPIC', 'CREATE', 'to undelete a topic under this name'),
+  readTopic: on('TOPIC', 'READ', 'to undelete it under another name'),
+  node: on('CLUSTER', 'CLUSTER_ACTION', 'to ask a broker for its logs of deleted topics')
 }
 
 type RightKey = keyof typeof CALL_RIGHTS

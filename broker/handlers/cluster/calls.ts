@@ -4,6 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { type Call, type CallCheck, call, type Part, rightsOf, type Situation } from './call.ts'
+import { keptResponseTo, keptRightsFor } from './kept-requests.ts'
 import { mirrorResponseTo, mirrorRightsFor } from './mirror-requests.ts'
 import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './node-details.ts'
 import { statusOf } from './node-status.ts'
@@ -33,6 +34,14 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
     rights: mirrorRightsFor,
     handle: async (json, { context, services }) => ({
       mirrorResponse: [await mirrorResponseTo(json, context, services)]
+    })
+  }),
+  keptRequest: call({
+    name: 'deleted-topics',
+    kind: 'command',
+    rights: keptRightsFor,
+    handle: async (request, { context, services }) => ({
+      keptResponse: [await keptResponseTo(request, context, services)]
     })
   }),
   schemaRequest: call({

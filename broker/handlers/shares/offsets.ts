@@ -95,7 +95,7 @@ function distinctGroups(groups: readonly AskedGroup[]): AskedGroup[] {
 async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
   const found =
     disabledRefusal('share', services) ??
-    (await services.groups.ask(ShareGroup, groupId, false, group => group.usedTopics))
+    (await services.groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics)))
   if (found instanceof Refusal && found.errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, ...found }
   const used = found instanceof Refusal ? [] : found
   const usedIds = new Set(used.map(({ topicId }) => topicId))

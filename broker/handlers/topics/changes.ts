@@ -116,7 +116,7 @@ export const onCreatePartitions = handler({
 type Request = RequestOf<typeof deleteTopics>
 
 /** DeleteTopics, versions 1-6: deletes topics by name, and in version 6 also by id (KIP-516). Responds when the
- *  metadata does not contain the topics any more. Their files are deleted later. */
+ *  metadata does not contain the topics any more. Their files are kept for a while (../../undelete/). */
 export const onDeleteTopics = handler({
   api: deleteTopics,
   forwards: 'whole',
@@ -148,7 +148,12 @@ export const onDeleteTopics = handler({
   },
   handle: async (request, context, services) => {
     const mutations = mutationsFor(deleteTopics, request, context, services)
-    const responses = await services.controller.deleteTopics(namedIn(request, context.apiVersion), mutations.admits)
+    const keeping = services.keptTopics.keepingFor(context)
+    const responses = await services.controller.deleteTopics(
+      namedIn(request, context.apiVersion),
+      mutations.admits,
+      keeping
+    )
     return { throttleTimeMs: mutations.finish(), responses }
   },
   refuse: (request, outcome, { apiVersion }) => ({

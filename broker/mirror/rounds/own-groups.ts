@@ -71,7 +71,7 @@ export async function shareGroupOf(
   groupId: string,
   offsets: readonly SourceOffset[]
 ): Promise<OwnGroup> {
-  const used = await o.groups.ask(ShareGroup, groupId, false, group => group.usedTopics)
+  const used = await o.groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics))
   const starts = new Map<SourceOffset, Offset>()
   let failure: number =
     used instanceof Refusal && used.errorCode !== ErrorCode.GROUP_ID_NOT_FOUND ? used.errorCode : ErrorCode.NONE

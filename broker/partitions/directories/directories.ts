@@ -124,11 +124,12 @@ export class ReplicaDirectories {
 
   /** Renames the partition directories that no replica uses. Skips the directories of offline replicas, which may still
    *  be needed. */
-  setAsideStrays(): Promise<void> {
+  setAsideStrays(isToBeKept: (topic: string) => boolean): Promise<void> {
     const { catalog, metadata } = this.#o
     return catalog.setAsideStrays(name => {
       const found = parseDirectoryName(name) as TopicPartition
       const topic = metadata.image.topicsByName.get(found.topic)
+      if (isToBeKept(found.topic)) return true
       return topic !== undefined && this.isOffline(topic, found.partition)
     })
   }

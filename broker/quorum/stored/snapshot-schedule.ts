@@ -2,6 +2,7 @@
 // new records (KIP-630). Every node writes snapshots. The two newest snapshots are kept, and the log records covered by
 // the older snapshot are deleted.
 import type { Offset } from '../../../protocol/types.ts'
+import { noLongerKept } from '../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -37,12 +38,17 @@ export class SnapshotSchedule {
    *  limit. */
   #isNeeded = false
   #timer: Timer | null = null
+  /** A snapshot has to cover the last undelete. Kafka or an older release would replay the deletion, and delete the files. */
+  #undeleteEnd: Offset = 0
 
   constructor(o: SnapshotScheduleOptions) {
     this.#o = o
     this.#bytesSince = o.sizeInBytes
     this.#endOffset = o.snapshotEndOffset
     this.#lastMs = o.clock.monotonicMs()
+    o.cache.onChange((image, delta) => {
+      if (noLongerKept(image, delta).some(each => image.topicsById.has(each))) this.#undeleteEnd = o.cache.endOffset
+    })
     o.log.snapshots.onDamaged(() => {
       this.#isNeeded = true
       this.#maybe()
@@ -86,7 +92,10 @@ export class SnapshotSchedule {
     // Write no snapshot during a metadata transaction: the image does not contain the transaction's records yet, so the
     // snapshot would lack these records.
     if (cache.image.isInTransaction) return
-    const isDue = this.#isNeeded || clock.monotonicMs() - this.#lastMs >= snapshotIntervalMs()
+    const isDue =
+      this.#isNeeded ||
+      this.#undeleteEnd > this.#endOffset ||
+      clock.monotonicMs() - this.#lastMs >= snapshotIntervalMs()
     if (!isDue && this.#bytesSince < snapshotBytesMax()) return
     this.#writing = this.#write()
     try {

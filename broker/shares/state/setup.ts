@@ -1,6 +1,7 @@
 // Creates the share coordinator and the persister of this broker, and gives the coordinator the logs of the
 // `__share_group_state` partitions that the broker leads or follows.
 import { SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
+import { isKept } from '../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
@@ -68,6 +69,7 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
     },
     numPartitions: () => metadata.image.topicsByName.get(SHARE_GROUP_STATE)?.partitions.length ?? 0,
     exists,
+    isKept: topicId => isKept(metadata.image, topicId),
     deleteRecordsBefore: (topicId, index, offset) => partitions.get(topicId, index)?.deleteRecordsBefore(offset),
     onLoaded: () => persister.retryNow()
   })

@@ -10,6 +10,7 @@ import type { Network } from '../../net/network.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { PeerDenials } from '../../security/acls/peer-denials.ts'
+import { type KeptTopics } from '../../undelete/kept-topics.ts'
 import type { TransactionCoordinator } from '../coordinator.ts'
 import { TransactionRefusals } from '../refusals.ts'
 import { COMMIT_TIMEOUT_MS, coordinateTransactions, type TransactionSetup } from '../setup.ts'
@@ -36,6 +37,7 @@ export interface TransactionOptions
   readonly network: Network
   readonly groups: GroupCoordinator
   readonly producerIds: ProducerIds
+  readonly keptTopics: KeptTopics
 }
 
 /** The parts that the request handlers use. */
@@ -82,7 +84,12 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
     logger,
     snapshots: o.snapshots,
     nextProducerId: () => o.producerIds.next(),
-    writeMarkers: (marker, targets) => sender.send(marker, targets),
+    writeMarkers: async (marker, targets, startMs) => {
+      const missing = await sender.send(marker, targets)
+      // Asked afterwards, because a topic may be deleted while the marker is on its way.
+      const recording = o.keptTopics.recordOutcome(marker, targets.keys(), startMs)
+      return recording === null || (await recording) ? missing : targets
+    },
     onRefused: (id, reason) => transactionRefusals.tell(id, o.limits.transactions.reached(reason))
   })
   const requests = new CoordinatorRequests({

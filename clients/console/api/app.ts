@@ -23,6 +23,7 @@ import type { ClusterAccess, RequestSecurity } from './cluster/cluster.ts'
 import { hasTooManyValues, JSON_VALUES_MAX } from './json-size.ts'
 import { brokerRoutes } from './routes/broker-routes.ts'
 import { clusterRoutes } from './routes/cluster-routes.ts'
+import { deletedTopicRoutes } from './routes/deleted-topic-routes.ts'
 import { Download } from './routes/download.ts'
 import { groupRoutes } from './routes/group-routes.ts'
 import { mirrorRoutes } from './routes/mirror-routes.ts'
@@ -44,6 +45,7 @@ const ROUTES = [
   ...moveRoutes,
   ...mirrorRoutes,
   ...topicRoutes,
+  ...deletedTopicRoutes,
   ...recordRoutes,
   ...subjectRoutes,
   ...groupRoutes,

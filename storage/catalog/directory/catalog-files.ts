@@ -36,6 +36,16 @@ interface Cap {
   readonly cuts: number
 }
 
+/** What the files record about a closed log, all of which is synced. */
+export interface LogOffsets {
+  readonly startOffset: Offset
+  readonly cleanerPoint: Offset
+  readonly recoveryPoint: Offset
+  readonly highWatermark: Offset
+  readonly endOffset: Offset
+  readonly active: NonNullable<OffsetEntry['active']>
+}
+
 export class CatalogFiles {
   readonly firstSegments: FirstSegments
   readonly #files: Files
@@ -50,8 +60,12 @@ export class CatalogFiles {
   /** Names of logs that are not open. Their offsets stay in the files. */
   readonly #retained = new Set<string>()
   readonly #caps = new Map<string, Cap>()
+  /** The entries that `adopt` is writing, by the name of the log. */
+  readonly #adopted = new Map<string, ReadonlyMap<OffsetCheckpoint, OffsetEntry>>()
   #directorySync: Promise<void> = Promise.resolve()
   #nextDirectorySync: Promise<void> | null = null
+  #adoption: Promise<void> = Promise.resolve()
+  #nextAdoption: Promise<void> | null = null
   #nextLogStartOffsets: Promise<void> | null = null
 
   constructor(files: Files, directory: string, checkpoints: OffsetCheckpoint[]) {
@@ -292,6 +306,41 @@ export class CatalogFiles {
     if (this.#cleanerPoints.mayName(name)) await this.#cleanerPoints.update(() => this.#cleaned(logs, () => undefined))
   }
 
+  /** Durably records the offsets of a closed log that is about to get this name. */
+  async adopt({ topic, partition }: TopicPartition, topicId: Uuid, offsets: LogOffsets, logs: Logs): Promise<void> {
+    const name = partitionName({ topic, partition })
+    const at = (offset: Offset): OffsetEntry => ({ topic, partition, offset })
+    this.#retained.add(name)
+    this.#adopted.set(
+      name,
+      new Map([
+        [this.#logStartOffsets, at(offsets.startOffset)],
+        [this.#cleanerPoints, at(offsets.cleanerPoint)],
+        [this.#recoveryPoints, at(offsets.recoveryPoint)],
+        [this.#highWatermarks, at(offsets.highWatermark)],
+        [this.#syncedEnds, { ...at(offsets.endOffset), topicId, active: offsets.active }]
+      ])
+    )
+    try {
+      await this.#writeAdopted(logs)
+    } finally {
+      this.#adopted.delete(name)
+    }
+  }
+
+  /** Concurrent calls share one write, because a topic may have thousands of partitions. */
+  #writeAdopted(logs: Logs): Promise<void> {
+    if (this.#nextAdoption !== null) return this.#nextAdoption
+    const written = this.#adoption.then(async () => {
+      this.#nextAdoption = null
+      await this.writeAll(logs)
+      await this.#cleanerPoints.update(() => this.#cleaned(logs, () => undefined))
+    })
+    this.#nextAdoption = written
+    this.#adoption = written.catch(() => {})
+    return written
+  }
+
   /** Syncs the log directory, so that created and renamed entries in it are durable. Concurrent calls share one sync,
    *  but never join a sync that is already running, because that sync may not cover the caller's changes. */
   syncDirectory(): Promise<void> {
@@ -314,7 +363,7 @@ export class CatalogFiles {
       entries.push({ topic, partition, offset: offsetOf(log, name) })
     }
     for (const name of this.#retained) {
-      const entry = logs.has(name) ? undefined : file.entry(name)
+      const entry = logs.has(name) ? undefined : (this.#adopted.get(name)?.get(file) ?? file.entry(name))
       if (entry) entries.push(entry)
     }
     return entries

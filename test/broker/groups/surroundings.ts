@@ -12,7 +12,13 @@ const DEFAULTS = loadConfig().config
 export class TestSurroundings implements Surroundings {
   broker = DEFAULTS
   persister = {} as Persister
-  readonly topics = { byName: new Map<string, Topic>(), byId: new Map<Uuid, Topic>(), version: 0, namesVersion: 0 }
+  readonly topics = {
+    byName: new Map<string, Topic>(),
+    byId: new Map<Uuid, Topic>(),
+    isKept: () => false,
+    version: 0,
+    namesVersion: 0
+  }
   /** Group settings. They apply to all groups. */
   readonly ofGroups = new Map<string, string>()
   readonly configOf: GroupConfigs = () => groupConfigOf(this.broker, this.ofGroups)

@@ -23,7 +23,7 @@ const NAME = 'present'
 const LOOK: Need[] = ['DESCRIBE CLUSTER']
 const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
 const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
-const COMMANDS = ['storeRequest', 'mirrorRequest']
+const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest']
 
 const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
   // A job that has begun would be open to its owner without rights.
@@ -38,6 +38,12 @@ const ofMirror = (json: string, needs: Need[]): Case<'mirrorRequest'> => ({
   isServed: each => each.mirrorResponse.length > 0
 })
 
+const ofKept = (request: NonNullable<Request['keptRequest']>[number], needs: Need[]): Case<'keptRequest'> => ({
+  value: [{ name: NAME, ...request }],
+  needs,
+  isServed: each => each.keptResponse.length > 0
+})
+
 const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Field>[]] } = {
   storeRequest: [
     ofStore('status', VERIFY),
@@ -48,6 +54,13 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofMirror('{"action":"status","name":null}', LOOK),
     ofMirror('{"action":"delete","name":"absent"}', [...LOOK, ...CHANGE]),
     ofMirror('', [...LOOK, ...CHANGE])
+  ],
+  keptRequest: [
+    ofKept({ action: 'list' }, []),
+    ofKept({ action: 'purge' }, ['DELETE TOPIC']),
+    ofKept({ action: 'undelete' }, ['DELETE TOPIC', 'CREATE TOPIC']),
+    ofKept({ action: 'undelete', allowsNewReaders: true }, ['DELETE TOPIC', 'CREATE TOPIC', 'ALTER CLUSTER']),
+    ...['sizes', 'copies', 'unknown'].map(action => ofKept({ action }, ['CLUSTER_ACTION CLUSTER']))
   ],
   schemaRequest: [
     {
@@ -92,8 +105,8 @@ test('the calls in DescribeCluster', async t => {
         const allowed = needs.map(need => aclOf(need, NAME))
         await setAcls(admin, allowed)
         t.strictSame(await outcome(), { isServed: true, errors: [] })
-        const errors = COMMANDS.includes(field) ? ['CLUSTER_AUTHORIZATION_FAILED'] : []
         for (const lacking of needs) {
+          const errors = COMMANDS.includes(field) ? [`${lacking.split(' ')[1]}_AUTHORIZATION_FAILED`] : []
           // Only a denial takes away a right that another one implies.
           await setAcls(admin, [...allowed, aclOf(lacking, NAME, DENY)])
           t.strictSame(await outcome(), { isServed: false, errors }, lacking)

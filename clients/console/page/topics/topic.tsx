@@ -193,7 +193,10 @@ function Delete({ topic, bootstrap, onClose }: { topic: string; bootstrap: strin
   return (
     <Dialog title={`Delete ${topic}`} onClose={onClose}>
       <form onSubmit={submit}>
-        <p>This deletes the topic with all its records. It cannot be undone.</p>
+        <p>
+          This deletes the topic with all its records. It can be undone only while the list of topics shows it as
+          recently deleted.
+        </p>
         <label class="field">
           <span>Type the name of the topic to confirm</span>
           <input

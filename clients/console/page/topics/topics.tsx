@@ -8,6 +8,7 @@ import { useRights } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, count, perSecond, plural, short } from '../text/format.ts'
 import { CreateTopic } from './create-topic.tsx'
+import { DeletedTopics } from './deleted-topics.tsx'
 
 const PAGE = 100
 const REFRESH_MS = 5000
@@ -93,6 +94,7 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
       </form>
       {error !== null && <Problem text={error} />}
       {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
+      <DeletedTopics search={search} bootstrap={bootstrap} />
       {isCreating && (
         <CreateTopic
           bootstrap={bootstrap}

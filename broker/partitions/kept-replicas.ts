@@ -1,0 +1,143 @@
+// Closes and keeps this broker's logs of deleted topics, and erases them when the metadata has given the topic up. The
+// catalog brings a kept log back by itself when a partition with its topic id is opened.
+import { isFailure } from '../../protocol/failure.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import { existsOrIsKept, isKept, keptDetailsOf } from '../../replication/metadata/kept-topics.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import type { Topic } from '../../replication/metadata/partition.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
+import { parseDirectoryName } from '../../storage/catalog/directory/partition-names.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { Logger } from '../runtime/logger.ts'
+import type { Partition } from './partition/partition.ts'
+
+interface KeptReplicasOptions {
+  readonly nodeId: number
+  readonly catalog: Catalogs
+  readonly metadata: MetadataCache
+  readonly config: BrokerConfig
+  readonly logger: Logger
+  readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
+}
+
+export class KeptReplicas {
+  readonly #o: KeptReplicasOptions
+  /** The kept topics whose deletion waits in the queue of metadata changes. */
+  readonly #queued = new Set<Topic>()
+  readonly #closing = new Map<Uuid, Promise<unknown>>()
+  /** Until then, the metadata may be older than the files. */
+  #isCaughtUp = false
+
+  constructor(o: KeptReplicasOptions) {
+    this.#o = o
+  }
+
+  /** Called as soon as the image has changed. */
+  noteDeletions({ deletedTopics }: MetadataDelta): void {
+    for (const topic of deletedTopics.values()) {
+      if (existsOrIsKept(this.#o.metadata.image, topic.topicId)) this.#queued.add(topic)
+    }
+  }
+
+  /** Whether a deletion has to be applied before a log with this name or id is touched. Earlier work in the queue already
+   *  sees the newest image, in which the name may have another id, or the id another name. */
+  awaitsDeletion(name: string, topicId: Uuid | null): boolean {
+    for (const each of this.#queued) if (each.name === name || each.topicId === topicId) return true
+    return false
+  }
+
+  /** Resolves when the topic's logs are closed. Undefined if none is being closed. */
+  closing(topicId: Uuid): Promise<unknown> | undefined {
+    return this.#closing.get(topicId)
+  }
+
+  mayHaveLog({ name, topicId }: Topic, index: number): boolean {
+    if (this.#closing.has(topicId) || this.awaitsDeletion(name, topicId)) return true
+    return this.#o.catalog.members.some(each => each.parts.kept.has(topicId, index))
+  }
+
+  /** Applies a deletion to the open partitions, which have no roles any more. Returns null if the topic is not kept. */
+  keep(topic: Topic, open: readonly Partition[]): Promise<void> | null {
+    if (!this.#queued.delete(topic)) return null
+    const { topicId } = topic
+    const closings = open.map(({ log }) =>
+      this.#o.catalog
+        .memberOf(log)
+        .keep(log.topicPartition, topicId)
+        .catch(error => this.#failed(error, log.topicPartition))
+    )
+    const closing = Promise.all([this.#closing.get(topicId), ...closings]).then(() => {
+      if (this.#closing.get(topicId) === closing) this.#closing.delete(topicId)
+      this.#eraseIfUnneeded(topicId)
+    })
+    this.#closing.set(topicId, closing)
+    return closing
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#isCaughtUp
+  }
+
+  async caughtUp(): Promise<void> {
+    this.#isCaughtUp = true
+    await this.keepUnopened()
+    this.eraseUnneeded()
+  }
+
+  /** Keeps the logs of topics that were deleted, and perhaps undeleted under another name, while this broker was down. */
+  async keepUnopened(): Promise<void> {
+    if (!this.#isCaughtUp) return
+    for (const member of this.#o.catalog.online) {
+      const keepings: Promise<void>[] = []
+      for (const name of member.unopenedNames) {
+        const { topic, partition } = parseDirectoryName(name) as TopicPartition
+        const topicId = await member.topicIdOf(name).catch(() => null)
+        const { image } = this.#o.metadata
+        if (topicId === null || !existsOrIsKept(image, topicId) || image.topicsById.get(topicId)?.name === topic)
+          continue
+        const place = { topic, partition }
+        keepings.push(this.#recoverAndKeep(member, place, topicId).catch(error => this.#failed(error, place)))
+      }
+      await Promise.all(keepings)
+    }
+  }
+
+  async #recoverAndKeep(member: Catalog, place: TopicPartition, topicId: Uuid): Promise<void> {
+    const { metadata, config } = this.#o
+    const name = metadata.image.topicsById.get(topicId)?.name
+    const settings =
+      name === undefined ? new Map(keptDetailsOf(metadata.image, topicId).settings) : metadata.topicConfigs(name)
+    try {
+      await member.getOrCreate(place, topicId, config.logConfig(settings))
+    } catch (error) {
+      // A damaged log would block the next topic of this name.
+      if (isFailure(error, 'ERR_LOG_CORRUPT')) await member.remove(place, 'stray')
+      throw error
+    }
+    await member.keep(place, topicId)
+  }
+
+  eraseUnneeded(): void {
+    for (const topicId of new Set(this.#o.catalog.online.flatMap(each => each.parts.kept.topicIds)))
+      this.#eraseIfUnneeded(topicId)
+  }
+
+  /** A log is kept only after a recorded deletion, so a topic that the metadata lacks has been given up. */
+  #eraseIfUnneeded(topicId: Uuid): void {
+    const { catalog, metadata, nodeId, openPartition } = this.#o
+    if (!this.#isCaughtUp || isKept(metadata.image, topicId)) return
+    for (const { parts } of catalog.online) {
+      for (const index of parts.kept.partitionsOf(topicId)) {
+        const registered = metadata.image.partition(topicId, index)
+        const isReplaced = registered?.isr.includes(nodeId) && openPartition(topicId, index) !== undefined
+        if (isReplaced || !registered?.replicas.includes(nodeId)) parts.kept.erase(topicId, index)
+      }
+    }
+  }
+
+  #failed(error: unknown, place: TopicPartition): void {
+    this.#o.logger.warn({ err: error, ...place }, 'log-not-kept')
+  }
+}

@@ -1,0 +1,143 @@
+// This broker's background work on kept topics: it asks the controller to give up those that are too old, too many, or on
+// one of its disks that is short, and to record how their open transactions have ended.
+import type { Marker } from '../../protocol/cluster/marker.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
+import type { TimestampMs } from '../../protocol/types.ts'
+import type { Keeping } from '../../replication/controller/kept-entries.ts'
+import { haveKeptTopicsChanged, type KeptTopic, keptTopics, outcomeOf } from '../../replication/metadata/kept-topics.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
+import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
+import { isFirstBroker } from '../controller/first-broker.ts'
+import type { RequestContext } from '../net/request-context.ts'
+import { Rounds } from '../runtime/rounds.ts'
+import { type KeptParts, takeStep } from './parts.ts'
+import { expired, missingBytes, tooMany } from './surplus.ts'
+
+const ROUND_MS = 1000
+const TOPICS_PER_STEP = 500
+const TEXT_LENGTH_MAX = 256
+/** A transaction that began this long after a deletion may have reached a leader that did not know of it yet. */
+const LATE_START_MS = 60_000
+
+export class KeptTopics {
+  readonly parts: KeptParts
+  readonly #rounds: Rounds
+  #all: readonly KeptTopic[] = []
+  #byName: ReadonlyMap<string, readonly KeptTopic[]> = new Map()
+  #isRunning = false
+
+  constructor(parts: KeptParts) {
+    const { clock, logger, metadata } = parts
+    this.parts = parts
+    this.#rounds = new Rounds({
+      clock,
+      work: () => this.#round(),
+      ignores: () => !this.#isRunning,
+      onFirstFailure: error => logger.warn({ err: error }, 'kept-topics-upkeep-failed'),
+      onBug: error => logger.error({ err: error }, 'kept-topics-upkeep-failed'),
+      onEnd: () => this.#schedule(ROUND_MS)
+    })
+    metadata.onChange((image, delta) => {
+      if (!haveKeptTopicsChanged(delta)) return
+      this.#all = keptTopics(image)
+      this.#byName = groupedBy(this.#all, each => each.name)
+      this.#schedule(0)
+    })
+  }
+
+  start(): void {
+    this.#isRunning = true
+    this.#schedule(0)
+  }
+
+  stop(): void {
+    this.#isRunning = false
+    this.#rounds.cancel()
+  }
+
+  /** For the active controller: how to keep the topics that this request deletes. Null if none are to be kept. */
+  keepingFor({ principal, clientHost, clientId }: RequestContext): Keeping | null {
+    const { config, dataClock } = this.parts
+    if (config.get('moldau.deleted.topics.retention.ms') === 0) return null
+    return {
+      topicsMax: config.get('moldau.deleted.topics.max'),
+      deletedMs: Math.floor(latestMs(dataClock)),
+      isTimeAgreed: config.isBroker && expiryMs(dataClock) > 0,
+      deletedBy: {
+        principal: principal.slice(0, TEXT_LENGTH_MAX),
+        host: clientHost,
+        clientId: clientId?.slice(0, TEXT_LENGTH_MAX) ?? ''
+      }
+    }
+  }
+
+  /** A closed log takes no marker, so the metadata gets the outcome in its place. Returns null if none of the
+   *  transaction's topics needs that. Resolves with false if the attempt has failed. */
+  recordOutcome(
+    { producerId, commits }: Marker,
+    names: Iterable<string>,
+    startMs: TimestampMs
+  ): Promise<boolean> | null {
+    if (this.#all.length === 0) return null
+    const topics = [...names]
+      .flatMap(name => this.#byName.get(name) ?? [])
+      .filter(each => !each.isTimeAgreed || startMs <= each.deletedMs + LATE_START_MS)
+      .filter(each => outcomeOf(this.parts.metadata.image, each.topicId, producerId) === null)
+    if (topics.length === 0) return null
+    return takeStep(this.parts, { kind: 'end-transaction', topics, producerId, commits }).then(
+      () => true,
+      error => {
+        if (!isFailure(error)) throw error
+        // A controller that cannot record it must not keep the transaction open in the other topics.
+        return error.code === 'ERR_UNSUPPORTED_VERSION'
+      }
+    )
+  }
+
+  #schedule(delayMs: number): void {
+    if (this.#isRunning && this.#all.length > 0) this.#rounds.within(delayMs)
+  }
+
+  async #round(): Promise<void> {
+    const { config, dataClock, catalog } = this.parts
+    for (const member of catalog.online) await this.#drop(await this.#inTheWayOn(member), 'disk-short')
+    if (!isFirstBroker(this.parts)) return
+    await this.#drop(tooMany(this.#all, config.get('moldau.deleted.topics.max')), 'too-many')
+    await this.#drop(
+      expired(this.#all, expiryMs(dataClock), config.get('moldau.deleted.topics.retention.ms')),
+      'expired'
+    )
+    const topics = this.#all.filter(each => !each.isTimeAgreed).slice(0, TOPICS_PER_STEP)
+    if (topics.length > 0 && expiryMs(dataClock) > 0)
+      await takeStep(this.parts, { kind: 'set-time', topics, deletedMs: Math.floor(latestMs(dataClock)) })
+  }
+
+  async #inTheWayOn({ parts: { kept, deletions }, diskSpace }: Catalog): Promise<KeptTopic[]> {
+    await this.parts.partitions.settled()
+    const found = this.#all.filter(each => kept.withoutRoom.has(each.topicId))
+    const here = new Set(kept.topicIds)
+    // The free space does not show yet what is being deleted.
+    if (found.length > 0 || here.size === 0 || deletions.isBusy) return found
+    await diskSpace.check()
+    const { usage, wasLow } = diskSpace
+    let missing = usage === null ? 0 : missingBytes(usage, wasLow)
+    for (const topic of this.#all.filter(each => here.has(each.topicId))) {
+      if (missing <= 0) break
+      found.push(topic)
+      missing -= await kept.bytesOf(topic.topicId)
+    }
+    return found
+  }
+
+  async #drop(surplus: readonly KeptTopic[], reason: 'disk-short' | 'too-many' | 'expired'): Promise<void> {
+    if (surplus.length === 0 || !this.#isRunning) return
+    const { logger, catalog } = this.parts
+    const topics = surplus.slice(0, TOPICS_PER_STEP)
+    await takeStep(this.parts, { kind: 'drop', topics })
+    for (const { name, topicId } of topics) {
+      for (const member of catalog.members) member.parts.kept.withoutRoom.delete(topicId)
+      logger.info({ topic: name, topicId, reason }, 'kept-topic-dropped')
+    }
+  }
+}

@@ -1,0 +1,49 @@
+// What the work on kept topics needs of the broker, and its way to the controller.
+
+import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+import type { KeptStep } from '../../replication/controller/kept-steps.ts'
+import type { KeptOutcome } from '../../replication/controller/undelete.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { Channel } from '../controller/channel.ts'
+import { whenShown } from '../controller/shown.ts'
+import type { Network } from '../net/network.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import type { Clock } from '../runtime/clock.ts'
+import type { Logger } from '../runtime/logger.ts'
+
+export interface KeptParts {
+  readonly nodeId: BrokerId
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  /** The clock by which records and transactions age. */
+  readonly dataClock: Clock
+  readonly logger: Logger
+  /** For connections to the other brokers. */
+  readonly network: Network
+  readonly metadata: MetadataCache
+  readonly catalog: Catalogs
+  readonly partitions: Partitions
+  readonly channel: Channel
+  readonly brokerEpoch: () => number
+}
+
+/** Resolves when this broker's metadata shows the step. Rejects with ERR_REQUEST_FAILED if it is refused. */
+export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcome['notes']> {
+  const { errorCode, keptOutcome } = await o.channel.alterPartition({
+    brokerId: o.nodeId,
+    brokerEpoch: o.brokerEpoch(),
+    storeChanges: [],
+    keptStep: Buffer.from(JSON.stringify(step))
+  })
+  const [outcome] = keptOutcome
+  if (errorCode !== ErrorCode.NONE) throw new MoldauError('ERR_REQUEST_FAILED', errorMessage(errorCode))
+  if (outcome === undefined)
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller keeps no deleted topics')
+  if (outcome.refusal !== null) throw new MoldauError('ERR_REQUEST_FAILED', outcome.refusal)
+  await whenShown(o, outcome.metadataEnd)
+  return outcome.notes
+}

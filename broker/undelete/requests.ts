@@ -1,0 +1,117 @@
+// Lists, undeletes and purges kept topics. The caller's rights on the names have been checked.
+import type { KeptAnswers } from '../../protocol/cluster/kept-topics.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import type { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
+import { keepingRefusal } from '../../replication/controller/kept-entries.ts'
+import { purgeableIds } from '../../replication/controller/kept-steps.ts'
+import { aclsOfTopic, type KeptTopic, keptDetailsOf, keptTopics } from '../../replication/metadata/kept-topics.ts'
+import type { RequestContext } from '../net/request-context.ts'
+import type { Authorizer } from '../security/acls/authorizer.ts'
+import { newReader } from './new-readers.ts'
+import { type KeptParts, takeStep } from './parts.ts'
+import { allCopies, allSizes, ownCopies, ownSizes } from './survey.ts'
+
+export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]
+
+export function carryOut(
+  o: KeptParts,
+  request: KeptRequest,
+  context: RequestContext,
+  authorizer: Authorizer
+): Promise<KeptAnswers[keyof KeptAnswers]> {
+  switch (request.action) {
+    case 'list':
+      return list(o, name => authorizer.wouldAllow(context, 'DESCRIBE', 'TOPIC', name))
+    case 'undelete':
+      return undelete(o, request, context, authorizer.isEnabled && !request.allowsNewReaders)
+    case 'purge':
+      return purge(o, request, context)
+    case 'sizes':
+      return ownSizes(o)
+    case 'copies':
+      return ownCopies(o, request.topicId ?? '', request.metadataEnd)
+    default:
+      throw new MoldauError('ERR_USAGE', 'this broker does not know the action')
+  }
+}
+
+async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise<KeptAnswers['list']> {
+  const visible = keptTopics(o.metadata.image).filter(each => isVisible(each.name))
+  const sizes = visible.length === 0 ? [] : await allSizes(o)
+  return visible.reverse().map(({ name, topicId, partitionCount, deletedMs, deletedBy }) => ({
+    name,
+    topicId,
+    partitions: partitionCount,
+    bytes: sizes.reduce((sum, each) => sum + (each[topicId] ?? 0), 0),
+    deletedMs,
+    expiresMs: deletedMs + o.config.get('moldau.deleted.topics.retention.ms'),
+    deletedBy
+  }))
+}
+
+/** Another broker may have answered the deletion a moment ago. */
+async function catchUp(o: KeptParts): Promise<void> {
+  if (keepingRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
+}
+
+async function undelete(
+  o: KeptParts,
+  request: KeptRequest,
+  context: RequestContext,
+  checksReaders: boolean
+): Promise<KeptAnswers['undelete']> {
+  await catchUp(o)
+  const name = request.newName ?? request.name
+  // A client repeats a request whose answer was lost.
+  if (o.metadata.image.topicsByName.get(name)?.topicId === request.topicId)
+    return { name, topicId: request.topicId, notes: [] }
+  const named = keptTopics(o.metadata.image).filter(each => each.name === request.name)
+  const kept = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
+  if (kept === undefined) {
+    const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
+    throw new MoldauError('ERR_UNKNOWN_NAME', `no such deleted topic is kept; ${advice}`)
+  }
+  const { topicId, leaderEpoch } = kept
+  if (checksReaders) checkReaders(o, kept, name)
+  const reports = await allCopies(o, topicId)
+  const notes = [
+    ...(await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss: request.acceptsLoss, reports }))
+  ]
+  o.logger.info({ topic: name, topicId, deletedAs: kept.name, notes, ...callerOf(context) }, 'topic-undeleted')
+  await o.partitions.settled()
+  if (request.topicId === null && named.length > 1)
+    notes.push(
+      `this is the last of ${named.length} deleted topics of that name; 'moldau topic list --deleted' shows the others`
+    )
+  return { name, topicId, notes }
+}
+
+function checkReaders({ metadata: { image }, config }: KeptParts, kept: KeptTopic, name: string): void {
+  const before = { name: kept.name, acls: keptDetailsOf(image, kept.topicId).acls }
+  const after = { name, acls: aclsOfTopic(image, name) }
+  if (newReader(before, after, config.get('super.users'), config.get('allow.everyone.if.no.acl.found')) === null) return
+  // The caller may have no right to see ACLs, so the principal is not named.
+  throw new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `the ACLs of the name ${name} admit readers who could not read the topic when it was deleted; choose another name with --as, or add --allow-new-readers`
+  )
+}
+
+async function purge(
+  o: KeptParts,
+  { name, topicId }: KeptRequest,
+  context: RequestContext
+): Promise<KeptAnswers['purge']> {
+  await catchUp(o)
+  const topicIds = purgeableIds(o.metadata.image, name).filter(each => topicId === null || each === topicId)
+  if (topicIds.length === 0) return { count: 0 }
+  await takeStep(o, { kind: 'purge', name, topicIds })
+  o.logger.info({ topic: name, topicIds, ...callerOf(context) }, 'topic-purged')
+  await o.partitions.settled()
+  return { count: topicIds.length }
+}
+
+function callerOf({ principal, clientHost, clientId }: RequestContext) {
+  return { principal, clientHost, clientId }
+}

@@ -1,0 +1,79 @@
+// Asks the running brokers what they have of kept topics, and gives this broker's answers.
+import type { CopiesReport, KeptAnswers, KeptCopy } from '../../protocol/cluster/kept-topics.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
+import { isActive } from '../../replication/controller/decision.ts'
+import { isKept } from '../../replication/metadata/kept-topics.ts'
+import { linkTo } from '../controller/links.ts'
+import { whenShown } from '../controller/shown.ts'
+import type { KeptParts } from './parts.ts'
+
+const TIMEOUTS_MS = { sizes: 2000, copies: 10_000 }
+
+export async function ownSizes({ catalog, partitions }: KeptParts): Promise<KeptAnswers['sizes']> {
+  await partitions.settled()
+  const sizes: Record<Uuid, number> = {}
+  for (const { parts } of catalog.online) {
+    for (const topicId of parts.kept.topicIds)
+      sizes[topicId] = (sizes[topicId] ?? 0) + (await parts.kept.bytesOf(topicId))
+  }
+  return sizes
+}
+
+/** Answers only when this broker has applied the deletion, which is below `metadataEnd`. Its logs cannot change then. */
+export async function ownCopies(o: KeptParts, topicId: Uuid, metadataEnd: Offset): Promise<CopiesReport> {
+  const brokerEpoch = o.brokerEpoch()
+  await whenShown(o, metadataEnd)
+  await o.partitions.settled()
+  const copies: KeptCopy[] = []
+  for (const { parts, directoryId } of o.catalog.online) {
+    if (parts.kept.withoutRoom.has(topicId)) throw new MoldauError('ERR_NO_SPACE', 'the disk had no room to keep it')
+    for (const partition of parts.kept.partitionsOf(topicId)) {
+      const facts = await parts.kept.factsOf(topicId, partition)
+      if (facts === null) continue
+      const { lastEpoch, endOffset, transactions } = facts
+      copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
+    }
+  }
+  if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is not kept any more')
+  return { brokerId: o.nodeId, brokerEpoch, copies }
+}
+
+export function allSizes(o: KeptParts): Promise<KeptAnswers['sizes'][]> {
+  return askAll(o, { action: 'sizes' }, () => ownSizes(o))
+}
+
+export function allCopies(o: KeptParts, topicId: Uuid): Promise<CopiesReport[]> {
+  const metadataEnd = o.metadata.endOffset
+  return askAll(o, { action: 'copies', topicId, metadataEnd }, () => ownCopies(o, topicId, metadataEnd))
+}
+
+interface Question {
+  readonly action: keyof typeof TIMEOUTS_MS
+  readonly topicId?: Uuid
+  readonly metadataEnd?: Offset
+}
+
+/** Leaves out the brokers that do not answer. */
+async function askAll<T>(o: KeptParts, question: Question, own: () => Promise<T>): Promise<T[]> {
+  const asked = [...o.metadata.image.brokers.values()].filter(isActive).map(async ({ brokerId }): Promise<T[]> => {
+    try {
+      return brokerId === o.nodeId ? [await own()] : await ask(o, brokerId, question)
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return []
+    }
+  })
+  return (await Promise.all(asked)).flat()
+}
+
+async function ask<T>(o: KeptParts, brokerId: BrokerId, question: Question): Promise<T[]> {
+  const link = linkTo(brokerId, o, 'undelete', () => TIMEOUTS_MS[question.action])
+  try {
+    const { keptResponse } = await link.send(describeCluster, 2, { keptRequest: [question] })
+    return keptResponse.filter(each => each.failure === null).map(each => JSON.parse(each.report.toString()))
+  } finally {
+    link.close()
+  }
+}

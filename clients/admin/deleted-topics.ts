@@ -1,0 +1,70 @@
+// Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
+import type { KeptAnswers } from '../../protocol/cluster/kept-topics.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { type Requests, ResponseError } from '../remote/remote.ts'
+
+export interface DeletedName {
+  readonly name: string
+  /** Chooses among the deleted topics of that name. */
+  readonly topicId?: string | undefined
+}
+
+export interface Undeletion extends DeletedName {
+  readonly newName?: string | undefined
+  readonly acceptsLoss?: boolean | undefined
+  readonly allowsNewReaders?: boolean | undefined
+}
+
+type AnyBroker = Pick<Requests, 'any'>
+
+export function deletedTopics(remote: AnyBroker): Promise<KeptAnswers['list']> {
+  return ask(remote, 'list', { name: '' }, '')
+}
+
+export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<KeptAnswers['undelete']> {
+  const { name, newName = name } = wanted
+  const rights =
+    newName === name ? `DELETE and CREATE on ${name}` : `DELETE and READ on ${name}, and CREATE on ${newName}`
+  return ask(remote, 'undelete', wanted, rights)
+}
+
+/** Returns how many deleted topics are erased. */
+export async function purgeTopic(remote: AnyBroker, wanted: DeletedName): Promise<number> {
+  return (await ask(remote, 'purge', wanted, `DELETE on ${wanted.name}`)).count
+}
+
+async function ask<Action extends keyof KeptAnswers>(
+  remote: AnyBroker,
+  action: Action,
+  wanted: Undeletion,
+  rights: string
+): Promise<KeptAnswers[Action]> {
+  const what = action === 'list' ? 'deleted topics' : `topic ${wanted.name}`
+  const { errorCode, errorMessage, keptResponse } = await remote.any(describeCluster, {
+    keptRequest: [{ action, ...wanted }]
+  })
+  if (errorCode !== ErrorCode.NONE) {
+    const error = new ResponseError(
+      errorCode,
+      what,
+      errorMessage,
+      errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? 'ALTER' : undefined
+    )
+    if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+      error.message = `${what}: this user needs ${rights}; see 'moldau acl allow'`
+    throw error
+  }
+  const [answer] = keptResponse
+  if (answer === undefined)
+    throw new MoldauError(
+      'ERR_UNSUPPORTED_VERSION',
+      'the broker is Apache Kafka, or a moldau that keeps no deleted topics'
+    )
+  if (answer.failure === null) return JSON.parse(answer.report.toString())
+  throw new MoldauError(
+    answer.failure === 'ERR_UNKNOWN_NAME' ? answer.failure : 'ERR_REQUEST_FAILED',
+    `${what}: ${answer.message}`
+  )
+}

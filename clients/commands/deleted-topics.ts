@@ -1,0 +1,114 @@
+// moldau topic undelete, purge and list --deleted, and what follows moldau topic delete.
+import type { Command } from 'commander'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import type { Uuid } from '../../protocol/types.ts'
+import { deletedTopics, purgeTopic, undeleteTopic } from '../admin/deleted-topics.ts'
+import { ageText, bytesText, plural } from '../admin/quantities.ts'
+import type { Remote } from '../remote/remote.ts'
+import { type ConfirmFlags, confirm, yesOption } from './base/confirm.ts'
+import {
+  type ConnectionFlags,
+  clusterText,
+  type OutputFlags,
+  withConnection,
+  withRemote
+} from './base/connection-flags.ts'
+import { note, printJson, printLine, printTable } from './base/print.ts'
+
+interface UndeleteFlags extends ConnectionFlags {
+  readonly as?: string
+  readonly id?: string
+  readonly acceptLoss?: boolean
+  readonly allowNewReaders?: boolean
+}
+
+export function defineUndelete(command: Command): void {
+  withConnection(command)
+    .description("Bring a deleted topic back, with its records, settings and groups' positions.")
+    .argument('<TOPIC>')
+    .option('--as <NAME>', 'give it another name')
+    .option('--id <ID>', "one of 'topic list --deleted' (default: the last deleted topic of that name)")
+    .option('--accept-loss', 'go on without records whose brokers or files are gone, and abort open transactions')
+    .option('--allow-new-readers', 'go on although ACLs let users read it who could not before')
+    .action(undelete)
+}
+
+export function definePurge(command: Command): void {
+  withConnection(command)
+    .description('Erase deleted topics for good, also from the object store.')
+    .argument('<TOPIC...>')
+    .option('--id <ID>', "one of 'topic list --deleted' (default: all deleted topics of that name)")
+    .addOption(yesOption())
+    .action(purge)
+}
+
+export async function listDeleted(flags: ConnectionFlags & OutputFlags): Promise<void> {
+  const topics = await withRemote(flags, deletedTopics)
+  if (flags.output === 'json') return printJson(topics.map(({ name, ...rest }) => ({ topic: name, ...rest })))
+  if (topics.length === 0) return printLine('No deleted topics are kept.')
+  const nowMs = Date.now()
+  const cells = topics.map(({ name, partitions, bytes, deletedMs, expiresMs, deletedBy, topicId }) => [
+    name,
+    partitions,
+    bytesText(bytes),
+    `${ageText(Math.max(0, nowMs - deletedMs))} ago`,
+    ageText(Math.max(0, expiresMs - nowMs)),
+    deletedBy.principal,
+    deletedBy.host,
+    deletedBy.clientId,
+    topicId
+  ])
+  printTable(['TOPIC', 'PARTITIONS', 'SIZE', 'DELETED', 'TIME LEFT', 'BY', 'FROM', 'CLIENT', 'ID'], cells)
+}
+
+async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
+  const wanted = {
+    name,
+    topicId: flags.id,
+    newName: flags.as,
+    acceptsLoss: flags.acceptLoss,
+    allowsNewReaders: flags.allowNewReaders
+  }
+  const done = await withRemote(flags, remote => undeleteTopic(remote, wanted))
+  printLine(`undeleted ${name}${done.name === name ? '' : ` as ${done.name}`}`)
+  for (const each of done.notes) note(each)
+}
+
+async function purge(
+  names: readonly string[],
+  flags: ConnectionFlags & ConfirmFlags & { readonly id?: string }
+): Promise<void> {
+  await withRemote(flags, async remote => {
+    await confirm(flags, async () => ({
+      lines: (await deletedTopics(remote))
+        .filter(each => names.includes(each.name) && (flags.id ?? each.topicId) === each.topicId)
+        .map(each => `${each.name}: ${plural(each.partitions, 'partition')}, ${bytesText(each.bytes)} in all replicas`),
+      question: `Erase the deleted ${names.join(', ')} from ${clusterText(remote, flags)} for good?`
+    }))
+    const unknown: string[] = []
+    for (const name of new Set(names)) {
+      const count = await purgeTopic(remote, { name, topicId: flags.id })
+      if (count === 0) unknown.push(name)
+      else printLine(`purged ${name}${count > 1 ? ` (${count} deleted topics of that name)` : ''}`)
+    }
+    if (unknown.length > 0)
+      throw new MoldauError(
+        'ERR_UNKNOWN_NAME',
+        `no deleted topic ${unknown.join(', ')} is kept; for one that exists, use 'moldau topic delete --purge'`
+      )
+  })
+}
+
+/** Earlier deleted topics of the name stay, because this one may have been deleted to make room for one of them. */
+export async function purgeJustDeleted(remote: Remote, name: string, topicId: Uuid): Promise<void> {
+  try {
+    await purgeTopic(remote, { name, topicId })
+    const hasEarlier = (await deletedTopics(remote)).some(each => each.name === name)
+    if (hasEarlier) note(`an earlier deleted topic ${name} is still kept; to erase it too: moldau topic purge ${name}`)
+  } catch (error) {
+    // A cluster with such a broker has kept nothing.
+    if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return
+    if (isFailure(error)) error.message += `; it is deleted, but may still be kept: moldau topic purge ${name}`
+    throw error
+  }
+}

@@ -1,0 +1,37 @@
+// The routes under /api/deleted-topics.
+import { Type } from 'typebox'
+import { isFailure } from '../../../../protocol/failure.ts'
+import { deletedTopics, undeleteTopic } from '../../../admin/deleted-topics.ts'
+import { DeletedTopicList, Undeleted, Undeletion } from '../../contract/deleted-topics.ts'
+import { type Route, route } from './route.ts'
+
+export const deletedTopicRoutes: readonly Route[] = [
+  route({
+    method: 'GET',
+    url: '/api/deleted-topics',
+    summary: 'The deleted topics that can be undeleted, with their size and who deleted them',
+    needs: 'Describe on each topic that is listed',
+    response: DeletedTopicList,
+    handle: async (_, cluster) => {
+      const topics = await deletedTopics(await cluster.remote()).catch(error => {
+        if (!isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
+        return []
+      })
+      return { topics: topics.map(({ name, ...rest }) => ({ topic: name, ...rest })) }
+    }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/deleted-topics/:topic/undelete',
+    summary: 'Bring a deleted topic back',
+    needs: 'Delete on topic {topic} and Create on its name; for another name, also Read on topic {topic}',
+    params: Type.Object({ topic: Type.String() }),
+    body: Undeletion,
+    response: Undeleted,
+    handle: async ({ params, body }, cluster) => {
+      const wanted = { name: params.topic, topicId: body.topicId, newName: body.as }
+      const { name, notes } = await undeleteTopic(await cluster.remote(), wanted)
+      return { topic: name, notes: [...notes] }
+    }
+  })
+]

@@ -1,0 +1,132 @@
+// The deleted topics that the cluster still keeps, and the dialog that brings one back.
+import { useState } from 'preact/hooks'
+import type { DeletedTopic, DeletedTopicList, Undeleted } from '../../contract/deleted-topics.ts'
+import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
+import { request, useList } from '../state/api.ts'
+import { useRights } from '../state/rights.ts'
+import { goTo, linkTo } from '../state/router.ts'
+import { bytes, count, time } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
+
+const REFRESH_MS = 5000
+const SHOWN_MAX = 25
+
+const COLUMNS: readonly Column<DeletedTopic>[] = [
+  { name: 'Topic', cell: each => each.topic },
+  { name: 'Size of all replicas', isNumber: true, isMinor: true, cell: each => bytes(each.bytes) },
+  { name: 'Deleted', cell: each => time(each.deletedMs) },
+  {
+    name: 'By',
+    cell: ({ deletedBy }) => (
+      <>
+        {deletedBy.principal}{' '}
+        <small class="muted">
+          {deletedBy.clientId} at {deletedBy.host}
+        </small>
+      </>
+    )
+  },
+  { name: 'Kept until', isMinor: true, cell: each => time(each.expiresMs) }
+]
+
+export function DeletedTopics({ search, bootstrap }: { search: string; bootstrap: string }) {
+  const [chosen, setChosen] = useState<DeletedTopic | null>(null)
+  const { data } = useList<DeletedTopicList>('deleted-topics', REFRESH_MS)
+  const found = data?.topics.filter(each => each.topic.toLowerCase().includes(search.toLowerCase())) ?? []
+  return (
+    <>
+      {found.length > 0 && <List found={found} onChoose={setChosen} />}
+      {chosen !== null && <Undelete deleted={chosen} bootstrap={bootstrap} onClose={() => setChosen(null)} />}
+    </>
+  )
+}
+
+function List({ found, onChoose }: { found: DeletedTopic[]; onChoose: (topic: DeletedTopic) => void }) {
+  const shown = found.slice(0, SHOWN_MAX)
+  const may = useRights([...new Set(shown.map(each => each.topic))])
+  const mayCreate = may.cluster('CREATE') || may.someTopic('CREATE')
+  const action: Column<DeletedTopic> = {
+    name: 'Action',
+    cell: each =>
+      mayCreate &&
+      may.topic(each.topic, 'DELETE') && (
+        <button aria-label={`Undelete ${each.topic}`} onClick={() => onChoose(each)}>
+          Undelete
+        </button>
+      )
+  }
+  return (
+    <section>
+      <h2>Recently deleted</h2>
+      <Table
+        label="Recently deleted"
+        columns={[...COLUMNS, action]}
+        rows={shown}
+        keyOf={(each: DeletedTopic) => each.topicId}
+      />
+      {found.length > SHOWN_MAX && <p class="muted">Search to find the other {count(found.length - SHOWN_MAX)}.</p>}
+    </section>
+  )
+}
+
+function Undelete({
+  deleted: { topic, topicId },
+  bootstrap,
+  onClose
+}: {
+  deleted: DeletedTopic
+  bootstrap: string
+  onClose: () => void
+}) {
+  const [name, setName] = useState(topic)
+  const [notes, setNotes] = useState<readonly string[]>([])
+  const { isBusy, error, run } = useAction()
+  const open = (): void => goTo(linkTo(['topics', name]))
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    void run(async () => {
+      const done = await request<Undeleted>('POST', `deleted-topics/${encodeURIComponent(topic)}/undelete`, {
+        topicId,
+        as: name
+      })
+      if (done.notes.length > 0) setNotes(done.notes)
+      else open()
+    })
+  }
+  if (notes.length > 0) {
+    return (
+      <Dialog title={`${name} is back`} onClose={open}>
+        {notes.map(each => (
+          <p key={each}>{each}</p>
+        ))}
+        <footer>
+          <button class="main" onClick={open}>
+            Show the topic
+          </button>
+        </footer>
+      </Dialog>
+    )
+  }
+  return (
+    <Dialog title={`Undelete ${topic}`} onClose={onClose}>
+      <form onSubmit={submit}>
+        <p>The topic comes back with its records, its settings and the positions of its groups.</p>
+        <Field label="Name" hint="Choose another one if a new topic has taken it">
+          <input required autofocus spellcheck={false} value={name} onInput={inputOf(setName)} />
+        </Field>
+        {error !== null && <Problem text={error} />}
+        <Terminal
+          command={commandLine(bootstrap, ['topic', 'undelete', topic], {
+            '--id': topicId,
+            '--as': name === topic ? '' : name
+          })}
+        />
+        <footer>
+          <button class="main" disabled={isBusy || name === ''}>
+            Undelete
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  )
+}

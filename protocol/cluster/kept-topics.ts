@@ -1,0 +1,51 @@
+// What tools, brokers and the controller tell each other about deleted topics that can still be undeleted.
+import type { BrokerId, LeaderEpoch, Offset, TimestampMs, Uuid } from '../types.ts'
+
+export interface Deleter {
+  readonly principal: string
+  readonly host: string
+  readonly clientId: string
+}
+
+export interface ListedKeptTopic {
+  readonly name: string
+  readonly topicId: Uuid
+  readonly partitions: number
+  /** Of all replicas on the brokers that have answered. */
+  readonly bytes: number
+  readonly deletedMs: TimestampMs
+  readonly expiresMs: TimestampMs
+  readonly deletedBy: Deleter
+}
+
+export interface OpenTransaction {
+  readonly producerId: number
+  readonly firstOffset: Offset
+}
+
+/** The closed log of one replica. */
+export interface KeptCopy {
+  readonly partition: number
+  readonly directoryId: Uuid
+  /** The leader epoch of the last record, or -1. */
+  readonly lastEpoch: LeaderEpoch
+  readonly endOffset: Offset
+  readonly transactions: readonly OpenTransaction[]
+}
+
+/** It holds only for the process that has given it. */
+export interface CopiesReport {
+  readonly brokerId: BrokerId
+  readonly brokerEpoch: number
+  readonly copies: readonly KeptCopy[]
+}
+
+/** The report for each action. Only brokers ask for `sizes` and `copies`. */
+export interface KeptAnswers {
+  /** The last deletion comes first. */
+  readonly list: readonly ListedKeptTopic[]
+  readonly undelete: { readonly name: string; readonly topicId: Uuid; readonly notes: readonly string[] }
+  readonly purge: { readonly count: number }
+  readonly sizes: Readonly<Record<Uuid, number>>
+  readonly copies: CopiesReport
+}

@@ -1,0 +1,60 @@
+// Chooses the leader and the in-sync set of a partition that is undeleted. The in-sync set at the deletion is not enough
+// for that, because nothing has watched the files since. A replica counts only if its running broker has reported them.
+import assert from 'node:assert/strict'
+import type { KeptCopy } from '../../protocol/cluster/kept-topics.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+
+export interface KeptReplica {
+  readonly brokerId: BrokerId
+  /** It had all committed records at the deletion, and its directory of that time is still in use. */
+  readonly wasComplete: boolean
+  /** Its broker has since returned from a crash that may have cost records. */
+  readonly isUnclean: boolean
+  readonly hasAnswered: boolean
+  readonly copy: KeptCopy | null
+}
+
+export interface KeptElection {
+  /** The leader comes first. Empty if no broker has answered. */
+  readonly isr: readonly KeptReplica[]
+  /** The leader is known to have all committed records. */
+  readonly isClean: boolean
+  /** Why the operator has to accept this choice, or null. */
+  readonly risk: string | null
+}
+
+export function electAmongKept(replicas: readonly KeptReplica[]): KeptElection {
+  const election = elect(replicas)
+  const { isr, isClean, risk } = election
+  assert(
+    isr.every(each => each.hasAnswered),
+    'only running brokers are in sync'
+  )
+  assert(isClean || isr.length <= 1, 'after an unclean election the leader is alone in sync')
+  assert(risk !== null || replicas.length === 1 || isr.every(each => each.copy), 'no empty log replaces the others')
+  return election
+}
+
+function elect(replicas: readonly KeptReplica[]): KeptElection {
+  const answered = replicas.filter(each => each.hasAnswered).sort(longestFirst)
+  const trusted = answered.filter(each => each.copy !== null && each.wasComplete && !each.isUnclean)
+  const [best] = trusted
+  if (best !== undefined) {
+    // Markers are recorded for the leader's open transactions, and a shorter log may have others.
+    const hasTransactions = trusted.some(each => each.copy?.transactions.length)
+    const isr = hasTransactions ? trusted.filter(each => longestFirst(best, each) === 0) : trusted
+    return { isr, isClean: true, risk: null }
+  }
+  const isr = answered.slice(0, 1)
+  const complete = replicas.filter(each => each.wasComplete)
+  const silent = complete.filter(each => !each.hasAnswered).map(each => each.brokerId)
+  if (silent.length > 0)
+    return { isr, isClean: false, risk: `its records are on broker ${silent.join(' and ')}, which did not answer` }
+  // The only replica of a partition has no files until its first use.
+  const isAllThatIsLeft = complete.some(each => each.copy !== null || replicas.length === 1)
+  return { isr, isClean: false, risk: isAllThatIsLeft ? null : 'no replica that was in sync still has its files' }
+}
+
+function longestFirst({ copy: a }: KeptReplica, { copy: b }: KeptReplica): number {
+  return (b?.lastEpoch ?? -1) - (a?.lastEpoch ?? -1) || (b?.endOffset ?? -1) - (a?.endOffset ?? -1)
+}

@@ -1,0 +1,118 @@
+// Deleted topics that can still be undeleted, as entries in the metadata log: ConfigRecords of a resource type that no
+// client can name (like store-state.ts). A topic gets its entries in the batch that removes it, and loses them in the
+// batch that creates it again. So no image has a topic that both exists and is kept.
+import { type Acl, AclPattern, AclResource, WILDCARD } from '../../protocol/acls.ts'
+import type { Deleter, OpenTransaction } from '../../protocol/cluster/kept-topics.ts'
+import type { BrokerId, LeaderEpoch, TimestampMs, Uuid } from '../../protocol/types.ts'
+import type { MetadataDelta } from './delta.ts'
+import type { MetadataImage } from './image.ts'
+import type { Partition } from './partition.ts'
+
+/** Below the store's type, because own-features.ts takes every type above that for a mirror. */
+export const KEPT_RESOURCE = 99
+/** This resource has a KeptTopic under each topic id, in the order of the deletions. */
+export const OF_TOPICS = 'topics'
+/** Bounds the memory of the entries, which the limit on the metadata does not count. */
+export const KEPT_PARTITIONS_MAX = 50_000
+
+const DETAILS_PREFIX = 'kept/'
+export const detailsResource = (topicId: Uuid): string => DETAILS_PREFIX + topicId
+export const pieceName = (piece: number): string => `piece/${piece}`
+/** The broker has registered since the deletion, and may have lost records before it closed its logs. */
+export const uncleanName = (brokerId: BrokerId): string => `unclean/${brokerId}`
+/** Whether the producer's first transaction that has ended after the deletion was committed. */
+export const outcomeName = (producerId: number): string => `outcome/${producerId}`
+/** The markers that the leaders of an undeleted topic have to write. They stay as long as the topic's records. */
+export const endingsResource = (topicId: Uuid): string => `endings/${topicId}`
+export const endingName = (partition: number, { producerId, firstOffset }: OpenTransaction): string =>
+  `${partition}/${producerId}/${firstOffset}`
+
+export interface KeptTopic {
+  readonly topicId: Uuid
+  readonly name: string
+  readonly partitionCount: number
+  /** Of partition 0. It tells the deletions of one topic apart, because each undelete raises it. */
+  readonly leaderEpoch: LeaderEpoch
+  readonly deletedMs: TimestampMs
+  /** False while `deletedMs` is from a node that is only a controller, which does not compare its clock with others. */
+  readonly isTimeAgreed: boolean
+  readonly deletedBy: Deleter
+}
+
+export type KeptLayout = Pick<Partition, 'replicas' | 'directories' | 'addingReplicas' | 'removingReplicas'> & {
+  /** The replicas that had all committed records. */
+  readonly complete: readonly BrokerId[]
+}
+
+export interface KeptDetails {
+  readonly settings: readonly (readonly [name: string, value: string])[]
+  readonly acls: readonly Acl[]
+  /** Many partitions have the same one. */
+  readonly layouts: readonly KeptLayout[]
+  readonly partitions: readonly (readonly [
+    layout: number,
+    leaderEpoch: LeaderEpoch,
+    partitionEpoch: number,
+    uncleanEpoch: LeaderEpoch
+  ])[]
+}
+
+export function isKept(image: MetadataImage, topicId: Uuid): boolean {
+  return image.configs(KEPT_RESOURCE, OF_TOPICS).has(topicId)
+}
+
+export function existsOrIsKept(image: MetadataImage, topicId: Uuid): boolean {
+  return image.topicsById.has(topicId) || isKept(image, topicId)
+}
+
+export function keptTopicOf(image: MetadataImage, topicId: Uuid): KeptTopic | null {
+  return JSON.parse(image.configs(KEPT_RESOURCE, OF_TOPICS).get(topicId) ?? 'null')
+}
+
+/** The first deletion comes first. */
+export function keptTopics(image: MetadataImage): KeptTopic[] {
+  return Array.from(image.configs(KEPT_RESOURCE, OF_TOPICS).values(), each => JSON.parse(each))
+}
+
+/** The topic must be kept. */
+export function keptDetailsOf(image: MetadataImage, topicId: Uuid): KeptDetails {
+  const entries = image.configs(KEPT_RESOURCE, detailsResource(topicId))
+  let json = ''
+  for (let piece = 0; entries.has(pieceName(piece)); piece++) json += entries.get(pieceName(piece))
+  return JSON.parse(json)
+}
+
+/** True for a commit, false for an abort, and null if neither is recorded. */
+export function outcomeOf(image: MetadataImage, topicId: Uuid, producerId: number): boolean | null {
+  return JSON.parse(image.configs(KEPT_RESOURCE, detailsResource(topicId)).get(outcomeName(producerId)) ?? 'null')
+}
+
+/** Like `outcomeOf`, for a transaction that was open in the log at an undelete. */
+export function endingOf(
+  image: MetadataImage,
+  topicId: Uuid,
+  partition: number,
+  open: OpenTransaction
+): boolean | null {
+  return JSON.parse(image.configs(KEPT_RESOURCE, endingsResource(topicId)).get(endingName(partition, open)) ?? 'null')
+}
+
+export function haveKeptTopicsChanged({ configs }: MetadataDelta): boolean {
+  return configs.some(each => each.resourceType === KEPT_RESOURCE && each.resourceName === OF_TOPICS)
+}
+
+/** The topics that were kept, and are now undeleted or gone for good. */
+export function noLongerKept(image: MetadataImage, { configs }: MetadataDelta): Uuid[] {
+  return configs
+    .filter(each => each.resourceType === KEPT_RESOURCE && each.resourceName.startsWith(DETAILS_PREFIX))
+    .map(each => each.resourceName.slice(DETAILS_PREFIX.length))
+    .filter(topicId => !isKept(image, topicId))
+}
+
+export function aclsOfTopic(image: MetadataImage, name: string): Acl[] {
+  return [...image.acls.values()].filter(({ resourceType, patternType, resourceName }) => {
+    if (resourceType !== AclResource.TOPIC) return false
+    if (patternType === AclPattern.PREFIXED) return name.startsWith(resourceName)
+    return resourceName === name || resourceName === WILDCARD
+  })
+}

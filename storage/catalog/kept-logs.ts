@@ -1,0 +1,176 @@
+// The closed logs of deleted topics in one log directory. The name of each has the topic id and ends with `-stray`, so
+// that Kafka and older releases leave it alone. The checkpoint files know logs only by name, and that name is free again.
+// So a file in the log's directory has its offsets, and is durable before the directory is renamed.
+import path from 'node:path'
+import { crc32 } from 'node:zlib'
+import type { KeptCopy } from '../../protocol/cluster/kept-topics.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import { type Files, isOutOfSpace } from '../files/files.ts'
+import { noteRenamed } from '../log/close.ts'
+import type { Log } from '../log/log.ts'
+import { fileName } from '../log/segments/file-names.ts'
+import type { Deletions } from './deletions.ts'
+import type { CatalogFiles, LogOffsets } from './directory/catalog-files.ts'
+import { fateName, partitionName } from './directory/partition-names.ts'
+import type { LogOpener } from './log-opener.ts'
+
+const NAME = /-(\d+)\.kept([0-9a-f]{32})-stray$/
+const FACTS_FILE = 'moldau-kept'
+
+export interface KeptFacts extends LogOffsets, Pick<KeptCopy, 'lastEpoch' | 'transactions'> {
+  readonly bytes: number
+}
+
+interface KeptLogsParts {
+  readonly files: Files
+  readonly directory: string
+  readonly checkpoints: CatalogFiles
+  readonly logs: ReadonlyMap<string, Log>
+  readonly opener: LogOpener
+  readonly deletions: Deletions
+}
+
+interface Kept {
+  readonly directory: string
+  /** Null until it is asked for. */
+  bytes: number | null
+}
+
+export class KeptLogs {
+  /** The topics with a log that was deleted, because the disk had no room for the file with its offsets. */
+  readonly withoutRoom = new Set<Uuid>()
+  readonly #o: KeptLogsParts
+  readonly #byTopic = new Map<Uuid, Map<number, Kept>>()
+
+  /** `names` are the entries of the log directory at the start. */
+  constructor(o: KeptLogsParts, names: readonly string[]) {
+    this.#o = o
+    for (const name of names) {
+      const [, partition, hex] = NAME.exec(name) ?? []
+      if (hex === undefined) continue
+      this.#add(Buffer.from(hex, 'hex').toString('base64url'), Number(partition), path.join(o.directory, name))
+    }
+  }
+
+  get topicIds(): Uuid[] {
+    return [...this.#byTopic.keys()]
+  }
+
+  partitionsOf(topicId: Uuid): number[] {
+    return [...(this.#byTopic.get(topicId)?.keys() ?? [])]
+  }
+
+  has(topicId: Uuid, partition: number): boolean {
+    return this.#byTopic.get(topicId)?.has(partition) === true
+  }
+
+  /** Reads from the disk, because an operator may have removed files. Null if the log cannot be used. */
+  async factsOf(topicId: Uuid, partition: number): Promise<KeptFacts | null> {
+    const { files } = this.#o
+    const kept = this.#byTopic.get(topicId)?.get(partition)
+    if (kept === undefined) return null
+    const bytes = await files.readFile(path.join(kept.directory, FACTS_FILE))
+    const [json = '', checksum] = bytes?.toString().split('\n') ?? []
+    if (checksum !== String(crc32(json))) return null
+    const facts: KeptFacts = JSON.parse(json)
+    const active = await files.stat(path.join(kept.directory, fileName(facts.active.baseOffset, 'log')))
+    return (active?.sizeInBytes ?? 0) >= facts.active.sizeInBytes ? facts : null
+  }
+
+  async bytesOf(topicId: Uuid): Promise<number> {
+    let bytes = 0
+    for (const [partition, kept] of this.#byTopic.get(topicId) ?? []) {
+      kept.bytes ??= (await this.factsOf(topicId, partition))?.bytes ?? 0
+      bytes += kept.bytes
+    }
+    return bytes
+  }
+
+  /** Closes the log and renames its directory, which the caller has to sync. Returns false, and renames nothing, if the
+   *  disk is full. */
+  async take(log: Log, topicId: Uuid): Promise<boolean> {
+    const { files, directory, opener } = this.#o
+    const { topicPartition, state } = log
+    await state.truncation.last
+    await state.writer.pauseJournal()
+    const facts = this.#factsOfOpen(log)
+    const recoveryPoint = await log.close()
+    const json = JSON.stringify({
+      ...facts,
+      recoveryPoint,
+      cleanerPoint: this.#o.checkpoints.cleanerPointOf(log.name) ?? 0
+    } satisfies KeptFacts)
+    try {
+      // Without a directory, an empty log could not be told from a lost one.
+      if (state.isUnmade) await opener.make(log.name, topicId, fileName(0, 'log'))
+      await files.writeFileAtomically(path.join(state.directory, FACTS_FILE), Buffer.from(`${json}\n${crc32(json)}\n`))
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error
+      this.withoutRoom.add(topicId)
+      return false
+    }
+    const hex = Buffer.from(topicId, 'base64url').toString('hex')
+    const renamed = path.join(directory, fateName(topicPartition, 'stray', `kept${hex}`))
+    // An older release does not bring a kept log back, but fetches the records again.
+    const older = this.#forget(topicId, topicPartition.partition)
+    if (older !== null) await files.removeDirectory(older)
+    files.rename(state.directory, renamed)
+    noteRenamed(state, renamed)
+    this.#add(topicId, topicPartition.partition, renamed)
+    return true
+  }
+
+  #factsOfOpen(log: Log): Omit<KeptFacts, 'recoveryPoint' | 'cleanerPoint'> {
+    const { producers, logEndOffset: endOffset } = log
+    const { baseOffset, sizeInBytes } = log.state.segments.active
+    const writers = producers.firstUndecidedOffset === undefined ? [] : [...producers.unpacked()]
+    return {
+      startOffset: log.state.recordedStart ?? log.logStartOffset,
+      highWatermark: Math.min(endOffset, this.#o.checkpoints.highWatermarkOf(log.name)),
+      endOffset,
+      active: { baseOffset, sizeInBytes },
+      lastEpoch: log.epochs.epochForOffset(endOffset - 1) ?? -1,
+      bytes: log.sizeInBytes,
+      transactions: writers
+        .filter(each => each.currentTxnFirstOffset >= 0)
+        .map(each => ({ producerId: each.producerId, firstOffset: each.currentTxnFirstOffset }))
+    }
+  }
+
+  /** Durably gives the log the name of this partition, which must be free. Its offsets are recorded first: without them,
+   *  recovery would cut a compacted log at its first gap, and would show records below the log start offset. */
+  async bringBack(topicPartition: TopicPartition, topicId: Uuid): Promise<void> {
+    const { files, directory, checkpoints, logs } = this.#o
+    const name = partitionName(topicPartition)
+    const facts = await this.factsOf(topicId, topicPartition.partition)
+    if (facts !== null) await checkpoints.adopt(topicPartition, topicId, facts, logs)
+    const kept = this.#forget(topicId, topicPartition.partition)
+    if (facts === null || kept === null)
+      throw new MoldauError(
+        'ERR_LOG_CORRUPT',
+        `${name}: the files that were kept at its deletion are missing or damaged`
+      )
+    files.rename(kept, path.join(directory, name))
+    await checkpoints.syncDirectory()
+    await files.unlink(path.join(directory, name, FACTS_FILE))
+  }
+
+  /** Only for a log that no undelete can need. After a crash, the next start comes to the same decision. */
+  erase(topicId: Uuid, partition: number): void {
+    const directory = this.#forget(topicId, partition)
+    if (directory !== null) this.#o.deletions.schedule(directory, 0)
+  }
+
+  #add(topicId: Uuid, partition: number, directory: string): void {
+    const partitions = this.#byTopic.get(topicId) ?? new Map<number, Kept>()
+    this.#byTopic.set(topicId, partitions.set(partition, { directory, bytes: null }))
+  }
+
+  #forget(topicId: Uuid, partition: number): string | null {
+    const partitions = this.#byTopic.get(topicId)
+    const directory = partitions?.get(partition)?.directory ?? null
+    if (partitions?.delete(partition) && partitions.size === 0) this.#byTopic.delete(topicId)
+    return directory
+  }
+}
