@@ -65,6 +65,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/security/replacement',
     'broker/startup/secured-directory',
     'broker/tiering/reads/wide-replay',
+    'broker/undelete/',
     'clients/admin/balance/run',
     'clients/cli',
     'clients/commands/',

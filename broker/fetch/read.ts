@@ -225,7 +225,8 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   const { plan, leftBytes } = pass
   const minOneMessage = leftBytes === plan.maxBytes
   const located = locate(target, plan)
-  const denial = plan.topicRefusal?.(target.topic) ?? ErrorCode.NONE
+  // A session remembers the name, but a topic that is undeleted may get another one, with other ACLs.
+  const denial = plan.topicRefusal?.(located.topic || target.topic) ?? ErrorCode.NONE
   if (denial !== ErrorCode.NONE) return failed(denial, -1, -1)
   const { leaderId, leaderEpoch, partition } = located
   // Any negative epoch means that there is no epoch (FetchRequest.java, optionalEpoch).

@@ -48,6 +48,13 @@ export class KeptReplicas {
     return false
   }
 
+  /** Whether opening a log for this description of a topic could take a kept log, or its name. */
+  forbidsOpening({ name, topicId }: Topic): boolean {
+    const { image } = this.#o.metadata
+    const isOutdated = image.topicsById.get(topicId)?.name !== name && existsOrIsKept(image, topicId)
+    return isOutdated || this.awaitsDeletion(name, topicId)
+  }
+
   /** Resolves when the topic's logs are closed. Undefined if none is being closed. */
   closing(topicId: Uuid): Promise<unknown> | undefined {
     return this.#closing.get(topicId)

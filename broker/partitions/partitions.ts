@@ -407,7 +407,7 @@ export class Partitions {
     const { nodeId, replication } = this.#options
     const closing = this.#kept.closing(topic.topicId)
     if (closing) await closing
-    if (this.#kept.awaitsDeletion(topic.name, topic.topicId)) return
+    if (this.#kept.forbidsOpening(topic)) return
     const registered = topic.partitions[index]
     if (registered === undefined) return
     if (!registered.replicas.includes(nodeId)) return await this.#remove(topic, index)

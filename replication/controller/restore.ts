@@ -6,6 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
+import { isKept } from '../metadata/kept-topics.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import {
   OF_CLUSTER,
@@ -165,6 +166,7 @@ function begin(image: MetadataImage, wanted: Omit<Restore, 'sequence'>, rules: R
 function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): Taken {
   const { name, topicId, partitionCount, replicationFactor, leaderEpoch } = topic
   if (image.topicsById.has(topicId)) return NOTHING
+  if (isKept(image, topicId)) return refuse(`topic ${name} was deleted, and is still kept; undelete or purge it`)
   if (image.topicsByName.has(name))
     return refuse(`topic ${name} was created during the restore; stop the clients that create it, and delete it`)
   const configs = Object.entries(topic.settings).map(([name, value]) => ({ name, value }))

@@ -140,6 +140,7 @@ function undeletePartition(
   const remarks: Remark[] = []
   if (risk !== null) remarks.push({ index, text: risk, isRisk: true })
   else if (!leader?.copy) remarks.push({ index, text: 'the disk has no records of it', isRisk: false })
+  else if (!isClean) remarks.push({ index, text: 'a crash may have cost its last records', isRisk: false })
   for (const open of leader?.copy?.transactions ?? []) {
     // Every leader aborts those that a mirror has copied.
     if (open.producerId >= MIRRORED_PRODUCER_IDS) continue

@@ -5,6 +5,7 @@ import { pause } from '../../../clients/pause.ts'
 import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
@@ -131,6 +132,8 @@ export class ClusterAdmin {
     })
     const refused = responses.find(each => each.errorCode !== 0)
     if (refused) throw new Error(`topic not deleted: error ${refused.errorCode}`)
+    // Kept topics would fill the disk during the next measurements. Kafka ignores the field.
+    for (const name of names) await ask(this.pipe, describeCluster, 0, { keptRequest: [{ action: 'purge', name }] })
   }
 
   /** Returns the address (host:port) of a group's coordinator. With key type 1, `key` is a transactional id instead of

@@ -52,6 +52,12 @@ test('a topic can be created, changed and deleted in the console', options, asyn
   await page.getByLabel('Type the name').fill('orders')
   await confirm.click()
   await page.getByText('There are no topics yet.').waitFor()
+
+  await page.getByRole('cell', { name: /User:ANONYMOUS/ }).waitFor()
+  await page.getByRole('button', { name: 'Undelete orders' }).click()
+  await page.getByRole('button', { name: 'Undelete', exact: true }).click()
+  await page.getByRole('button', { name: 'Show the topic' }).click()
+  await page.getByText('5 partitions').waitFor()
 })
 
 test(

@@ -162,6 +162,7 @@ export const SCENES: Readonly<Record<string, Scene>> = {
     }
   },
   'docs/console.md': { prepare: terminal => withOrders(terminal).then(() => terminal.run(BILLING)) },
+  'docs/undo.md': { prepare: terminal => withOrders(terminal) },
   'docs/cores.md': {
     prepare: async terminal =>
       terminal.write('server.properties', ['log.dirs=./four', 'listeners=PLAINTEXT://localhost:9092'])

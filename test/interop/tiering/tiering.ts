@@ -8,6 +8,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
 import { openStore } from '../../../broker/tiering/access/open-store.ts'
 import { namedStore } from '../../../broker/tiering/access/store-settings.ts'
+import { purgeTopic } from '../../../clients/admin/deleted-topics.ts'
 import { connect } from '../../../clients/connection.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
@@ -97,8 +98,9 @@ async function runOn(kind: ServerKind, nodes: number, outer: Target, checks: Che
     if (tools === undefined) checks.skip("Kafka's tools", noTools)
     else await check('kafka-topics and kafka-get-offsets', () => checkTools(scene, tools))
     await readThroughFaults(scene, checks)
-    await check('the objects of a deleted topic are deleted', async () => {
+    await check('the objects of a purged topic are deleted', async () => {
       await admin.deleteTopics({ topics: [TOPIC] })
+      await purgeTopic(remote, { name: TOPIC })
       await until('no object is left', 60_000, async () => (await objectsOf(server)).length === 0 || undefined)
     })
   } finally {

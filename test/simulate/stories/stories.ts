@@ -25,15 +25,16 @@ const REJECT = 3
 const RECORD = { key: Buffer.from('key'), value: Buffer.alloc(100) }
 
 export async function play<T>(
-  options: Omit<SimulatedClusterOptions, 'seed'>,
-  scene: (world: SimulatedCluster, courier: Courier) => Promise<T>
+  options: Partial<SimulatedClusterOptions>,
+  scene: (world: SimulatedCluster, courier: Courier) => Promise<T>,
+  limitMs = LIMIT_MS
 ): Promise<T> {
   const world = new SimulatedCluster({ seed: 1, ...options })
   const { clock, random, network } = world.client('client')
   const bootstrap = new Map(world.brokers.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
   try {
     await world.start()
-    return await world.until(scene(world, new Courier({ clock, random, network, bootstrap }, 'client')), LIMIT_MS)
+    return await world.until(scene(world, new Courier({ clock, random, network, bootstrap }, 'client')), limitMs)
   } finally {
     world.end()
   }

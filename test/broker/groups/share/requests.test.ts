@@ -7,6 +7,7 @@ import { LATEST } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createPartitions } from '../../../../protocol/messages/create-partitions.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
+import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import { updateFeatures } from '../../../../protocol/messages/update-features.ts'
 import { shows } from '../../../harness/shows.ts'
 import { until } from '../../../harness/waiting.ts'
@@ -95,6 +96,9 @@ test('a share group reads an added partition from offset 0, and has no offsets f
   const before = await stateRecords()
   await group.client.send(deleteTopics, 5, { topicNames: ['jobs'], timeoutMs: 10_000 })
   await group.untilAssigned('a', '')
+  t.equal(await group.offsets(), '')
+  t.equal(await stateRecords(), before, 'the states stay while the topic is kept')
+  await group.client.send(describeCluster, 2, { keptRequest: [{ action: 'purge', name: 'jobs' }] })
   await until(async () => (await stateRecords()) === before + 3, 'a tombstone for each partition')
   t.equal(await group.offsets(), '')
   await world.create('jobs')

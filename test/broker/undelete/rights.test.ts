@@ -1,0 +1,50 @@
+// An undelete gives nobody records that they could not read.
+import { test } from 'tap'
+import { newReader } from '../../../broker/undelete/new-readers.ts'
+import type { Connection } from '../../../clients/connection.ts'
+import type { Acl } from '../../../protocol/acls.ts'
+import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { shows } from '../../harness/shows.ts'
+import { securedCluster } from '../rights/fixture.ts'
+import { aclOf, DENY, errorsIn, setAcls } from '../rights/users.ts'
+
+async function ask(user: Connection, action: string, more = {}): Promise<string> {
+  const response = await user.send(describeCluster, 2, { keptRequest: [{ action, name: 'secret', ...more }] })
+  const [answer] = response.keptResponse
+  return answer ? answer.message || answer.report.toString() : errorsIn(response).join()
+}
+
+test('neither another name nor a later ACL opens a deleted topic', async t => {
+  const { admin, alice } = await securedCluster(t, 3)
+  await admin.send(createTopics, 7, {
+    topics: [{ name: 'secret', numPartitions: 1, replicationFactor: 3 }],
+    timeoutMs: 30_000
+  })
+  await admin.send(deleteTopics, 5, { topicNames: ['secret'], timeoutMs: 30_000 })
+  t.equal(await ask(alice, 'list'), '[]')
+  shows(t, JSON.parse(await ask(admin, 'list')), [{ name: 'secret', deletedBy: { principal: 'User:admin' } }])
+  const manages = [aclOf('CREATE TOPIC'), aclOf('DELETE TOPIC')]
+  await setAcls(admin, [...manages, aclOf('READ TOPIC', 'mine')])
+  t.equal(await ask(alice, 'undelete', { newName: 'mine' }), 'TOPIC_AUTHORIZATION_FAILED')
+  t.match(await ask(admin, 'undelete', { newName: 'mine' }), /admit readers who could not read/)
+  await setAcls(admin, [...manages, aclOf('READ TOPIC', 'secret')])
+  t.match(await ask(alice, 'undelete'), /admit readers who could not read/)
+  t.equal(await ask(alice, 'undelete', { allowsNewReaders: true }), 'CLUSTER_AUTHORIZATION_FAILED')
+  shows(t, JSON.parse(await ask(admin, 'undelete', { allowsNewReaders: true })), { name: 'secret', notes: [] })
+})
+
+test('denials, addresses and names without ACLs count', async t => {
+  const read = (more: Partial<Acl> = {}): Acl => aclOf('READ TOPIC', '*', more)
+  const found = (before: Acl[], after: Acl[], allowsIfNoAcl = false) =>
+    newReader({ name: 'a', acls: before }, { name: 'b', acls: after }, 'User:admin', allowsIfNoAcl)
+  const everybody = read({ principal: 'User:*' })
+  t.equal(found([everybody], [read()]), null)
+  t.equal(found([], [read({ principal: 'User:admin' })]), null)
+  t.equal(found([everybody, read(DENY)], [everybody]), 'User:alice')
+  t.equal(found([read({ host: '10.0.0.0/8' })], [read({ host: '10.0.0.1' })]), null)
+  t.equal(found([read({ host: '10.0.0.0/24' })], [read({ host: '10.0.0.0/8' })]), 'User:alice')
+  t.equal(found([read()], [], true), 'User:*')
+  t.equal(found([read()], []), null)
+})

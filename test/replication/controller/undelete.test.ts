@@ -1,0 +1,98 @@
+// When the controller keeps a deleted topic, and which replicas it trusts at an undelete.
+import { test } from 'tap'
+import { ZERO_UUID } from '../../../protocol/types.ts'
+import { controllerFeatures } from '../../../replication/controller/activation.ts'
+import { decideKeptStep } from '../../../replication/controller/kept-steps.ts'
+import { storeRecord } from '../../../replication/controller/store-state.ts'
+import { decideDeleteTopics } from '../../../replication/controller/topics.ts'
+import { deltaBetween } from '../../../replication/metadata/difference.ts'
+import { isKept, KEPT_RESOURCE } from '../../../replication/metadata/kept-topics.ts'
+import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
+import { OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
+import { shows } from '../../harness/shows.ts'
+import { directoryOf, heartbeat, KAFKA_FEATURES, partition, restartAs, run, withTopic } from './cluster.ts'
+
+const KEEPING = {
+  topicsMax: 10,
+  deletedMs: 0,
+  isTimeAgreed: true,
+  deletedBy: { principal: 'User:ä', host: '', clientId: '' }
+}
+
+function deleted(upgraded = [1, 2, 3]) {
+  const on = withTopic([1, 2, 3], [1, 2, 3])
+  const { image } = on
+  for (const id of upgraded) image.brokers.set(id, { ...image.brokers.get(id)!, features: controllerFeatures(true) })
+  image.apply(storeRecord(image, OF_CLUSTER, 'owner', '{"sequence":1}'))
+  const before = image.copy()
+  const { topicId } = image.topicsByName.get('a')!
+  run(on, decideDeleteTopics(image, [{ name: 'a', topicId: ZERO_UUID }], on.rules, undefined, KEEPING))
+  /** A broker with a log that ends there, or without files. */
+  const report = (brokerId: number, ...ends: number[]) => ({
+    brokerId,
+    brokerEpoch: image.brokers.get(brokerId)!.brokerEpoch,
+    copies: ends.map(endOffset => ({
+      partition: 0,
+      directoryId: directoryOf(brokerId),
+      lastEpoch: 0,
+      endOffset,
+      transactions: []
+    }))
+  })
+  const undelete = (reports: ReturnType<typeof report>[], more = {}) =>
+    run(
+      on,
+      decideKeptStep(
+        image,
+        { kind: 'undelete', topicId, leaderEpoch: 0, name: 'a', acceptsLoss: false, reports, ...more },
+        on.rules
+      )
+    ).refusal
+  const entries = () => [...image.configResources()].filter(each => each.resourceType === KEPT_RESOURCE)
+  return { on, image, before, topicId, report, undelete, entries }
+}
+
+test('only replicas with their files are in sync, in a new epoch', async t => {
+  const { on, image, topicId, report, undelete, entries } = deleted()
+  t.equal(undelete([report(1), report(2, 5), report(3, 6)]), null)
+  shows(t, partition(on), { leader: 3, isr: [3, 2], elr: [], leaderEpoch: 1, uncleanEpoch: -1 })
+  t.strictSame([entries(), storeDeletionOf(image, topicId)], [[], null])
+})
+
+test('a broker that may have lost records leads only if the loss is accepted, or no other is awaited', async t => {
+  const { on, report, undelete } = deleted()
+  const ofEarlierProcess = report(1, 5)
+  restartAs(on, 1, controllerFeatures(true))
+  heartbeat(on, 1)
+  t.match(undelete([ofEarlierProcess]), /on broker 1 and 2 and 3,/)
+  t.match(undelete([report(1, 3)]), /on broker 2 and 3,/)
+  t.match(undelete([report(1), report(2), report(3)]), /no replica that was in sync still has its files/)
+  t.equal(undelete([report(1, 3)], { acceptsLoss: true }), null)
+  shows(t, partition(on), { leader: 1, isr: [1], uncleanEpoch: 1 })
+})
+
+test('a snapshot shows another name as a deletion and a creation', async t => {
+  const { image, before, topicId, report, undelete } = deleted()
+  t.match(undelete([report(1, 5)], { name: '__consumer_offsets' }), /internal topic/)
+  undelete([report(1, 5)], { name: 'b' })
+  const { deletedTopics, createdTopics } = deltaBetween(before, image)
+  t.strictSame([deletedTopics.get(topicId)?.name, [...createdTopics]], ['a', [topicId]])
+})
+
+test('a purge reaches the store also when the topic is not kept any more', async t => {
+  const { on, image, topicId, report, undelete } = deleted()
+  run(on, decideKeptStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 7 }] }, on.rules))
+  t.ok(isKept(image, topicId), 'a step for another deletion is ignored')
+  run(on, decideKeptStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 0 }] }, on.rules))
+  t.match(undelete([report(1, 5)]), /not kept any more/)
+  t.equal(storeDeletionOf(image, topicId)?.isPurged, false)
+  run(on, decideKeptStep(image, { kind: 'purge', name: 'a', topicIds: [topicId] }, on.rules))
+  t.equal(storeDeletionOf(image, topicId)?.isPurged, true)
+})
+
+test('nothing is kept beside an older release or Kafka', async t => {
+  t.strictSame(deleted([1, 2]).entries(), [])
+  const { on, entries } = deleted()
+  t.equal(restartAs(on, 3, KAFKA_FEATURES).errorCode, 0)
+  t.strictSame(entries(), [])
+})
