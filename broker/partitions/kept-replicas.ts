@@ -60,6 +60,10 @@ export class KeptReplicas {
     return this.#closing.get(topicId)
   }
 
+  async allClosed(): Promise<void> {
+    await Promise.all(this.#closing.values())
+  }
+
   mayHaveLog({ name, topicId }: Topic, index: number): boolean {
     if (this.#closing.has(topicId) || this.awaitsDeletion(name, topicId)) return true
     return this.#o.catalog.members.some(each => each.parts.kept.has(topicId, index))
@@ -88,6 +92,7 @@ export class KeptReplicas {
   }
 
   async caughtUp(): Promise<void> {
+    await this.allClosed()
     this.#isCaughtUp = true
     await this.keepUnopened()
     this.eraseUnneeded()
@@ -102,7 +107,12 @@ export class KeptReplicas {
         const { topic, partition } = parseDirectoryName(name) as TopicPartition
         const topicId = await member.topicIdOf(name).catch(() => null)
         const { image } = this.#o.metadata
-        if (topicId === null || !existsOrIsKept(image, topicId) || image.topicsById.get(topicId)?.name === topic)
+        if (
+          topicId === null ||
+          this.#closing.has(topicId) ||
+          !existsOrIsKept(image, topicId) ||
+          image.topicsById.get(topicId)?.name === topic
+        )
           continue
         const place = { topic, partition }
         keepings.push(this.#recoverAndKeep(member, place, topicId).catch(error => this.#failed(error, place)))

@@ -191,7 +191,7 @@ export class Partitions {
   /** Called when the metadata is current, before the registration. Resolves when all logs are open. */
   async openLogs(): Promise<void> {
     this.#enqueue(() => this.#kept.caughtUp())
-    await this.#applied()
+    await this.keptLogsClosed()
     const undecided = await this.directories.caughtUp()
     for (const [topicId, index] of this.#removedEarly.splice(0)) {
       const topic = this.#options.metadata.image.topicsById.get(topicId)
@@ -281,6 +281,12 @@ export class Partitions {
     if (this.directories.isAgreed) return
     await this.directories.agreed(ASSIGNED_MS)
     await this.#applied()
+  }
+
+  /** Like `settled`, and the logs of deleted topics are closed. That syncs each of them, so no deletion waits for it. */
+  async keptLogsClosed(): Promise<void> {
+    await this.#applied()
+    await this.#kept.allClosed()
   }
 
   async #applied(): Promise<void> {
@@ -505,7 +511,10 @@ export class Partitions {
     }
     for (const partition of partitions.values()) await this.#released(partition)
     const keeping = this.#kept.keep(topic, [...partitions.values()])
-    if (keeping !== null) return this.#awaitRemovals([keeping, ...this.#setAsideUnusable(topic)])
+    if (keeping !== null) {
+      void keeping.then(() => this.#placeUnblocked())
+      return this.#awaitRemovals(this.#setAsideUnusable(topic))
+    }
     // A directory name contains the topic's name but not its id, so after a restart the directory may belong to a newer
     // topic of the same name. Therefore delete only the files of open partitions, whose topic id has been checked. Also
     // delete damaged logs, because they would block the newer topic.

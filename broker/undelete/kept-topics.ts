@@ -114,7 +114,7 @@ export class KeptTopics {
   }
 
   async #inTheWayOn({ parts: { kept, deletions }, diskSpace }: Catalog): Promise<KeptTopic[]> {
-    await this.parts.partitions.settled()
+    await this.parts.partitions.keptLogsClosed()
     const found = this.#all.filter(each => kept.withoutRoom.has(each.topicId))
     const here = new Set(kept.topicIds)
     // The free space does not show yet what is being deleted.

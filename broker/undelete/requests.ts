@@ -108,7 +108,7 @@ async function purge(
   if (topicIds.length === 0) return { count: 0 }
   await takeStep(o, { kind: 'purge', name, topicIds })
   o.logger.info({ topic: name, topicIds, ...callerOf(context) }, 'topic-purged')
-  await o.partitions.settled()
+  await o.partitions.keptLogsClosed()
   return { count: topicIds.length }
 }
 

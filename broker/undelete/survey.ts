@@ -5,14 +5,16 @@ import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { isActive } from '../../replication/controller/decision.ts'
 import { isKept } from '../../replication/metadata/kept-topics.ts'
+import { severalAtOnce } from '../../storage/files/limiter.ts'
 import { linkTo } from '../controller/links.ts'
 import { whenShown } from '../controller/shown.ts'
 import type { KeptParts } from './parts.ts'
 
+const READ_AT_ONCE = 16
 const TIMEOUTS_MS = { sizes: 2000, copies: 10_000 }
 
 export async function ownSizes({ catalog, partitions }: KeptParts): Promise<KeptAnswers['sizes']> {
-  await partitions.settled()
+  await partitions.keptLogsClosed()
   const sizes: Record<Uuid, number> = {}
   for (const { parts } of catalog.online) {
     for (const topicId of parts.kept.topicIds)
@@ -25,16 +27,16 @@ export async function ownSizes({ catalog, partitions }: KeptParts): Promise<Kept
 export async function ownCopies(o: KeptParts, topicId: Uuid, metadataEnd: Offset): Promise<CopiesReport> {
   const brokerEpoch = o.brokerEpoch()
   await whenShown(o, metadataEnd)
-  await o.partitions.settled()
+  await o.partitions.keptLogsClosed()
   const copies: KeptCopy[] = []
   for (const { parts, directoryId } of o.catalog.online) {
     if (parts.kept.withoutRoom.has(topicId)) throw new MoldauError('ERR_NO_SPACE', 'the disk had no room to keep it')
-    for (const partition of parts.kept.partitionsOf(topicId)) {
+    await severalAtOnce(READ_AT_ONCE, parts.kept.partitionsOf(topicId), async partition => {
       const facts = await parts.kept.factsOf(topicId, partition)
-      if (facts === null) continue
+      if (facts === null) return
       const { lastEpoch, endOffset, transactions } = facts
       copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
-    }
+    })
   }
   if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is not kept any more')
   return { brokerId: o.nodeId, brokerEpoch, copies }

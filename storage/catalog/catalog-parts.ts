@@ -116,7 +116,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     failure,
     deletions,
     cutRecords,
-    kept: new KeptLogs({ files, directory, checkpoints, logs, opener, deletions }, names),
+    kept: new KeptLogs({ files, directory, checkpoints, logs, opener, deletions, diskSpace }, names),
     housekeeping,
     reports,
     unreadable,

@@ -54,11 +54,15 @@ export class Catalog {
   readonly #refused = new Map<string, unknown>()
   /** Logs that this broker needs and has not opened yet, for example because no descriptor was free. */
   readonly #wanted = new Set<string>()
+  /** Kept logs that have their names again, and are not open yet. No clean shutdown has covered them. */
+  readonly #unrecovered = new Set<string>()
   readonly #shortLogs: ShortLogs
   readonly spellings: Spellings
   /** Serializes operations on the same partition directory. */
   readonly #turns = new Turns()
   readonly #slots: Limiter
+  /** For the logs of deleted topics, which must not delay the opening of others. */
+  readonly #closings: Limiter
   #isClosing = false
   /** The topic ids that were read from directories whose logs are not open yet. A start asks for each twice. */
   readonly #topicIds = new Map<string, Uuid>()
@@ -85,6 +89,7 @@ export class Catalog {
     const { home, suspects, checkpoints, reserveFile } = found
     this.#o = o
     this.#slots = new Limiter(AT_ONCE, { clock: o.clock })
+    this.#closings = new Limiter(AT_ONCE, { clock: o.clock })
     this.#home = home
     this.wasUnused = found.wasUnused
     this.#shortLogs = found.shortLogs
@@ -213,6 +218,8 @@ export class Catalog {
       if (this.#refused.has(name)) throw this.#refused.get(name)
       const conflict = this.spellings.take(name)
       if (conflict !== null) throw conflict
+      if (topicId !== null && this.parts.kept.has(topicId, topicPartition.partition))
+        await this.#bringBack(topicPartition, topicId)
       return await this.#slots.run(() => this.#openOrCreate(topicPartition, topicId, config, isOnlyReplica))
     })
   }
@@ -290,17 +297,20 @@ export class Catalog {
       const { logs, checkpoints, kept, failure, deletions } = this.parts
       const log = logs.get(name)
       if (log?.state.options.topicId !== topicId) return
-      const isKept = await this.#slots.run(() => {
-        this.#checkOpen()
-        // A crash before the rename must find the log's offsets.
-        this.#wanted.add(name)
-        checkpoints.retain([name])
-        logs.delete(name)
-        return kept.take(log, topicId).catch(async error => {
-          await failure.lose(asFailure(error))
-          throw error
-        })
-      })
+      // A crash before the rename must find the log's offsets.
+      this.#wanted.add(name)
+      checkpoints.retain([name])
+      logs.delete(name)
+      let isKept: boolean
+      try {
+        isKept = await this.#closings.run(() => kept.take(log, topicId))
+        await checkpoints.syncDirectory()
+        if (isKept) await checkpoints.forgetTogether(name, logs)
+      } catch (error) {
+        void discard(log.state)
+        await failure.lose(asFailure(error))
+        throw error
+      }
       this.#wanted.delete(name)
       this.#unclaimed.add(name)
       const renamed = await this.#retire(topicPartition, 'delete')
@@ -387,7 +397,7 @@ export class Catalog {
    *  clean too. */
   #mayCallItClean(): boolean {
     const unseen = [...this.#unclaimed].filter(name => parseDirectoryName(name)?.topic !== METADATA_TOPIC)
-    const allWereSeen = this.cleanShutdown !== null || unseen.length === 0
+    const allWereSeen = (this.cleanShutdown !== null && this.#unrecovered.size === 0) || unseen.length === 0
     return this.#refused.size === 0 && this.parts.suspects.all.length === 0 && allWereSeen
   }
 
@@ -407,8 +417,6 @@ export class Catalog {
     const name = partitionName(topicPartition)
     const isMetadata = topicPartition.topic === METADATA_TOPIC
     try {
-      if (topicId !== null && this.parts.kept.has(topicId, topicPartition.partition))
-        await this.#bringBack(topicPartition, topicId)
       const known = this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
       const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
       if (isMetadata && !known) await this.#forgetRemovedMetadata(name)
@@ -423,8 +431,12 @@ export class Catalog {
       if (!isUnmade && (isNew || !known)) await this.parts.opener.make(name, topicId)
       const log = isUnmade
         ? this.parts.opener.openUnmade(topicPartition, topicId, config)
-        : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, { isNew, isOnlyReplica })
+        : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, {
+            isNew: isNew || this.#unrecovered.has(name),
+            isOnlyReplica
+          })
       this.parts.logs.set(name, log)
+      this.#unrecovered.delete(name)
       this.#unclaimed.delete(name)
       this.#topicIds.delete(name)
       this.#wanted.delete(name)
@@ -432,20 +444,31 @@ export class Catalog {
       await this.parts.suspects.clear(name)
       return log
     } catch (error) {
-      if (isFailure(error, 'ERR_LOG_CORRUPT') || !isFailure(error)) this.refuse(name, asFailure(error))
-      else if (isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_NO_SPACE')) await this.parts.failure.lose(error)
+      await this.#openingFailed(name, error)
       throw isMetadata ? withMetadataAdvice(error, path.join(this.directory, name)) : error
     }
   }
 
+  async #openingFailed(name: string, error: unknown): Promise<void> {
+    if (isFailure(error, 'ERR_LOG_CORRUPT') || !isFailure(error)) this.refuse(name, asFailure(error))
+    else if (isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_NO_SPACE')) await this.parts.failure.lose(error)
+  }
+
+  /** Runs outside of the slots, so that all partitions of a topic share the writes of the checkpoint files. */
   async #bringBack(topicPartition: TopicPartition, topicId: Uuid): Promise<void> {
     const name = partitionName(topicPartition)
-    if (this.#unclaimed.has(name) || this.parts.logs.has(name)) {
-      if ((await this.topicIdOf(name)) === topicId) return
-      await this.#retire(topicPartition, 'stray')
+    try {
+      if (this.#unclaimed.has(name) || this.parts.logs.has(name)) {
+        if ((await this.topicIdOf(name)) === topicId) return
+        await this.#retire(topicPartition, 'stray')
+      }
+      await this.parts.kept.bringBack(topicPartition, topicId)
+    } catch (error) {
+      await this.#openingFailed(name, error)
+      throw error
     }
-    await this.parts.kept.bringBack(topicPartition, topicId)
     this.#unclaimed.add(name)
+    this.#unrecovered.add(name)
   }
 
   /** Lets the metadata log begin empty if its directory was moved away (damaged-metadata.ts). The directory may exist

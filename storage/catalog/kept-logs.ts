@@ -6,8 +6,11 @@ import { crc32 } from 'node:zlib'
 import type { KeptCopy } from '../../protocol/cluster/kept-topics.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import { type DiskSpace } from '../files/disk-space.ts'
 import { type Files, isOutOfSpace } from '../files/files.ts'
-import { noteRenamed } from '../log/close.ts'
+import { Limiter } from '../files/limiter.ts'
+import { checkpointsIdle } from '../log/checkpoint.ts'
+import { discard, noteRenamed } from '../log/close.ts'
 import type { Log } from '../log/log.ts'
 import { fileName } from '../log/segments/file-names.ts'
 import type { Deletions } from './deletions.ts'
@@ -16,7 +19,10 @@ import { fateName, partitionName } from './directory/partition-names.ts'
 import type { LogOpener } from './log-opener.ts'
 
 const NAME = /-(\d+)\.kept([0-9a-f]{32})-stray$/
+const READ_AT_ONCE = 16
 const FACTS_FILE = 'moldau-kept'
+/** A block for that file, and two for the directory of an empty log. */
+const FACTS_SPACE_BYTES = 3 * 4096
 
 export interface KeptFacts extends LogOffsets, Pick<KeptCopy, 'lastEpoch' | 'transactions'> {
   readonly bytes: number
@@ -29,6 +35,7 @@ interface KeptLogsParts {
   readonly logs: ReadonlyMap<string, Log>
   readonly opener: LogOpener
   readonly deletions: Deletions
+  readonly diskSpace: DiskSpace
 }
 
 interface Kept {
@@ -41,6 +48,7 @@ export class KeptLogs {
   /** The topics with a log that was deleted, because the disk had no room for the file with its offsets. */
   readonly withoutRoom = new Set<Uuid>()
   readonly #o: KeptLogsParts
+  readonly #reads = new Limiter(READ_AT_ONCE)
   readonly #byTopic = new Map<Uuid, Map<number, Kept>>()
 
   /** `names` are the entries of the log directory at the start. */
@@ -94,14 +102,23 @@ export class KeptLogs {
     const { topicPartition, state } = log
     await state.truncation.last
     await state.writer.pauseJournal()
+    // A checkpoint would take five more syncs for each partition, and most topics are never undeleted. So the log is
+    // recovered when it comes back, as after a crash.
+    await checkpointsIdle(state)
+    await log.syncRecovered()
+    if (state.isUnmade && log.logEndOffset > 0) await state.writer.made()
+    if (!state.isUnmade) await state.writer.flush()
     const facts = this.#factsOfOpen(log)
-    const recoveryPoint = await log.close()
+    const { recoveryPoint } = state
+    await discard(state)
     const json = JSON.stringify({
       ...facts,
       recoveryPoint,
       cleanerPoint: this.#o.checkpoints.cleanerPointOf(log.name) ?? 0
     } satisfies KeptFacts)
     try {
+      // The last free space is for the metadata, without which nothing could be deleted.
+      if (!this.#o.diskSpace.takeRoom(FACTS_SPACE_BYTES)) throw new MoldauError('ERR_NO_SPACE', 'the disk is full')
       // Without a directory, an empty log could not be told from a lost one.
       if (state.isUnmade) await opener.make(log.name, topicId, fileName(0, 'log'))
       await files.writeFileAtomically(path.join(state.directory, FACTS_FILE), Buffer.from(`${json}\n${crc32(json)}\n`))
@@ -117,7 +134,7 @@ export class KeptLogs {
     if (older !== null) await files.removeDirectory(older)
     files.rename(state.directory, renamed)
     noteRenamed(state, renamed)
-    this.#add(topicId, topicPartition.partition, renamed)
+    this.#add(topicId, topicPartition.partition, renamed, facts.bytes)
     return true
   }
 
@@ -143,7 +160,7 @@ export class KeptLogs {
   async bringBack(topicPartition: TopicPartition, topicId: Uuid): Promise<void> {
     const { files, directory, checkpoints, logs } = this.#o
     const name = partitionName(topicPartition)
-    const facts = await this.factsOf(topicId, topicPartition.partition)
+    const facts = await this.#reads.run(() => this.factsOf(topicId, topicPartition.partition))
     if (facts !== null) await checkpoints.adopt(topicPartition, topicId, facts, logs)
     const kept = this.#forget(topicId, topicPartition.partition)
     if (facts === null || kept === null)
@@ -162,9 +179,9 @@ export class KeptLogs {
     if (directory !== null) this.#o.deletions.schedule(directory, 0)
   }
 
-  #add(topicId: Uuid, partition: number, directory: string): void {
+  #add(topicId: Uuid, partition: number, directory: string, bytes: number | null = null): void {
     const partitions = this.#byTopic.get(topicId) ?? new Map<number, Kept>()
-    this.#byTopic.set(topicId, partitions.set(partition, { directory, bytes: null }))
+    this.#byTopic.set(topicId, partitions.set(partition, { directory, bytes }))
   }
 
   #forget(topicId: Uuid, partition: number): string | null {

@@ -64,8 +64,8 @@ export class CatalogFiles {
   readonly #adopted = new Map<string, ReadonlyMap<OffsetCheckpoint, OffsetEntry>>()
   #directorySync: Promise<void> = Promise.resolve()
   #nextDirectorySync: Promise<void> | null = null
-  #adoption: Promise<void> = Promise.resolve()
-  #nextAdoption: Promise<void> | null = null
+  #jointWrite: Promise<void> = Promise.resolve()
+  #nextJointWrite: Promise<void> | null = null
   #nextLogStartOffsets: Promise<void> | null = null
 
   constructor(files: Files, directory: string, checkpoints: OffsetCheckpoint[]) {
@@ -322,22 +322,29 @@ export class CatalogFiles {
       ])
     )
     try {
-      await this.#writeAdopted(logs)
+      await this.#writeTogether(logs)
     } finally {
       this.#adopted.delete(name)
     }
   }
 
+  /** Like `forget`, for many logs that end one after the other. */
+  async forgetTogether(name: string, logs: Logs): Promise<void> {
+    this.#retained.delete(name)
+    if (this.knows(name)) await this.#writeTogether(logs)
+    await this.forget(name, logs)
+  }
+
   /** Concurrent calls share one write, because a topic may have thousands of partitions. */
-  #writeAdopted(logs: Logs): Promise<void> {
-    if (this.#nextAdoption !== null) return this.#nextAdoption
-    const written = this.#adoption.then(async () => {
-      this.#nextAdoption = null
+  #writeTogether(logs: Logs): Promise<void> {
+    if (this.#nextJointWrite !== null) return this.#nextJointWrite
+    const written = this.#jointWrite.then(async () => {
+      this.#nextJointWrite = null
       await this.writeAll(logs)
       await this.#cleanerPoints.update(() => this.#cleaned(logs, () => undefined))
     })
-    this.#nextAdoption = written
-    this.#adoption = written.catch(() => {})
+    this.#nextJointWrite = written
+    this.#jointWrite = written.catch(() => {})
     return written
   }
 

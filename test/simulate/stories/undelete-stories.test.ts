@@ -22,6 +22,10 @@ test('the first deletion goes first, and no more go than needed', async t => {
   t.strictSame(await stories.bounds(), [['b', 'c'], ['c']])
 })
 
+test('a deletion frees a full disk', async t => {
+  t.strictSame(await stories.fullDisk(), [])
+})
+
 test('a compacted log is whole after a power loss in any step of the undelete', async t => {
   for (let afterMs = 0; afterMs < 40; afterMs += 2) {
     const { before, after } = await stories.compactedLog(afterMs)

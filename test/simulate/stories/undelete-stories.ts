@@ -124,6 +124,19 @@ export function bounds(): Promise<string[][]> {
   )
 }
 
+/** Returns the kept topics, and the files of a topic that was deleted on a disk without any room. */
+export function fullDisk(): Promise<string[]> {
+  return play({ brokers: 1 }, async (world, courier) => {
+    const node = world.node(1)
+    await create(courier, 'orders')
+    await write(courier, 'orders')
+    node.disk.fill(0)
+    await remove(courier, 'orders')
+    await pause(courier.room.clock, 3000)
+    return [...keptNames(node), ...node.disk.filesUnder(DATA_DIRECTORY).filter(each => each.includes('orders'))]
+  })
+}
+
 /** A compacted topic is undeleted, and the power fails `afterMs` after the request. Returns the log's end and size before
  *  the deletion and in the end. */
 export function compactedLog(afterMs: number): Promise<{ before: unknown; after: unknown }> {
@@ -221,16 +234,15 @@ class Mistakes {
     const strikesAt = dice.below(3)
     const faults = strikesAt > 0 ? [this.#strike()] : []
     await pause(courier.room.clock, dice.below(40))
-    await askUntil(courier, deleteTopics, 6, { topics: [{ topicId: this.#topicId }], timeoutMs: 4000 }, () =>
-      this.#isKept()
-    )
+    const isAnswered = await this.#delete()
     isDeleted = true
     await writing
     const committed = dice.below(2) === 0
     await askUntil(courier, endTxn, 3, { ...producer.identity, committed }, each => each.errorCode === ErrorCode.NONE)
     this.#outcomes.set(`transaction ${round}`, committed)
     if (dice.below(2) === 0) await this.#reuseName(`orders-${round}`)
-    if (strikesAt === 2) await Promise.all(faults).then(() => this.#whole())
+    // A request without an answer may still arrive, and would delete the topic again.
+    if (strikesAt === 2 || !isAnswered) await Promise.all(faults).then(() => this.#whole())
     if (strikesAt !== 1) faults.push(this.#strike())
     const request = { name, topicId: this.#topicId, newName: this.#name }
     for (let tries = 0; ; tries++) {
@@ -240,6 +252,19 @@ class Mistakes {
       await pause(courier.room.clock, 200)
     }
     await Promise.all(faults)
+  }
+
+  /** Returns whether each attempt has had a definite answer. */
+  async #delete(): Promise<boolean> {
+    const courier = this.#courier
+    const request = { topics: [{ topicId: this.#topicId }], timeoutMs: 4000 }
+    let isAnswered = true
+    for (; !this.#isKept(); await pause(courier.room.clock, 20)) {
+      const answer = await courier.ask(courier.anyNode(), deleteTopics, 6, request, 5000)
+      const errorCode = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : null
+      if (answer.kind === 'lost' || errorCode === ErrorCode.REQUEST_TIMED_OUT) isAnswered = false
+    }
+    return isAnswered
   }
 
   #isKept(): boolean {
