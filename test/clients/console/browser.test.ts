@@ -56,7 +56,7 @@ test('a topic can be created, changed and deleted in the console', options, asyn
   await page.getByRole('cell', { name: /User:ANONYMOUS/ }).waitFor()
   await page.getByRole('button', { name: 'Undelete orders' }).click()
   await page.getByRole('button', { name: 'Undelete', exact: true }).click()
-  await page.getByRole('button', { name: 'Show the topic' }).click()
+  await page.getByRole('link', { name: 'Partitions' }).click()
   await page.getByText('5 partitions').waitFor()
 })
 

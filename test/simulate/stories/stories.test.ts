@@ -33,6 +33,7 @@ test('a topic is refused exactly if the file system of a broker cannot store it'
 test('on Windows a topic is deleted while its files are open', longOnly, async t => {
   t.equal(await stories.deletionUnderLoad('windows'), 0)
   t.equal(await stories.deletionUnderLoad('macos'), 0)
+  t.equal(await stories.deletionUnderLoad('windows', { isKept: true }), 0)
   const planted = await withBug(
     t,
     one('clients/simulate/world/disk.js', 'new WindowsFiles(files, process.clock)', 'files')

@@ -95,8 +95,9 @@ export function topicNames(system: System): Promise<{ answers: string[]; damaged
 }
 
 /** Deletes a topic while it is written to, creates it again in another case, and returns its first offset. */
-export function deletionUnderLoad(system: System): Promise<number | null | string> {
-  return play({ layout: layoutOf({ brokers: 1, system }) }, async (world, courier) => {
+export function deletionUnderLoad(system: System, { isKept = false } = {}): Promise<number | null | string> {
+  const settings = isKept ? {} : { 'moldau.deleted.topics.retention.ms': 0 }
+  return play({ layout: layoutOf({ brokers: 1, system }), settings }, async (world, courier) => {
     const hasFailed = () => world.node(1).failure !== null
     await create(courier, 'orders')
     await write(courier, 'orders')
