@@ -43,7 +43,7 @@ import {
 } from '../../replication/controller/decision.ts'
 import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
-import { type Keeping } from '../../replication/controller/kept-entries.ts'
+import type { Keeping } from '../../replication/controller/kept-entries.ts'
 import { decideKeptStep, parseKeptStep } from '../../replication/controller/kept-steps.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
 import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'

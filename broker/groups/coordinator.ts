@@ -5,7 +5,7 @@
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
-import { type Uuid } from '../../protocol/types.ts'
+import type { Uuid } from '../../protocol/types.ts'
 import { Coordinator } from '../coordination/coordinator.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import type { CoordinatorClock, CoordinatorLogger, Snapshots } from '../coordination/ports.ts'

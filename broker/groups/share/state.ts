@@ -1,7 +1,7 @@
 // The records of a share group (KIP-932). In addition to its members, the group lists the partitions for which the
 // share coordinator has or may have a state.
 import type { Uuid } from '../../../protocol/types.ts'
-import { type Topics } from '../assigned/context.ts'
+import type { Topics } from '../assigned/context.ts'
 import { AssignedGroup } from '../assigned/group.ts'
 import { Subscriptions } from '../assigned/subscriptions.ts'
 import type { ValueOf } from '../assigned/table.ts'

@@ -30,7 +30,7 @@ import type { Shares } from '../../shares/setup.ts'
 import type { ShareStateServices } from '../../shares/state/setup.ts'
 import type { Tiering } from '../../tiering/tiering.ts'
 import type { TransactionServices } from '../../transactions/writes/setup.ts'
-import { type KeptTopics } from '../../undelete/kept-topics.ts'
+import type { KeptTopics } from '../../undelete/kept-topics.ts'
 
 export interface Services extends TransactionServices {
   readonly nodeId: number

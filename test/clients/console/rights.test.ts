@@ -31,7 +31,7 @@ const REPLAY = { topic: 'secret-topic', into: 'secret-copy', from: 'start', crea
 /** Valid input for each route that requires input. If such a route has no entry here, it responds with 400 and the test
  *  fails. */
 const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, string> }>> = {
-  'POST /api/deleted-topics/{topic}/undelete': {},
+  'POST /api/deleted-topics/{topic}/undelete': { body: {} },
   'POST /api/topics': { body: { name: 'new' } },
   'PATCH /api/topics/{topic}': { body: { partitions: 3, settings: { 'retention.ms': '1h' } } },
   'POST /api/topics/{topic}/records': { body: { value: 'new' } },
