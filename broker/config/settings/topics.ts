@@ -91,6 +91,9 @@ export const topicSettings = {
     "Whether the topic's records are in the back-up of a cluster with a store.",
     { onlyIfSet: true }
   ),
+  'moldau.deletion.protection': boolean(false, 'Whether requests to delete the topic are refused.', {
+    onlyIfSet: true
+  }),
   'moldau.remote.upload.max.age.ms': long(
     3600000,
     'Records of a tiered topic that have waited this long are uploaded, even if their segment is not full; -1: no limit.',

@@ -25,15 +25,16 @@ const REJECT = 3
 const RECORD = { key: Buffer.from('key'), value: Buffer.alloc(100) }
 
 export async function play<T>(
-  options: Omit<SimulatedClusterOptions, 'seed'>,
-  scene: (world: SimulatedCluster, courier: Courier) => Promise<T>
+  options: Partial<SimulatedClusterOptions>,
+  scene: (world: SimulatedCluster, courier: Courier) => Promise<T>,
+  limitMs = LIMIT_MS
 ): Promise<T> {
   const world = new SimulatedCluster({ seed: 1, ...options })
   const { clock, random, network } = world.client('client')
   const bootstrap = new Map(world.brokers.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
   try {
     await world.start()
-    return await world.until(scene(world, new Courier({ clock, random, network, bootstrap }, 'client')), LIMIT_MS)
+    return await world.until(scene(world, new Courier({ clock, random, network, bootstrap }, 'client')), limitMs)
   } finally {
     world.end()
   }
@@ -94,8 +95,9 @@ export function topicNames(system: System): Promise<{ answers: string[]; damaged
 }
 
 /** Deletes a topic while it is written to, creates it again in another case, and returns its first offset. */
-export function deletionUnderLoad(system: System): Promise<number | null | string> {
-  return play({ layout: layoutOf({ brokers: 1, system }) }, async (world, courier) => {
+export function deletionUnderLoad(system: System, { isKept = false } = {}): Promise<number | null | string> {
+  const settings = isKept ? {} : { 'moldau.deleted.topics.retention.ms': 0 }
+  return play({ layout: layoutOf({ brokers: 1, system }), settings }, async (world, courier) => {
     const hasFailed = () => world.node(1).failure !== null
     await create(courier, 'orders')
     await write(courier, 'orders')
