@@ -3,6 +3,7 @@
 // left if the broker dies (KAFKA-15313), or if the store makes a write late.
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
+import { isKept } from '../../../replication/metadata/kept-topics.ts'
 import {
   DELETION,
   deletionResource,
@@ -108,7 +109,8 @@ export class DeletedTopics {
     if (deletion.erasedMs !== undefined) return
     // The cut that is being taken may have the topic too.
     const { lastCut = lastCutNumber(metadata.image) + 1, notBeforeMs = 0, isPurged } = deletion
-    const isNeeded = expiryMs(clock) < notBeforeMs || this.#history.reachesBackTo(lastCut)
+    const isNeeded =
+      isKept(metadata.image, topicId) || expiryMs(clock) < notBeforeMs || this.#history.reachesBackTo(lastCut)
     if (isPurged || !isNeeded)
       await changeDeletion(this.#o, topicId, deletion, { lastCut, erasedMs: Math.floor(latestMs(clock)) })
     else if (deletion.lastCut === undefined) await changeDeletion(this.#o, topicId, deletion, { lastCut })

@@ -56,7 +56,7 @@ export class GroupOffsetsReader {
 
   async #startOffsets(groupId: string): Promise<SavedGroup['topics']> {
     const { groups, persister, metadata } = this.#o
-    const used = await groups.ask(ShareGroup, groupId, false, group => group.usedTopics)
+    const used = await groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics))
     if (used instanceof Refusal) this.#check(groupId, used.errorCode)
     const topics = await severalAtOnce(
       AT_ONCE,

@@ -22,6 +22,7 @@ type ReadCall = (request: Request, response: Part, services: Services) => Attemp
 const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
   storeRequest: ofStore,
   mirrorRequest: ofMirror,
+  keptRequest: ofKeptTopic,
   // The registry logs its changes itself, because they also arrive over HTTP.
   schemaRequest: null,
   includeStatus: null,
@@ -34,10 +35,11 @@ const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
 }
 
 /** All other actions are logged, so that a new one cannot be forgotten. */
-const STORE_READS = ['status', 'verify', 'preview']
+const STORE_READS = ['status', 'verify', 'preview', 'preview-one-topic', 'cut']
 const RESTORE_ACTIONS = new Map([
   ['topics', 'restore-topics'],
-  ['finish', 'finish-restore']
+  ['finish', 'finish-restore'],
+  ['one-topic', 'restore-topic']
 ])
 
 const CHANGES_MIRROR: Readonly<Record<MirrorRequest['action'], boolean>> = {
@@ -80,6 +82,15 @@ function ofStore({ storeRequest: [asked] }: Request, response: Part, { audit, me
   if (isRunning && !audit.repeats.mayLog(`store ${action} ${shortened(jobId)}`)) return null
   const details = { takesOver, acceptsLosses, keepsExpired }
   return { resource: 'store', name: withoutUrlSecrets(from), action, details, errorCode, isRunning }
+}
+
+function ofKeptTopic({ keptRequest: [asked] }: Request, response: Part): Attempt | null {
+  if (asked?.action !== 'undelete' && asked?.action !== 'purge') return null
+  const errorCode = codeOfCall(response, response.keptResponse?.[0], failure => REFUSALS.includes(failure))
+  if (errorCode === null) return null
+  const { action, name, topicId, newName, acceptsLoss, allowsNewReaders } = asked
+  const details = action === 'purge' ? { topicId } : { topicId, newName, acceptsLoss, allowsNewReaders }
+  return { resource: 'topic', name, action, details, errorCode }
 }
 
 function ofMirror({ mirrorRequest }: Request, response: Part): Attempt | null {

@@ -14,14 +14,13 @@ export const CALL_RIGHTS = {
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
   describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store verify` and `moldau restore`'),
-  node: on('CLUSTER', 'CLUSTER_ACTION', 'for the brokers, when they take a cut for the back-up'),
   alter: on('CLUSTER', 'ALTER', TO_CHANGE),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE),
   deleteTopic: on('TOPIC', 'DELETE', 'to undelete or purge it'),
   createTopic: on('TOPIC', 'CREATE', 'to undelete a topic under this name'),
   readTopic: on('TOPIC', 'READ', 'to undelete it under another name'),
-  node: on('CLUSTER', 'CLUSTER_ACTION', 'to ask a broker for its logs of deleted topics')
+  node: on('CLUSTER', 'CLUSTER_ACTION', 'for the brokers, when they take a cut or ask for the logs of deleted topics')
 }
 
 type RightKey = keyof typeof CALL_RIGHTS

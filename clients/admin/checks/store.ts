@@ -36,7 +36,7 @@ function coverageFindings(working: readonly Store[]): Finding[] {
   const ages = all.map(each => each.cutAgeMs).filter(ms => ms >= 0)
   const findings = (all[0]?.uncovered ?? []).map((each): Finding => {
     const advice =
-      'moldau config set cluster moldau.remote.backup.enable=true covers all topics; false for a topic excludes it'
+      'moldau config set broker moldau.remote.backup.enable=true covers all topics; false for a topic excludes it'
     return each.reason === 'earlier-scope'
       ? { level: 'warning', text: uncoveredText(each), advice }
       : { level: 'ok', text: uncoveredText(each) }
