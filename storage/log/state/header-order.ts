@@ -11,15 +11,20 @@ import {
 } from '../../../protocol/records/batch.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 
+export interface KnownOffsets {
+  readonly recoveryPoint: Offset
+  readonly syncedEnd: Offset | undefined
+  /** The base offset of the next segment, if there is one. */
+  readonly nextSegment: Offset | undefined
+}
+
+/** For one segment. */
 export class HeaderOrder {
-  readonly #recoveryPoint: Offset
-  readonly #knownEnd: Offset | undefined
+  readonly #known: KnownOffsets
   #epoch: LeaderEpoch = NO_LEADER_EPOCH
 
-  /** For one segment. `knownEnd` is the base offset of the next one, or else the recorded synced end. */
-  constructor(recoveryPoint: Offset, knownEnd: Offset | undefined) {
-    this.#recoveryPoint = recoveryPoint
-    this.#knownEnd = knownEnd
+  constructor(known: KnownOffsets) {
+    this.#known = known
   }
 
   /** Corrects the batch in `buffer`. `expected` is where the batch before it ends, or null if that was not read.
@@ -28,15 +33,17 @@ export class HeaderOrder {
     const base = baseOffset(buffer, at)
     const epoch = partitionLeaderEpoch(buffer, at)
     if (base === expected && epoch === this.#epoch) return
-    // Below the recovery point, compaction may have removed the batch that had a known end.
-    if (expected !== null && expected >= this.#recoveryPoint) {
+    if (expected !== null) {
+      const { recoveryPoint, syncedEnd, nextSegment } = this.#known
       const next = nextHeader()
-      const end = expected + lastOffsetDelta(buffer, at) + 1
-      // The batch fills the room between its neighbours exactly, so there is no gap before it.
-      if (end === (next ? baseOffset(next, 0) : this.#knownEnd)) {
-        if (base !== expected) setBaseOffset(buffer, at, expected)
-        else if (next) setPartitionLeaderEpoch(buffer, at, between(this.#epoch, epoch, partitionLeaderEpoch(next, 0)))
-      }
+      const count = lastOffsetDelta(buffer, at) + 1
+      const limit = next ? baseOffset(next, 0) : (nextSegment ?? (expected < recoveryPoint ? recoveryPoint : undefined))
+      const fillsRoom = expected + count === (limit ?? syncedEnd)
+      // Within a gap of compaction the right offset is unknown. The lowest possible one hides no record from an index.
+      const passesLimit = limit !== undefined && expected + count <= limit && base + count > limit
+      if (base !== expected && (fillsRoom || passesLimit)) setBaseOffset(buffer, at, expected)
+      else if (fillsRoom && next)
+        setPartitionLeaderEpoch(buffer, at, between(this.#epoch, epoch, partitionLeaderEpoch(next, 0)))
     }
     this.#epoch = partitionLeaderEpoch(buffer, at)
   }

@@ -296,7 +296,8 @@ class Recovery {
   /** Null for a foreign log, in which the recorded offsets prove nothing. */
   #orderOf(index: number): HeaderOrder | null {
     const { isForeign, recoveryPoint, syncedEnd } = this.#o
-    return isForeign ? null : new HeaderOrder(recoveryPoint, this.#segments[index + 1]?.baseOffset ?? syncedEnd)
+    const nextSegment = this.#segments[index + 1]?.baseOffset
+    return isForeign ? null : new HeaderOrder({ recoveryPoint, syncedEnd, nextSegment })
   }
 
   /** Syncs the rebuilt indexes of aborted transactions. This must precede the writing of new producer snapshots: the

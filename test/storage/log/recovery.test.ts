@@ -1,6 +1,7 @@
 // Recovery of a log: what it restores, and what it reads to do so. Each test writes a log to the in-memory disk,
 // modifies the disk or crashes it, and opens the log again.
 import { test } from 'tap'
+import { setBaseOffset, setPartitionLeaderEpoch } from '../../../protocol/records/batch.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
@@ -426,3 +427,38 @@ test('a log writes a checkpoint once enough data is appended, even without a seg
   t.equal(found.logEndOffset, 11)
   t.ok(found.state.snapshots.offsets.includes(moved[1]!), 'the producer state was written')
 })
+
+for (const step of [1, 3]) {
+  test(`a raised offset below the recovery point cuts nothing, with ${step - 1} offsets between batches`, async t => {
+    const count = 20
+    const end = (count - 1) * step + 1
+    const outcomes: unknown[] = []
+    for (let damaged = 0; damaged < count; damaged++) {
+      const fixture = await logFixture({ config: { ...small, compacts: step > 1 } })
+      const log = await Log.open(fixture.options)
+      let place = { path: '', position: 0 }
+      for (let index = 0; index < count; index++) {
+        const batch = batchOf()
+        setBaseOffset(batch, 0, index * step)
+        setPartitionLeaderEpoch(batch, 0, 1)
+        log.appendAsFollower(batch, 1)
+        const { file, sizeInBytes } = log.state.segments.active
+        if (index === damaged) place = { path: file.path, position: sizeInBytes - batch.length }
+      }
+      await log.flush()
+      await discard(log.state)
+      const bytes = Buffer.from((await fixture.files.readFile(place.path))!)
+      setBaseOffset(bytes, place.position, damaged * step + 65_536)
+      await fixture.files.writeFileAtomically(place.path, bytes)
+      const opening = reopen(fixture, fixture.files, { recoveryPoint: end, syncedEnd: end })
+      outcomes.push(
+        await opening.then(
+          opened => opened.logEndOffset,
+          error => error.code
+        )
+      )
+    }
+    // After a gap, nothing proves that the last batch is the one that was synced last.
+    t.strictSame(outcomes, [...Array(count - 1).fill(end), step > 1 ? 'ERR_LOG_CORRUPT' : end])
+  })
+}
