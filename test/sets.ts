@@ -39,6 +39,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/backup/claims',
     'broker/backup/cluster',
     'broker/backup/commands',
+    'broker/backup/lost-disks',
     'broker/backup/restored-logs',
     'broker/config/effects-compaction',
     'broker/config/effects-connections',

@@ -5,7 +5,6 @@ import { inheritedText } from '../config/log-settings.ts'
 import { ownerOf } from '../tiering/access/claims.ts'
 import type { BackupParts } from './parts.ts'
 import type { UncoveredTopic } from './reports.ts'
-import type { Kind } from './stored/folders.ts'
 
 export const BACKUP_ENABLE = 'moldau.remote.backup.enable'
 /** From this size on, the records that no segment has yet get one, instead of a place in the packs of the cuts. */
@@ -15,7 +14,7 @@ type Parts = Pick<BackupParts, 'metadata' | 'config'>
 
 export interface Coverage {
   /** Where its segments are; null if it has none. */
-  readonly kind: Kind | null
+  readonly kind: 'tiered' | 'compacted' | null
   /** Why a cut does not have all its records; null if it has. */
   readonly gap: UncoveredTopic['reason'] | null
 }

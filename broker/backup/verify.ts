@@ -17,10 +17,11 @@ import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
 import { type ChosenCut, openCut } from './restore/chosen-cut.ts'
-import { ALIVE, CLUSTER } from './stored/cluster.ts'
+import { CLUSTER } from './stored/cluster.ts'
 import { listCuts, packsFolder } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
 import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
+import { ALIVE } from './stored/sign-of-life.ts'
 import { listVersions, readNewest, versionKey } from './stored/versions.ts'
 
 const AT_ONCE = 8

@@ -21,9 +21,10 @@ import type { Claim } from '../../tiering/access/claims.ts'
 import { coverageOf } from '../coverage.ts'
 import { historyStepMs } from '../history/history.ts'
 import type { BackupParts } from '../parts.ts'
-import { type CurrentCut, type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
-import { CUT, type CutDocument, cutKey, packName, packsFolder } from '../stored/cuts.ts'
+import { type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
+import { CUT, type CutDocument, type CutName, cutKey, packName, packsFolder } from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
+import type { CurrentCut } from '../stored/sign-of-life.ts'
 import type { CutRequests } from './cut-requests.ts'
 import type { Participant } from './participant.ts'
 import { Sections } from './sections.ts'
@@ -203,16 +204,16 @@ export class CutTaker {
       return
     }
     await packs.flush()
-    await this.#commitNumber(number)
-    await tiering.access.markProgress()
     const name = { generation: claim.generation, writer: claim.writer, number, takenMs }
+    await this.#commitNumber(number, name)
+    await tiering.access.markProgress()
     await store.put(cutKey(name), encodeDocument(CUT, document))
     this.#written = { name, currentMs: takenMs, claim: claim.name, json, sections: sections.extents }
   }
 
-  async #commitNumber(sequence: number): Promise<void> {
+  async #commitNumber(sequence: number, cut?: CutName): Promise<void> {
     const { tiering, nodeId } = this.#o
-    const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence, nodeId }) }
+    const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence, nodeId, cut }) }
     if (!(await tiering.state.commit({ ...entry, expectedSequence: sequence - 1, leaderEpoch: -1 })))
       throw notNow('another broker has taken a cut meanwhile')
   }

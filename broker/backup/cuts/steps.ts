@@ -1,9 +1,9 @@
 // What the broker that takes a cut asks of every broker. A step begins only when all brokers have ended the one before.
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { LeaderEpoch } from '../../../protocol/types.ts'
-import type { CurrentCut } from '../stored/cluster.ts'
 import type { CutDocument } from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
+import type { CurrentCut } from '../stored/sign-of-life.ts'
 
 export type CutStep =
   /** Uploads large tails as segments. Fails if a hold would be in vain. */

@@ -1,8 +1,19 @@
 // Finds the cut that a restore goes back to.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
+import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import { HISTORY, OF_CLUSTER, restoreOf, storeEntry } from '../../../replication/metadata/store-state.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
-import { type Cut, type CutName, listCuts, listSeries, packsFolder, readCut, type Series } from '../stored/cuts.ts'
+import {
+  type Cut,
+  type CutName,
+  cutKey,
+  listCuts,
+  listSeries,
+  packsFolder,
+  readCut,
+  type Series
+} from '../stored/cuts.ts'
 import { entriesIn } from '../stored/folders.ts'
 
 export interface ChosenCut extends Cut {
@@ -21,6 +32,18 @@ export async function cutsUpTo(
   if (atMs === undefined || found.length > 0) return found
   const reach = all[0] ? `its history begins at ${new Date(all[0].takenMs).toISOString()}` : 'it has no history'
   throw new MoldauError('ERR_REQUEST_FAILED', `${store.url} has no cut from that time or earlier; ${reach}`)
+}
+
+/** The series of this cluster's last cut, oldest first. Later cuts in it are of a clone, or of a time that old disks lack. */
+export async function ownCuts(store: ObjectStore, image: MetadataImage): Promise<CutName[]> {
+  const { cut: last }: { cut?: CutName } = JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}')
+  if (last === undefined) return []
+  return (await listCuts(store, last)).filter(each => each.number < last.number || cutKey(each) === cutKey(last))
+}
+
+/** The key of the cut that the running restore has chosen. Null if it has none; undefined before its choice. */
+export function cutOfRestore(image: MetadataImage): string | null | undefined {
+  return restoreOf(image)?.cut
 }
 
 export async function openCut(store: ObjectStore, name: CutName): Promise<ChosenCut> {

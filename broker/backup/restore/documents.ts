@@ -4,9 +4,10 @@ import type { TimestampMs } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
-import { ALIVE, CLUSTER, isWrittenBy, type SavedCluster, type SignOfLife } from '../stored/cluster.ts'
+import { CLUSTER, isWrittenBy, type SavedCluster } from '../stored/cluster.ts'
 import type { Cut } from '../stored/cuts.ts'
 import { offsetsTopicIdOf, type SavedGroup } from '../stored/groups.ts'
+import { ALIVE, type SignOfLife } from '../stored/sign-of-life.ts'
 import { listVersions, readCurrent, readNewest, type Version, type Versions } from '../stored/versions.ts'
 
 const DOCUMENTS_AT_ONCE = 8

@@ -81,13 +81,34 @@ export async function findPartition({
     const objects = isListed ? await objectsIn(store, folder) : []
     const whole = wholeSegments(objects).filter(each => isNamed(each) || isLater(each))
     const indexOf = (last: RemoteSegment) => lastIndex(store, folder, last, kind)
-    const chain = await readableChain(whole, usable => chainOf(usable, bounds), indexOf)
+    const isKnown = (each: RemoteSegment): boolean =>
+      isNamed(each) || (each.sequence <= bounds[0] && each.endOffset === bounds[2])
+    const ordered = cut ? await withAbandonedLast(whole, cut, isKnown, indexOf) : whole
+    const chain = await readableChain(ordered, usable => chainOf(usable, bounds), indexOf)
     if (chain.lost.length > 0 && attempt < ATTEMPTS) continue
     const sequence = objects.reduce((max, each) => Math.max(max, each.sequence), bounds[0])
     const uploaderEpoch = Math.max(whole[0]?.uploaderEpoch ?? 0, saved?.leaderEpoch ?? 0)
     const found = { ...chain, sequence, uploaderEpoch, tail: null }
     return cut && saved ? withTail(found, cut, saved) : found
   }
+}
+
+/** After `moldau store claim`, a folder may have uploads of a clone, or of a time that old disks lack. They are older than
+ *  the cut, which does not name them. So is an upload that was under way, and a later segment may need that one. */
+async function withAbandonedLast(
+  whole: readonly RemoteSegment[],
+  { name }: ChosenCut,
+  isKnown: (segment: RemoteSegment) => boolean,
+  indexOf: (segment: RemoteSegment) => Promise<SegmentIndex | null>
+): Promise<readonly RemoteSegment[]> {
+  if (name.generation === 1) return whole
+  const doubtful = new Set<RemoteSegment>()
+  for (const each of whole) {
+    if (!isKnown(each) && ((await indexOf(each))?.uploadedMs ?? Infinity) < name.takenMs) doubtful.add(each)
+  }
+  const others = whole.filter(each => !doubtful.has(each))
+  const reach = others[0]?.baseOffset ?? 0
+  return [...others, ...[...doubtful].filter(each => each.endOffset <= reach)]
 }
 
 /** In the place of a list that cannot be read, every older segment in its range counts. */

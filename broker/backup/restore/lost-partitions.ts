@@ -1,7 +1,7 @@
 // A leader whose log is empty although the partition was backed up has lost its disk. Before it leads, it adds the tail of
 // the newest cut to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
 import { formatRemoteLog, hasSegments, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { resourceOf, storeEntry } from '../../../replication/metadata/store-state.ts'
 import { Limiter } from '../../../storage/files/limiter.ts'
 import { checkRemoteLog, withSegments } from '../../../storage/remote/remote-log-changes.ts'
@@ -10,13 +10,17 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Attempt, Preparation } from '../../partitions/preparations.ts'
 import { partitionIdOf } from '../../tiering/segment-writer.ts'
-import { coverageOf } from '../coverage.ts'
+import { BACKUP_ENABLE, coverageOf } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
-import { type Cut, HAS_TAIL, listCuts, readCut, savedEntry } from '../stored/cuts.ts'
+import { type Cut, HAS_TAIL, savedEntry } from '../stored/cuts.ts'
 import { type Copy, ENTRIES, entryOf, folderOf, type Kind } from '../stored/folders.ts'
+import { objectsIn } from '../stored/objects.ts'
+import { firstReadable, ownCuts } from './chosen-cut.ts'
 import { newestOf, writeTail } from './tails.ts'
 
 const PARTITIONS_AT_ONCE = 8
+/** To go further back would lose too much without anybody's consent. */
+const CUTS_TRIED = 3
 
 export class LostPartitions implements Preparation {
   readonly comesFirst = true
@@ -47,6 +51,16 @@ export class LostPartitions implements Preparation {
   }
 
   async run(attempt: Attempt): Promise<void> {
+    try {
+      await this.#prepare(attempt)
+    } catch (error) {
+      if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+      const advice = `put it back, or go on without it: set ${BACKUP_ENABLE}=false for the topic`
+      throw new MoldauError(error.code, `${error.message}; ${advice}`)
+    }
+  }
+
+  async #prepare(attempt: Attempt): Promise<void> {
     const { tiering, metadata, logger } = this.#o
     const { partition, leaderEpoch } = attempt
     const id = partitionIdOf(partition)
@@ -66,19 +80,29 @@ export class LostPartitions implements Preparation {
   }
 
   async #newestCut(store: ObjectStore): Promise<Cut | null> {
-    const name = (await listCuts(store, this.#o.tiering.access.claim!)).at(-1)
-    return name === undefined ? null : await readCut(store, name)
+    const { metadata, logger, tiering } = this.#o
+    await tiering.state.catchUp()
+    const names = await ownCuts(store, metadata.image)
+    const {
+      cut,
+      damages: [reason]
+    } = await firstReadable(store, names.slice(-CUTS_TRIED).reverse())
+    if (reason === undefined) return cut
+    if (cut === null) throw new MoldauError('ERR_REMOTE_CORRUPT', reason)
+    logger.error({ reason }, 'restore-skipped-records')
+    return cut
   }
 
   async #nextEntry(store: ObjectStore, attempt: Attempt, kind: Kind, entry: Copy, cut: Cut | null): Promise<Copy> {
     const claim = this.#o.tiering.access.claim!.name
-    // A copy with another claim is in another store.
-    const isHere = kind === 'tiered' || !hasSegments(entry) || entry.claim === claim
+    const folder = folderOf(kind, partitionIdOf(attempt.partition))
+    const isHere =
+      kind === 'tiered' || !hasSegments(entry) || entry.claim === claim || (await isInStore(store, folder, entry))
     const usable = isHere ? entry : { ...NO_REMOTE_LOG, sequence: entry.sequence }
     const next = (cut && (await this.#withTail(store, attempt, kind, usable, cut))) ?? usable
     if (kind === 'tiered') return next
     const last = next.segments.at(-1)
-    const index = last && (await readIndex(store, folderOf(kind, partitionIdOf(attempt.partition)), last))
+    const index = last && (await readIndex(store, folder, last))
     return {
       ...next,
       sequence: entry.sequence + 1,
@@ -118,4 +142,10 @@ export class LostPartitions implements Preparation {
     const grown = await withSegments({ store, folder, random: this.#o.random }, base, [index.segment], newestOf(index))
     return checkRemoteLog({ ...grown, startOffset: base.startOffset })
   }
+}
+
+/** A copy with an earlier claim may be in another store. */
+async function isInStore(store: ObjectStore, folder: string, { segments }: Copy): Promise<boolean> {
+  const ids = new Set(segments.map(each => each.id))
+  return (await objectsIn(store, folder)).some(each => ids.has(each.id))
 }

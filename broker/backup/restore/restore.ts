@@ -14,6 +14,7 @@ import type { BackupParts } from '../parts.ts'
 import { type FinishedRestore, lateAfterMs, type RestoreOptions, type RestoreReport } from '../reports.ts'
 import { isWrittenBy, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
 import { cutKey } from '../stored/cuts.ts'
+import { cutOfRestore } from './chosen-cut.ts'
 import { readGroups } from './documents.ts'
 import { EPOCH_MARGIN, firstEpochAfter, LOSS_REFUSAL, type Plan, type PlannedTopic, planRestore } from './plan.ts'
 import { readSavedState, type SavedState } from './saved-state.ts'
@@ -148,7 +149,7 @@ class Restore {
   /** The cut can be chosen anew until the first topic exists. */
   #read(mayChoose = false): Promise<SavedState> {
     const { image } = this.#o.metadata
-    const chosen = mayChoose && !hasTopicsOfUsers(image) ? undefined : restoreOf(image)?.cut
+    const chosen = mayChoose && !hasTopicsOfUsers(image) ? undefined : cutOfRestore(image)
     return readSavedState(this.#source, image, this.#options, chosen)
   }
 

@@ -9,16 +9,9 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
-import {
-  ALIVE,
-  CLUSTER,
-  type CurrentCut,
-  isWrittenBy,
-  type SavedCluster,
-  type SignOfLife,
-  savedCluster
-} from '../stored/cluster.ts'
+import { CLUSTER, isWrittenBy, type SavedCluster, savedCluster } from '../stored/cluster.ts'
 import { offsetsTopicIdOf } from '../stored/groups.ts'
+import { ALIVE, type CurrentCut, type SignOfLife } from '../stored/sign-of-life.ts'
 import {
   type Draft,
   draftOf,

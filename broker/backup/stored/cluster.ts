@@ -1,8 +1,8 @@
-// The document with the metadata of a cluster, and its sign of life. It has nothing that belongs to single brokers or to
+// The document with the metadata of a cluster. It has nothing that belongs to single brokers or to
 // the store, and no secret except the salted keys of SCRAM users.
 import type { Acl } from '../../../protocol/acls.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
-import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
+import type { Offset, Uuid } from '../../../protocol/types.ts'
 import { CLUSTER_ID, clusterIdOf } from '../../../replication/controller/activation.ts'
 import type { RestoredQuota, RestoredUser } from '../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -15,24 +15,9 @@ import { inSlices } from '../../runtime/slices.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
 import { coverageOf } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
-import type { CutName } from './cuts.ts'
 import { entryOf, type Kind } from './folders.ts'
 
 export const CLUSTER = 'cluster'
-export const ALIVE = 'alive'
-
-/** Written in every round. The cluster's document was current at its time. */
-export interface SignOfLife {
-  readonly intervalMs: number
-  /** The newest cut, if its broker has taken one. */
-  readonly cut?: CurrentCut
-}
-
-export interface CurrentCut {
-  readonly name: CutName
-  /** The cluster still had this state then. */
-  readonly currentMs: TimestampMs
-}
 
 export type Settings = Readonly<Record<string, string>>
 /** Of the entry that describes a partition's segments. */

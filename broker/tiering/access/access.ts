@@ -36,6 +36,8 @@ export interface StoreHealth {
 
 /** How long an admin request waits for the store. Clients give up after 30 s. */
 const ADMIN_WAIT_MS = 10_000
+/** More would outlast the request. All are read before a copy of the store is claimed. */
+const ADMIN_INDEXES_MAX = 2000
 
 export class Access implements StoreAccess {
   readonly requests = new RequestCounts()
@@ -144,7 +146,7 @@ export class Access implements StoreAccess {
       store = await this.#openClient({ ...settings, timeoutMs: Math.min(settings.timeoutMs, ADMIN_WAIT_MS) })
       const ownership = new Ownership(this.#o, store, placeOf(settings.address))
       const owner = ownerOf(this.#o.metadata.image)
-      await ownership.generationToClaim(owner, await ownership.claims())
+      await ownership.generationToClaim(owner, await ownership.claims(), ADMIN_INDEXES_MAX)
       await this.#probe(store)
       return null
     } catch (error) {

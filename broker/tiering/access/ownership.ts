@@ -172,7 +172,7 @@ export class Ownership {
   }
 
   /** Null if the claim that exists will do. Throws NotOwner. Writes nothing. */
-  async generationToClaim(owner: Owner, claims: readonly Claim[]): Promise<number | null> {
+  async generationToClaim(owner: Owner, claims: readonly Claim[], indexesMax?: number): Promise<number | null> {
     const standing = standingOf(claims, owner)
     const { url } = this.#store
     if (standing === 'taken over')
@@ -203,7 +203,7 @@ export class Ownership {
     }
     if (!moves) return null
     // This may be a copy. A new claim makes the original invalid for the brokers that still name it.
-    const fault = await firstFaultOfCopy(this.#store, this.#o.metadata.image)
+    const fault = await firstFaultOfCopy(this.#store, this.#o.metadata.image, indexesMax)
     if (fault === null) return parseClaim(owner.claim!)!.generation
     const advice = 'stop the uploads with remote.log.copy.disable=true, and copy the rest'
     throw new NotOwner(standing, `${url} is an incomplete copy of ${owner.place}: ${fault}; ${advice}`)

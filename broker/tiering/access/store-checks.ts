@@ -37,10 +37,15 @@ export async function hasClusterData(store: ObjectStore): Promise<boolean> {
   return false
 }
 
-/** Null if the store has all objects that the remote logs name, each with its full size. */
-export async function firstFaultOfCopy(store: ObjectStore, image: MetadataImage): Promise<string | null> {
+/** Null if the store has all objects that the remote logs name, each with its full size. Beyond `indexesMax`
+ *  segments, only the listing is checked. */
+export async function firstFaultOfCopy(
+  store: ObjectStore,
+  image: MetadataImage,
+  indexesMax = Infinity
+): Promise<string | null> {
   const partitions = [...partitionsAmong(image.configResources())].filter(each => image.topicsById.has(each.topicId))
-  const reads = new Limiter(INDEXES_AT_ONCE)
+  const reads = { limiter: new Limiter(INDEXES_AT_ONCE), left: indexesMax }
   try {
     await severalAtOnce(PARTITIONS_AT_ONCE, partitions, each =>
       checkObjects(store, partitionFolder(each), remoteLogOf(image, each), reads)
@@ -53,17 +58,22 @@ export async function firstFaultOfCopy(store: ObjectStore, image: MetadataImage)
 }
 
 /** Only the index of a segment has the sizes of its objects. */
-async function checkObjects(store: ObjectStore, folder: string, log: RemoteLog, reads: Limiter): Promise<void> {
+async function checkObjects(
+  store: ObjectStore,
+  folder: string,
+  log: RemoteLog,
+  reads: { readonly limiter: Limiter; left: number }
+): Promise<void> {
   const sizes = new Map<string, number | null>()
   for await (const page of store.list(folder)) for (const each of page) sizes.set(folder + each.name, each.sizeInBytes)
   const check = async (segment: RemoteSegment): Promise<void> => {
-    const index = await readIndex(store, folder, segment)
+    const index = reads.left-- <= 0 ? null : await readIndex(store, folder, segment)
     for (const [object, key] of dataKeys(folder, segment).entries()) {
-      const expected = sizeOfObject(index, object)
+      const expected = index ? sizeOfObject(index, object) : sizes.get(key)
       if (!sizes.has(key)) throw new MissingObject(store, key)
       if (sizes.get(key) !== expected) throw damaged(store, key, `has ${sizes.get(key)} bytes instead of ${expected}`)
     }
   }
   for await (const segments of segmentsOf(store, folder, log))
-    await severalAtOnce(INDEXES_AT_ONCE, segments, each => reads.run(() => check(each)))
+    await severalAtOnce(INDEXES_AT_ONCE, segments, each => reads.limiter.run(() => check(each)))
 }

@@ -2,10 +2,10 @@
 // directly, because their request handler loads it with `import()`, which takes real time.
 import type { BackupParts } from '../../../broker/backup/parts.ts'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
+import { cutOfRestore } from '../../../broker/backup/restore/chosen-cut.ts'
 import { runRestore } from '../../../broker/backup/restore/restore.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
-import { restoreOf } from '../../../replication/metadata/store-state.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { STORE_URL } from '../workloads/run-settings.ts'
 import type { Site } from './site.ts'
@@ -22,7 +22,7 @@ export class Operator {
     const options = { from: STORE_URL, takesOver: true, acceptsLosses: false, keepsExpired: false, atMs }
     const { groups, key } = await this.#persist(site, async parts => ({
       ...((await runRestore(parts, 'topics', options, JOB)) as RestoreReport),
-      key: restoreOf(parts.metadata.image)?.cut ?? 'no cut'
+      key: cutOfRestore(parts.metadata.image) ?? 'no cut'
     }))
     await check(key)
     for (const { groupId, offsets } of groups) await site.clients.commit(groupId, offsets[0]!.offset)

@@ -15,7 +15,7 @@ const INTERVAL = 'moldau.remote.backup.interval.ms'
 
 test('only changes are written, and what is not needed is deleted', async t => {
   const bucket = new Bucket()
-  const site = await Site.start(t, bucket)
+  const site = await Site.start(t, bucket, { 'moldau.deleted.topics.retention.ms': 0 })
   await site.create('table', { 'cleanup.policy': 'compact,delete' })
   await site.create('doomed', COMPACTED)
   await site.write('doomed', 'a=1')

@@ -24,6 +24,7 @@ function start(t: Test, brokers = 1): Promise<TieredCluster> {
   const settings = {
     'moldau.remote.backup.interval.ms': ROUND_MS,
     'moldau.remote.backup.history.ms': 0,
+    'moldau.deleted.topics.retention.ms': 0,
     'moldau.remote.upload.max.age.ms': 1,
     'moldau.remote.sweep.interval.ms': SWEEP_MS
   }

@@ -16,7 +16,7 @@ import type { Offset } from '../../../../protocol/types.ts'
 import type { PackExtent } from '../../../../storage/remote/packs.ts'
 import { demand } from '../../world/violation.ts'
 import { Rows } from '../replicas/rows.ts'
-import { Stored } from '../tiers/stored.ts'
+import { Stored } from '../replicas/stored.ts'
 
 export interface StoredLog {
   readonly startOffset: Offset

@@ -10,8 +10,8 @@ import type { LeaderEpoch, Offset, TimestampMs } from '../../../../protocol/type
 import { demand } from '../../world/violation.ts'
 import { Mirror, type ReadAt } from '../replicas/mirror.ts'
 import { type Row, Rows, shown } from '../replicas/rows.ts'
+import { Stored } from '../replicas/stored.ts'
 import { LeaderLog, type Result } from './leader-log.ts'
-import { Stored } from './stored.ts'
 
 /** One replica in one process. */
 interface Replica {

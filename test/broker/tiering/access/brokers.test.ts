@@ -22,8 +22,10 @@ async function alter(world: TestBroker, settings: Record<string, string>, topic?
 }
 
 test('a change of the store is tried before it is accepted', async t => {
-  const [world, s3] = await Promise.all([worldOf(t), startMockS3()])
+  // The store outlives the broker, which takes a cut when it stops.
+  const s3 = await startMockS3()
   t.teardown(() => s3.close())
+  const world = await worldOf(t)
   const good = s3.settings()
   t.match((await world.create('cold', TIERED)).errorMessage, /set moldau\.remote\.store/)
   t.match(await alter(world, { ...good, [SECRET]: 'wrong' }), /^s3:\/\/bucket\/prefix: .* the secret is wrong/)

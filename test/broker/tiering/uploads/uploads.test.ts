@@ -103,7 +103,10 @@ test('with copying disabled, nothing is uploaded, and retention still covers bot
 })
 
 test('the objects of a deleted topic go, even if the broker that should delete them dies, or a write lands late', async t => {
-  const cluster = await TieredCluster.start(t, { brokers: 3, settings: { 'moldau.remote.sweep.interval.ms': 10_000 } })
+  const cluster = await TieredCluster.start(t, {
+    brokers: 3,
+    settings: { 'moldau.deleted.topics.retention.ms': 0, 'moldau.remote.sweep.interval.ms': 10_000 }
+  })
   await cluster.produce(20)
   await cluster.uploadedTo(16)
   const [key, bytes] = [...cluster.store.objects].find(([each]) => each.startsWith('topics/'))!

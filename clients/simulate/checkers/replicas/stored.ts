@@ -11,7 +11,7 @@ import { batchesOf, checkBatch } from '../../../../protocol/records/batch.ts'
 import { dataKey, dataKeys, indexKey, listKey } from '../../../../storage/remote/keys.ts'
 import type { SegmentIndex } from '../../../../storage/remote/segment-index.ts'
 import { demand } from '../../world/violation.ts'
-import { type Row, type Rows, wholeRowAt } from '../replicas/rows.ts'
+import { type Row, type Rows, wholeRowAt } from './rows.ts'
 
 /** The methods throw if an object that they have not read before is missing. */
 export class Stored {

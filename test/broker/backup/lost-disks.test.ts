@@ -1,0 +1,72 @@
+// A broker that has lost a partition's files, or starts on an old copy of its disk, beside a store in trouble.
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'tap'
+import { storeJob } from '../../../clients/admin/store/jobs.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from './fixture.ts'
+
+async function whileDown(site: Site, change: (directory: string) => void): Promise<void> {
+  const { directory } = site.services.catalog.members[0]!.parts
+  const node = site.cluster.nodes[0]!
+  await node.kill()
+  change(directory)
+  await node.start()
+}
+
+for (const [where, settings] of [
+  ['packs', IN_PACKS],
+  ['segments', {}]
+] as const) {
+  test(`a partition that is lost during a mistaken take-over is filled from ${where} after the claim`, async t => {
+    const bucket = new Bucket()
+    const site = await Site.start(t, bucket, settings)
+    await site.create('table', COMPACTED)
+    await site.write('table', 'a=1', 'b=2')
+    await (where === 'packs' ? site.cut() : site.backedUp())
+    await whileDown(site, directory => {
+      rmSync(join(directory, 'table-0'), { recursive: true })
+      writeFileSync(bucket.path('owners/2-rival.1.token'), '')
+    })
+    await storeJob(site.remote, { action: 'claim' })
+    t.strictSame(await site.read('table'), ['0 a=1', '1 b=2'])
+  })
+}
+
+test('a lost partition is filled from the cut before a damaged one', async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket, IN_PACKS)
+  await site.create('plain')
+  await site.write('plain', 'a=1')
+  await site.cut()
+  const before = bucket.keys('cuts/')
+  await site.write('plain', 'b=2')
+  await site.cut()
+  await whileDown(site, directory => {
+    rmSync(join(directory, 'plain-0'), { recursive: true })
+    for (const key of bucket.keys('cuts/')) if (key.endsWith('.cut') && !before.includes(key)) bucket.flipBit(key)
+  })
+  t.strictSame(await site.read('plain'), ['0 a=1'])
+  await t.resolves(site.cut())
+})
+
+test('a restore of all records leaves out the uploads that a claim from old disks has given up', async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket)
+  const snapshot = temporaryDirectory()
+  await site.create('events', TIERED)
+  await site.writeSegments('events', ['a=1'])
+  await whileDown(site, directory => cpSync(directory, snapshot, { recursive: true }))
+  await site.writeSegments('events', ['b=given up'], ['c=given up'], ['d=given up'])
+  await site.backedUp()
+  await whileDown(site, directory => {
+    rmSync(directory, { recursive: true })
+    cpSync(snapshot, directory, { recursive: true })
+  })
+  await storeJob(site.remote, { action: 'claim' })
+  await site.writeSegments('events', ['b=2'])
+  await site.backedUp()
+  const drill = await Site.start(t, new Bucket())
+  await drill.restore(bucket, { takesAllRecords: true })
+  t.strictSame(await drill.read('events'), ['0 a=1', '1 b=2'])
+})
