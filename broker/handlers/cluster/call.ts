@@ -7,14 +7,14 @@ import type { RequestContext } from '../../net/request-context.ts'
 import { type Check, on } from '../base/check.ts'
 import type { Services } from '../base/services.ts'
 
-const TO_CHANGE = 'for `moldau restore`, and to change mirrors'
+const TO_CHANGE = 'for `moldau restore` and `store claim`, and to change mirrors'
 
 export const CALL_RIGHTS = {
   describe: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
-  describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store verify` and `moldau restore`'),
-  alter: on('CLUSTER', 'ALTER', TO_CHANGE),
+  describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store` and `moldau restore`'),
+  alter: on('CLUSTER', 'ALTER', 'for `moldau restore`, `store backup` and `store claim`, and to change mirrors'),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE),
   deleteTopic: on('TOPIC', 'DELETE', 'to undelete or purge it'),

@@ -44,7 +44,7 @@ interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
 const HELP = `
 The cluster must have no topics, and its brokers read the store with their own
 credentials. If URL is their moldau.remote.store, the cluster takes it over, and
-the old cluster can never write there again. If they have another store, the
+the old cluster stops writing there. If they have another store, the
 objects are copied to it, and URL is only read. An interrupted restore goes on
 when it is repeated.
 

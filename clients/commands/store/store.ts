@@ -32,8 +32,8 @@ absent. The brokers take one every moldau.remote.backup.interval.ms anyway.`
 
 const CLAIM_HELP = `
 For a cluster that has stopped writing to its store: after a mistaken restore
-with --take-over, or after a start on older disks. The other cluster can never
-write there again, and its back-up is deleted when the history has passed.`
+with --take-over, or after a start on older disks. The other cluster stops
+writing there, and its back-up is deleted when the history has passed.`
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('verify')))

@@ -122,6 +122,15 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       'KAFKA_LOG_RETENTION_HOURS=': terminal => terminal.stop('broker').then(() => terminal.run('rm -r moldau-data'))
     }
   },
+  'docs/backup.md': {
+    prepare: async () => {},
+    before: { 'rm -r moldau-data': terminal => terminal.stop('broker') },
+    async after(terminal) {
+      await terminal.run('diff <(moldau consume orders-old --from start --exit) <(seq 1000)')
+      await terminal.run('[ "$(moldau consume prices-before --from start --exit)" = 4.50 ]')
+      assert.match(await terminal.run('moldau group describe billing'), /orders-old +0 +600 /)
+    }
+  },
   'docs/balancing.md': {
     async prepare(terminal) {
       terminal.start('broker', 'moldau dev')
@@ -162,7 +171,6 @@ export const SCENES: Readonly<Record<string, Scene>> = {
     }
   },
   'docs/console.md': { prepare: terminal => withOrders(terminal).then(() => terminal.run(BILLING)) },
-  'docs/undo.md': { prepare: terminal => withOrders(terminal) },
   'docs/cores.md': {
     prepare: async terminal =>
       terminal.write('server.properties', ['log.dirs=./four', 'listeners=PLAINTEXT://localhost:9092'])
@@ -228,20 +236,9 @@ export const SCENES: Readonly<Record<string, Scene>> = {
   'docs/security.md': { prepare: async () => {} },
   'docs/tiered-storage.md': {
     prepare: async terminal => terminal.write('trial.properties', settingsIn('docs/tiered-storage.md')[0]!),
-    before: {
-      async 'rm -r moldau-data'(terminal) {
-        // Against the living cluster, the preview is refused, but shows what the store has.
-        const preview = '(moldau restore --from file://$PWD/bucket --dry-run -o json || true) | tr -d " \\n"'
-        const has = ['"endOffset":1000,.*"endOffset":1000,.*"endOffset":1,', '"offset":600,']
-        await terminal.waitFor(`${preview} | grep '${has.join('.*')}'`)
-        await terminal.stop('broker', 'SIGKILL')
-      }
-    },
     async after(terminal) {
-      await terminal.run(
-        'diff <(moldau consume orders prices --from start --exit | sort -n) <((seq 1000; echo 4.50) | sort -n)'
-      )
-      assert.match(await terminal.run('moldau group describe billing'), /orders +0 +600 /)
+      await terminal.waitFor('ls bucket/topics/*/0/*.index')
+      await terminal.run('diff <(moldau consume orders-copy --from start --exit) <(seq 1000)')
     }
   }
 }
