@@ -6,10 +6,11 @@ import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { KNOWS_CUTS, nodeWithout } from '../../replication/metadata/programs.ts'
 import { isRestoring, restoredOf, restoreOf } from '../../replication/metadata/store-state.ts'
 import { firstBroker, isFirstBroker } from '../controller/first-broker.ts'
+import { ownerOf } from '../tiering/access/claims.ts'
 import { CutRequests } from './cuts/cut-requests.ts'
 import { CutTaker } from './cuts/cut-taker.ts'
 import { Participant } from './cuts/participant.ts'
-import { type CutRequest, notNow } from './cuts/steps.ts'
+import { type CutMode, type CutRequest, notNow } from './cuts/steps.ts'
 import { DeletedTopics } from './history/deleted-topics.ts'
 import { History } from './history/history.ts'
 import { type Job, Jobs } from './jobs.ts'
@@ -45,6 +46,7 @@ export class Backup {
   #isStarted = false
   #isRestoring = false
   #sinceMs = -1
+  #claim: string | null = null
 
   constructor(o: BackupParts) {
     this.parts = o
@@ -118,12 +120,12 @@ export class Backup {
   }
 
   /** Resolves when the store has a whole cut that was taken after the call. */
-  async takeCut(isFull: boolean, job: Pick<Job, 'check'>): Promise<TakenCut> {
+  async takeCut(mode: CutMode, job: Pick<Job, 'check'>): Promise<TakenCut> {
     if (this.#cutRefusal !== null) throw notNow(this.#cutRefusal)
-    if (isFirstBroker(this.parts)) return await this.#takeCutHere(isFull)
+    if (isFirstBroker(this.parts)) return await this.#takeCutHere(mode)
     const first = firstBroker(this.parts.metadata.image)
     if (first === null) throw notNow('no broker is live')
-    return await this.#requests.ask(first, { kind: 'take', isFull }, () => job.check())
+    return await this.#requests.ask(first, { kind: 'take', mode }, () => job.check())
   }
 
   /** A failure is only logged. */
@@ -132,7 +134,7 @@ export class Backup {
     if (this.#cutRefusal !== null || tiering.access.health?.failure) return
     const error = await new Promise<unknown>(resolve => {
       const limit = clock.after(CUT_AT_STOP_MS, () => resolve(notNow(`it takes longer than ${CUT_AT_STOP_MS} ms`)))
-      const taken = this.takeCut(false, { check() {} }).finally(() => limit.cancel())
+      const taken = this.takeCut('quick', { check() {} }).finally(() => limit.cancel())
       taken.then(() => resolve(null), resolve)
     })
     if (isFailure(error)) logger.warn({ reason: error.message }, 'no-backup-at-stop')
@@ -142,13 +144,13 @@ export class Backup {
   /** A request of another broker. */
   async answer(request: CutRequest, job: Job): Promise<unknown> {
     if (this.#cutRefusal !== null && request.kind !== 'end') throw notNow(this.#cutRefusal)
-    if (request.kind === 'take') return await this.#takeCutHere(request.isFull)
+    if (request.kind === 'take') return await this.#takeCutHere(request.mode)
     return await this.#participant.take(request.cutId, request, job)
   }
 
-  async #takeCutHere(isFull: boolean): Promise<TakenCut> {
+  async #takeCutHere(mode: CutMode): Promise<TakenCut> {
     const sinceMs = Math.floor(this.parts.clock.nowMs())
-    this.#taker.wantsFull ||= isFull
+    this.#taker.want(mode)
     await this.#rounds.cuts.now()
     const takenMs = this.#taker.current?.currentMs ?? -1
     if (takenMs < sinceMs) throw notNow('another broker has begun to take the cuts; try again')
@@ -201,7 +203,9 @@ export class Backup {
     }
     if (this.#sinceMs < 0) return
     if (delta.deletedTopics.size > 0) this.#rounds.history.hurry()
-    if (changesTopics(delta)) this.#rounds.cuts.hurry()
+    const { claim } = ownerOf(image)
+    if (changesTopics(delta) || (this.#claim !== null && claim !== this.#claim)) this.#rounds.cuts.hurry()
+    this.#claim = claim
     // A restore should bring back no right that was taken away.
     if (changesTopics(delta) || delta.acls.size > 0 || delta.scramChanged) this.#rounds.metadata.hurry()
   }

@@ -16,7 +16,7 @@ import { uncoveredTopics } from './coverage.ts'
 import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
-import { type ChosenCut, openCut } from './restore/chosen-cut.ts'
+import { type ChosenCut, cutsUpTo, hasExtent, isInHistory, openCut, ownCuts } from './restore/chosen-cut.ts'
 import { CLUSTER } from './stored/cluster.ts'
 import { listCuts, packsFolder } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
@@ -26,6 +26,7 @@ import { listVersions, readNewest, versionKey } from './stored/versions.ts'
 
 const AT_ONCE = 8
 const PROBLEMS_MAX = 1000
+const REMEDY = '; moldau store backup --full replaces it'
 
 type Fault = Omit<Problem, 'partition'>
 type Place = PartitionId & { readonly kind: Kind }
@@ -132,15 +133,13 @@ class Verification {
   async #checkCuts(): Promise<NonNullable<VerifyReport['cuts']> | null> {
     const store = this.#store
     const claim = this.#o.tiering.access.claim!
-    const names = await listCuts(store, claim)
-    const [oldest] = names
-    const newest = names.at(-1)
+    const newest = (await ownCuts(store, this.#o.metadata.image)).at(-1)
+    const oldest = (await cutsUpTo(store, undefined, each => isInHistory(each, claim))).at(-1)
     if (oldest === undefined || newest === undefined) return null
     const cut = await this.#read(() => openCut(store, newest))
     const faults = 'fault' in cut ? [{ ...cut.fault, partition: null }] : await this.#faultsOfTails(cut.value)
-    const isKept = faults.length > 0 && (await listCuts(store, claim)).some(each => each.number === newest.number)
-    for (const fault of isKept ? faults : [])
-      this.#problems.push({ ...fault, message: `${fault.message}; moldau store backup --full replaces it` })
+    const isKept = faults.length > 0 && (await listCuts(store, newest)).some(each => each.number === newest.number)
+    for (const fault of isKept ? faults : []) this.#problems.push({ ...fault, message: `${fault.message}${REMEDY}` })
     return { oldestMs: oldest.takenMs, newestMs: newest.takenMs }
   }
 
@@ -148,7 +147,7 @@ class Verification {
     const faults = await severalAtOnce(AT_ONCE, [...cut.partitions.values()], async ({ topicId, partition, tail }) => {
       for (const piece of tail) {
         this.#totals.sizeInBytes += piece.length
-        if (!this.#readsAll && (cut.packs.get(piece.pack) ?? 0) >= piece.position + piece.length) continue
+        if (!this.#readsAll && hasExtent(cut, piece)) continue
         const read = await this.#read(() => readPacked(this.#store, packsFolder(cut.name), piece))
         const name = this.#o.metadata.image.topicsById.get(topicId)?.name
         if ('fault' in read && name !== undefined) return [{ ...read.fault, partition: `${name}-${partition}` }]
@@ -198,10 +197,11 @@ class Verification {
     if (faults.size === 0) return
     await tiering.state.catchUp()
     if (!metadata.image.topicsById.has(place.topicId)) return
+    const remedy = place.kind === 'compacted' ? REMEDY : ''
     const current = entryOf(metadata.image, place.kind, place)
     for (const { id } of [...current.lists, ...(await this.#segmentsOf(folder, current)).segments])
       for (const fault of faults.get(id) ?? [])
-        this.#problems.push({ ...fault, partition: `${name}-${place.partition}` })
+        this.#problems.push({ ...fault, message: fault.message + remedy, partition: `${name}-${place.partition}` })
   }
 
   #countLeftovers(objects: readonly ListedObject[]): void {

@@ -136,6 +136,10 @@ export class Partitions {
     this.#preparations.add(preparation)
   }
 
+  get preparationFailure(): string | null {
+    return this.#preparations.failure
+  }
+
   /** True for a partition of this broker that has no log yet, because nobody has used it. */
   isUnused(topic: Topic, index: number): boolean {
     const isAbsent =

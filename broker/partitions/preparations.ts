@@ -47,6 +47,7 @@ export class Preparations {
   readonly #o: PreparationsOptions
   readonly #all: Preparation[] = []
   readonly #running = new Map<Partition, Attempt>()
+  readonly #failures = new WeakMap<Attempt, string>()
 
   constructor(o: PreparationsOptions) {
     this.#o = o
@@ -55,6 +56,12 @@ export class Preparations {
   add(preparation: Preparation): void {
     if (preparation.comesFirst) this.#all.unshift(preparation)
     else this.#all.push(preparation)
+  }
+
+  /** Why the first of the partitions whose preparation has failed is still waiting; null if there is none. */
+  get failure(): string | null {
+    const failed = [...this.#running.values()].find(each => each.isCurrent && this.#failures.has(each))
+    return failed ? `${failed.partition}: ${this.#failures.get(failed)}` : null
   }
 
   /** Whether the leadership has to wait. */
@@ -95,10 +102,12 @@ export class Preparations {
       for (let tries = 1; isNeeded(); tries++) {
         try {
           await preparation.run(attempt)
+          this.#failures.delete(attempt)
         } catch (error) {
           const facts = { err: error, ...partition.topicPartition, leaderEpoch }
           if (!hasFailed && attempt.isCurrent) logger.warn(facts, 'leadership-delayed')
           hasFailed = true
+          this.#failures.set(attempt, (error as Error).message)
         }
         const waitMs = backoffMs(tries, SHORTEST_BACKOFF_MS, LONGEST_BACKOFF_MS)
         if (isNeeded()) await pause(clock, waitMs)

@@ -174,6 +174,7 @@ export const describeCluster = api({
         coverage: array({
           isRefused: bool,
           cutAgeMs: i64,
+          fillingFailure: text.orNull(),
           deletionFailure: text.orNull(),
           uncovered: array({ reason: text, count: i32, names: array(text) })
         }).tag(1000, 0)

@@ -21,6 +21,7 @@ import type { Claim } from '../../tiering/access/claims.ts'
 import { coverageOf } from '../coverage.ts'
 import { historyStepMs } from '../history/history.ts'
 import type { BackupParts } from '../parts.ts'
+import { isWhole, lastOwnCut } from '../restore/chosen-cut.ts'
 import { type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
 import { CUT, type CutDocument, type CutName, cutKey, packName, packsFolder } from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
@@ -28,7 +29,7 @@ import type { CurrentCut } from '../stored/sign-of-life.ts'
 import type { CutRequests } from './cut-requests.ts'
 import type { Participant } from './participant.ts'
 import { Sections } from './sections.ts'
-import { type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
+import { type CutMode, type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
 
 /** A leader change or a new topic spoils one attempt. */
 const ATTEMPTS = 4
@@ -39,6 +40,8 @@ const QUICK_PREPARATION_MS = 1000
 /** How long a commit waits at most. The limit doubles while it is too short for this cluster. */
 const HOLD_MS_MIN = 100
 const HOLD_MS_MAX = 1600
+/** Without a check, a lost pack would spoil the cuts of a whole day. */
+const PACKS_CHECK_MS = 3_600_000
 
 interface Written extends CurrentCut {
   readonly claim: string
@@ -47,14 +50,16 @@ interface Written extends CurrentCut {
 }
 
 export class CutTaker {
-  /** Makes the next cut use no pack of an earlier one. */
-  wantsFull = false
   readonly #o: BackupParts
   readonly #own: Participant
   readonly #requests: CutRequests
   #holdMs = HOLD_MS_MIN
   #written: Written | null = null
   #isStopped = false
+  #checksCopies = false
+  /** Makes the next cut use no pack of an earlier one. */
+  #wantsFull = false
+  #packsCheckedMs = Number.NEGATIVE_INFINITY
 
   constructor(o: BackupParts, own: Participant, requests: CutRequests) {
     this.#o = o
@@ -68,6 +73,13 @@ export class CutTaker {
     return last !== null && last.claim === this.#o.tiering.access.claim?.name
       ? { name: last.name, currentMs: last.currentMs }
       : null
+  }
+
+  /** For the next cut. */
+  want(mode: CutMode): void {
+    if (mode === 'checked') this.#packsCheckedMs = Number.NEGATIVE_INFINITY
+    this.#wantsFull ||= mode === 'full'
+    this.#checksCopies ||= mode === 'full'
   }
 
   stop(): void {
@@ -94,7 +106,8 @@ export class CutTaker {
     // From this commit on, leaders leave the deletion of objects to the history.
     if (lastCutNumber(metadata.image) === 0) await this.#commitNumber(1)
     const number = lastCutNumber(metadata.image) + 1
-    const isFull = this.wantsFull
+    await this.#checkPacks(store)
+    const isFull = this.#wantsFull
     await this.#checkPartitions(({ leader }) => (leader === NO_LEADER ? 'has no leader' : null))
     const brokers = [...metadata.image.brokers.values()].filter(each => !each.fenced).map(each => each.brokerId)
     const cutId = random.uuid()
@@ -110,6 +123,10 @@ export class CutTaker {
     }
     let whole: CurrentCut | null = null
     try {
+      if (this.#checksCopies) {
+        await askAll({ kind: 'check-copies' })
+        this.#checksCopies = false
+      }
       for (let count = 0; count < PREPARATIONS; count++) {
         const beganMs = clock.monotonicMs()
         await askAll({ kind: 'prepare' })
@@ -121,12 +138,21 @@ export class CutTaker {
       const saved = await askAll<SavedSections>({ kind: 'save', number, claim: claim.name, isFull })
       check()
       await this.#write({ store, claim, number, takenMs, isFull }, cluster, saved)
-      if (isFull) this.wantsFull = false
+      if (isFull) this.#wantsFull = false
       whole = this.current
     } finally {
       hasEnded = true
       await Promise.all(brokers.map(id => ask(id, { kind: 'end', whole }).catch(ignoreFailure)))
     }
+  }
+
+  async #checkPacks(store: ObjectStore): Promise<void> {
+    const { clock, metadata } = this.#o
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#packsCheckedMs < PACKS_CHECK_MS) return
+    const last = lastOwnCut(metadata.image)
+    if (last !== undefined && !(await isWhole(store, last))) this.#wantsFull = true
+    this.#packsCheckedMs = nowMs
   }
 
   /** All offsets are read before any end, so no group is ahead of the records that its work has produced. */

@@ -9,10 +9,12 @@ import { type PackExtent, PackWriter } from '../../../storage/remote/packs.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import { inSlices } from '../../runtime/slices.ts'
+import { partitionIdOf } from '../../tiering/segment-writer.ts'
 import type { CommitHold } from '../../transactions/commit-hold.ts'
 import { type Coverage, coverageOf, TAIL_BYTES } from '../coverage.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
+import { giveUpDamagedCopies } from '../rounds/copy-check.ts'
 import { GroupOffsetsReader } from '../rounds/group-offsets.ts'
 import { HAS_TAIL, packName, packsFolder, type SavedPartition } from '../stored/cuts.ts'
 import type { SavedGroup } from '../stored/groups.ts'
@@ -67,6 +69,10 @@ export class Participant {
         this.#written = { ...this.#taking.written, number: step.whole.name.number }
       }
       this.end()
+      return null
+    }
+    if (step.kind === 'check-copies') {
+      await giveUpDamagedCopies(this.#o, job)
       return null
     }
     if (step.kind === 'prepare') {
@@ -180,14 +186,19 @@ export class Participant {
       groups: await sections.addAll(cut.groups, clock)
     }
     await packs.flush()
-    await Promise.all(partitions.filter(each => each.tail.length > 0).map(each => this.#recordTail(each)))
+    const withGroups = cut.groupPartitions
+      .filter(each => each.highWatermark > 0)
+      .map(each => ({ ...partitionIdOf(each), leaderEpoch: each.leaderEpoch }))
+    await Promise.all(
+      [...partitions.filter(each => each.tail.length > 0), ...withGroups].map(each => this.#recordTail(each))
+    )
     check()
     cut.written = { claim, tails, sections: sections.extents }
     return saved
   }
 
   /** Tells a leader with an empty log that the store has records for it. */
-  async #recordTail(saved: SavedPartition): Promise<void> {
+  async #recordTail(saved: Pick<SavedPartition, 'topicId' | 'partition' | 'leaderEpoch'>): Promise<void> {
     const { metadata, tiering } = this.#o
     const resource = resourceOf(saved)
     if (storeEntry(metadata.image, resource, HAS_TAIL) !== null) return

@@ -5,7 +5,12 @@ import type { CutDocument } from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
 import type { CurrentCut } from '../stored/sign-of-life.ts'
 
+/** `checked`: first makes sure that the store has the packs of the last cut. `full`: uses none of them, and replaces
+ *  damaged copies. */
+export type CutMode = 'quick' | 'checked' | 'full'
+
 export type CutStep =
+  | { readonly kind: 'check-copies' }
   /** Uploads large tails as segments. Fails if a hold would be in vain. */
   | { readonly kind: 'prepare' }
   /** Holds back commits, and waits for the markers of earlier ones. */
@@ -19,7 +24,7 @@ export type CutStep =
   | { readonly kind: 'end'; readonly whole: CurrentCut | null }
 
 /** `take` goes to the first broker, and asks it for a whole cut. */
-export type CutRequest = (CutStep & { readonly cutId: string }) | { readonly kind: 'take'; readonly isFull: boolean }
+export type CutRequest = (CutStep & { readonly cutId: string }) | { readonly kind: 'take'; readonly mode: CutMode }
 
 /** The partitions for which a broker has spoken, by `resourceOf`. */
 export type Leaderships = Record<string, readonly [LeaderEpoch, Kind | null]>

@@ -3,11 +3,13 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { HISTORY, OF_CLUSTER, restoreOf, storeEntry } from '../../../replication/metadata/store-state.ts'
+import type { PackExtent } from '../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import {
   type Cut,
   type CutName,
   cutKey,
+  extentsOfCut,
   listCuts,
   listSeries,
   packsFolder,
@@ -34,9 +36,14 @@ export async function cutsUpTo(
   throw new MoldauError('ERR_REQUEST_FAILED', `${store.url} has no cut from that time or earlier; ${reach}`)
 }
 
+/** Its document may not have been written. */
+export function lastOwnCut(image: MetadataImage): CutName | undefined {
+  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').cut
+}
+
 /** The series of this cluster's last cut, oldest first. Later cuts in it are of a clone, or of a time that old disks lack. */
 export async function ownCuts(store: ObjectStore, image: MetadataImage): Promise<CutName[]> {
-  const { cut: last }: { cut?: CutName } = JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}')
+  const last = lastOwnCut(image)
   if (last === undefined) return []
   return (await listCuts(store, last)).filter(each => each.number < last.number || cutKey(each) === cutKey(last))
 }
@@ -71,4 +78,19 @@ export async function firstReadable(
     }
   }
   return { cut: null, damages }
+}
+
+/** Whether the cut can be read, and all its packs exist with their sizes. */
+export async function isWhole(store: ObjectStore, name: CutName): Promise<boolean> {
+  const { cut } = await firstReadable(store, [name])
+  return cut !== null && [...extentsOfCut(cut)].every(each => hasExtent(cut, each))
+}
+
+export function hasExtent({ packs }: ChosenCut, { pack, position, length }: PackExtent): boolean {
+  return (packs.get(pack) ?? 0) >= position + length
+}
+
+/** The series from which a cluster with this claim can restore a topic. */
+export function isInHistory(series: Series, own: Series): boolean {
+  return series.generation < own.generation || series.writer === own.writer
 }

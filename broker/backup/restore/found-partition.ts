@@ -16,7 +16,7 @@ import { type SavedPartition, savedEntry } from '../stored/cuts.ts'
 import { folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { type Chain, chainOf, NO_BOUNDS, wholeSegments } from './chain.ts'
-import type { ChosenCut } from './chosen-cut.ts'
+import { type ChosenCut, hasExtent } from './chosen-cut.ts'
 import { type FoundTail, newestOf } from './tails.ts'
 
 /** What seems lost may have been replaced by a running cluster, or damaged on its way. */
@@ -138,7 +138,7 @@ function withTail(found: FoundPartition, cut: ChosenCut, saved: SavedPartition):
   if (wanted.length === 0 || (found.newest?.lastEpoch ?? -1) > saved.leaderEpoch) return found
   if (from < saved.tailOffset)
     return { ...found, lost: [...found.lost.filter(([, upto]) => upto <= from), [from, saved.endOffset]] }
-  const missing = wanted.findIndex(each => (cut.packs.get(each.pack) ?? 0) < each.position + each.length)
+  const missing = wanted.findIndex(each => !hasExtent(cut, each))
   const pieces = missing < 0 ? wanted : wanted.slice(0, missing)
   return {
     ...found,

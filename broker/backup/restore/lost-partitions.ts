@@ -1,7 +1,9 @@
 // A leader whose log is empty although the partition was backed up has lost its disk. Before it leads, it adds the tail of
 // the newest cut to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
 import { formatRemoteLog, hasSegments, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
+import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { Offset } from '../../../protocol/types.ts'
 import { resourceOf, storeEntry } from '../../../replication/metadata/store-state.ts'
 import { Limiter } from '../../../storage/files/limiter.ts'
 import { checkRemoteLog, withSegments } from '../../../storage/remote/remote-log-changes.ts'
@@ -16,8 +18,10 @@ import { type Cut, HAS_TAIL, savedEntry } from '../stored/cuts.ts'
 import { type Copy, ENTRIES, entryOf, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { firstReadable, ownCuts } from './chosen-cut.ts'
+import { appendOffsets } from './lost-offsets.ts'
 import { newestOf, writeTail } from './tails.ts'
 
+const INTERVAL = 'moldau.remote.backup.interval.ms'
 const PARTITIONS_AT_ONCE = 8
 /** To go further back would lose too much without anybody's consent. */
 const CUTS_TRIED = 3
@@ -43,11 +47,11 @@ export class LostPartitions implements Preparation {
     const wasSaved =
       storeEntry(metadata.image, resourceOf(id), HAS_TAIL) !== null ||
       (copy.endOffset > 0 && copy.fillsUpTo === undefined)
-    return (
-      wasSaved &&
-      !this.#prepared.get(partition)?.isCurrent &&
-      coverageOf(this.#o, partition.topicPartition.topic).gap === null
-    )
+    return wasSaved && !this.#prepared.get(partition)?.isCurrent && this.#isCovered(partition.topicPartition.topic)
+  }
+
+  #isCovered(topic: string): boolean {
+    return topic === CONSUMER_OFFSETS ? this.#o.config.get(INTERVAL) > 0 : coverageOf(this.#o, topic).gap === null
   }
 
   async run(attempt: Attempt): Promise<void> {
@@ -55,28 +59,37 @@ export class LostPartitions implements Preparation {
       await this.#prepare(attempt)
     } catch (error) {
       if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-      const advice = `put it back, or go on without it: set ${BACKUP_ENABLE}=false for the topic`
-      throw new MoldauError(error.code, `${error.message}; ${advice}`)
+      const isOfGroups = attempt.partition.topicPartition.topic === CONSUMER_OFFSETS
+      const setting = isOfGroups ? `${INTERVAL}=-1 for a moment` : `${BACKUP_ENABLE}=false for the topic`
+      throw new MoldauError(error.code, `${error.message}; put it back, or set ${setting} to go on without it`)
     }
   }
 
   async #prepare(attempt: Attempt): Promise<void> {
-    const { tiering, metadata, logger } = this.#o
+    const { tiering, logger } = this.#o
     const { partition, leaderEpoch } = attempt
-    const id = partitionIdOf(partition)
-    const kind = coverageOf(this.#o, partition.topicPartition.topic).kind!
     const store = await tiering.access.openForWriting()
     this.#reading ??= this.#newestCut(store).finally(() => (this.#reading = null))
     const cut = await this.#reading
+    const { topic } = partition.topicPartition
+    if (topic === CONSUMER_OFFSETS) await appendOffsets(this.#o, attempt, cut?.groups ?? [])
+    const { kind } = coverageOf(this.#o, topic)
+    const end = kind === null ? partition.logEndOffset : await this.#completeEntry(store, attempt, kind, cut)
+    if (end > 0) logger.warn({ ...partition.topicPartition, leaderEpoch, end }, 'lost-partition-taken-from-store')
+    this.#prepared.set(partition, attempt)
+  }
+
+  /** Returns the entry's end. */
+  async #completeEntry(store: ObjectStore, attempt: Attempt, kind: Kind, cut: Cut | null): Promise<Offset> {
+    const { tiering, metadata } = this.#o
+    const { partition, leaderEpoch } = attempt
+    const id = partitionIdOf(partition)
     const entry = entryOf(metadata.image, kind, id)
     const next = await this.#limiter.run(() => this.#nextEntry(store, attempt, kind, entry, cut))
-    if (next !== entry) {
-      const change = { resource: resourceOf(id), name: ENTRIES[kind], value: formatRemoteLog(next) }
-      if (!(await tiering.state.commit({ ...change, expectedSequence: entry.sequence, leaderEpoch })))
-        throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
-      logger.warn({ ...partition.topicPartition, leaderEpoch, end: next.endOffset }, 'lost-partition-taken-from-store')
-    }
-    this.#prepared.set(partition, attempt)
+    const change = { resource: resourceOf(id), name: ENTRIES[kind], value: formatRemoteLog(next) }
+    if (next !== entry && !(await tiering.state.commit({ ...change, expectedSequence: entry.sequence, leaderEpoch })))
+      throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
+    return next.endOffset
   }
 
   async #newestCut(store: ObjectStore): Promise<Cut | null> {

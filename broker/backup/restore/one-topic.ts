@@ -1,5 +1,5 @@
 // Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
-import { MoldauError } from '../../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { newTopicRefusals } from '../../../replication/controller/restore.ts'
 import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
@@ -10,7 +10,7 @@ import type { BackupParts } from '../parts.ts'
 import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
 import { purgedTopicIds, readCutDocument, readSection } from '../stored/cuts.ts'
-import { type ChosenCut, cutsUpTo, openCut } from './chosen-cut.ts'
+import { type ChosenCut, cutsUpTo, isInHistory, openCut } from './chosen-cut.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
 import { findTopics } from './source.ts'
 import { createTopic, refuse } from './steps.ts'
@@ -30,7 +30,7 @@ export async function restoreTopic(
   if (!tiering.access.isNamed) throw new MoldauError('ERR_CONFIG', 'this cluster has no store; see moldau.remote.store')
   await tiering.state.catchUp()
   const store = await tiering.access.openForWriting()
-  const cut = await cutWith(o, store, options, job)
+  const { cut, damage } = await cutWith(o, store, options, job)
   const cluster = {
     ...cut.cluster,
     topics: cut.cluster.topics.filter(each => each.name === options.topic),
@@ -45,7 +45,8 @@ export async function restoreTopic(
     nowMs: expiryMs(dataClock),
     keepsExpired
   }
-  const { topics, notes, losses, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], [], target)
+  const { topics, notes, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], [], target)
+  const losses = damage === null ? plan.losses : [`a later cut cannot be read: ${damage}`, ...plan.losses]
   const { coverage, restored } = topics[0]!
   const refusals = [
     ...newTopicRefusals(metadata.image, name),
@@ -68,30 +69,34 @@ export async function restoreTopic(
   return report
 }
 
-/** The newest cut up to the wanted time that has the topic. */
+/** The newest readable cut up to the wanted time that has the topic. */
 async function cutWith(
   o: BackupParts,
   store: ObjectStore,
   { topic, atMs }: TopicRestoreOptions,
   job: Job
-): Promise<ChosenCut> {
+): Promise<{ cut: ChosenCut; damage: string | null }> {
   const own = o.tiering.access.claim!
   const purged = await purgedTopicIds(store)
   const isPurged = (topicId: string): boolean =>
     purged.has(topicId) || storeDeletionOf(o.metadata.image, topicId)?.isPurged === true
   const searched = new Set<string>()
-  for (const name of await cutsUpTo(
-    store,
-    atMs,
-    each => each.generation < own.generation || each.writer === own.writer
-  )) {
+  let damage: string | null = null
+  for (const name of await cutsUpTo(store, atMs, each => isInHistory(each, own))) {
     job.reached(`looking for ${topic} in the cut of ${new Date(name.takenMs).toISOString()}`)
-    const { cluster } = await readCutDocument(store, name)
-    if (searched.has(cluster.pack)) continue
-    searched.add(cluster.pack)
-    const { topics } = await readSection<SavedCluster>(store, name, cluster)
-    if (topics.some(each => each.name === topic && !isPurged(each.topicId))) return await openCut(store, name)
+    try {
+      const { cluster } = await readCutDocument(store, name)
+      if (searched.has(cluster.pack)) continue
+      const { topics } = await readSection<SavedCluster>(store, name, cluster)
+      if (topics.some(each => each.name === topic && !isPurged(each.topicId)))
+        return { cut: await openCut(store, name), damage }
+      searched.add(cluster.pack)
+    } catch (error) {
+      if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+      damage ??= error.message
+    }
   }
+  if (damage !== null) throw new MoldauError('ERR_REMOTE_CORRUPT', `no readable cut has a topic ${topic}: ${damage}`)
   const when = atMs === undefined ? '' : ' up to that time'
   throw new MoldauError('ERR_REQUEST_FAILED', `the history in ${store.url} has no topic ${topic}${when}`)
 }

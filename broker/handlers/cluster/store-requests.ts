@@ -67,7 +67,10 @@ async function run(request: StoreRequest, backup: StoreNeeds['backup'], job: Job
     case 'cut':
       return await backup.answer(details as CutRequest, job)
     case 'backup':
-      return { ...(await backup.takeCut(details.isFull === true, job)), uncovered: uncoveredTopics(parts) }
+      return {
+        ...(await backup.takeCut(details.isFull === true ? 'full' : 'checked', job)),
+        uncovered: uncoveredTopics(parts)
+      }
     case 'claim':
       return { isChanged: await parts.tiering.access.claimAgain(acceptsLosses) }
     case 'verify':

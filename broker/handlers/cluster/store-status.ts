@@ -50,6 +50,7 @@ export async function storeStatusOf({ tiering, backup, catalog, clock }: StoreNe
         {
           isRefused: health.failure?.isRefusal ?? false,
           cutAgeMs: status === null || status.cutMs < 0 ? -1 : Math.max(0, Math.round(clock.nowMs() - status.cutMs)),
+          fillingFailure: backup.parts.partitions.preparationFailure,
           deletionFailure: status?.deletionFailure ?? null,
           uncovered: Array.from(
             groupedBy(uncoveredTopics(backup.parts), each => each.reason),

@@ -17,6 +17,7 @@ export function storeFindings(statuses: readonly Pick<Status, 'nodeId' | 'store'
   const without = statuses.filter(each => each.store.length === 0)
   const findings = [
     ...outageFinding(stores.filter(each => each.failure !== null)),
+    ...stores.flatMap(fillingFinding),
     ...uploadFinding(working.filter(each => each.failingPartitions > 0)),
     ...(without.length === 0 ? [] : [unnamedFinding(without, first)]),
     ...backupFindings(stores, working)
@@ -62,15 +63,25 @@ function outageFinding(failed: readonly Store[]): Finding[] {
   if (failed.length === 0) return []
   const { failure, failedMs } = largest(failed, 'failedMs')
   const isUsed = failed.some(each => each.tieredReplicas > 0)
+  const isRefused = failed.some(each => each.coverage[0]?.isRefused)
+  const remedy = isRefused
+    ? 'give each cluster a store of its own (docs/backup.md)'
+    : 'repair the store, or correct moldau.remote.store and its keys'
   const since = `the store has been unusable for ${ageText(failedMs)} on ${brokersText(failed)}`
   const room = 'until then no record leaves the disks before its retention.ms, so enlarge them if the time is short'
   return [
     {
-      level: isUsed || failed.some(each => each.coverage[0]?.isRefused) ? 'problem' : 'warning',
+      level: isUsed || isRefused ? 'problem' : 'warning',
       text: isUsed ? `${since}, and ${disksText(failed)}: ${failure}` : `${since}: ${failure}`,
-      advice: `repair the store, or correct moldau.remote.store and its keys${isUsed ? `; ${room}` : ''}`
+      advice: `${remedy}${isUsed ? `; ${room}` : ''}`
     }
   ]
+}
+
+function fillingFinding({ nodeId, coverage: [coverage] }: Store): Finding[] {
+  if (!coverage?.fillingFailure) return []
+  const text = `broker ${nodeId} cannot fill a partition from the store, and does not serve it: ${coverage.fillingFailure}`
+  return [{ level: 'problem', text, advice: "its log events 'leadership-delayed' name all such partitions" }]
 }
 
 function uploadFinding(failing: readonly Store[]): Finding[] {

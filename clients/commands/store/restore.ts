@@ -27,7 +27,7 @@ import {
 } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
-import { timeText, watched } from './watch.ts'
+import { cutTimeText, timeText, watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly from?: string
@@ -122,7 +122,7 @@ async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<
     )
     const { cutMs, refusals } = preview
     if (!isJson) {
-      printLine(`${printable(topic)} in the cut of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
+      printLine(`${printable(topic)} in the cut of ${cutTimeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
       printPartitions([preview.topic])
       for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
     }
@@ -131,7 +131,7 @@ async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<
     const report = await watched(null, watch => restoreTopic(remote, { ...options, atMs: cutMs }, watch))
     if (isJson) return printJson({ isChanged: true, ...report })
     printLine(printable(`restored ${topic} as ${as}`))
-    note(printable(`restart idempotent producers that have written to ${topic} before they write to ${as}`))
+    note(printable(`restart idempotent producers of the earlier topic before they write to ${as}`))
   })
 }
 
@@ -184,7 +184,7 @@ function printFinished(finished: FinishedRestore, isJson: boolean): void {
 function printPreview(report: RestoreReport): void {
   const { clusterId, backedUpMs, topics, groups } = report
   printLine(
-    `back-up of cluster ${printable(clusterId)} from ${timeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
+    `back-up of cluster ${printable(clusterId)} from ${cutTimeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
   )
   printPartitions(topics)
   const lowered = groups.filter(group => group.offsets.some(each => each.isLowered))

@@ -15,7 +15,7 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printable, printJson, printLine } from '../base/print.ts'
-import { timeText, watched } from './watch.ts'
+import { cutTimeText, watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
   readonly readAll?: boolean
@@ -43,7 +43,7 @@ export function define(command: Command): void {
     .action(run)
   withOutput(withConnection(command.command('backup')))
     .description('Take a cut now, and wait until the store has it.')
-    .option('--full', 'write the newest records again, if verify has found a damaged pack')
+    .option('--full', 'also replace damaged objects; this reads all that is not tiered')
     .addHelpText('after', BACKUP_HELP)
     .action(backUp)
   withOutput(withConnection(command.command('claim')))
@@ -61,7 +61,7 @@ async function backUp(flags: Flags & { readonly full?: boolean }): Promise<void>
   )
   if (flags.output === 'json') return printJson(cut)
   for (const line of uncoveredLines(cut.uncovered)) printLine(printable(line))
-  printLine(`the store has a whole cut of ${new Date(cut.takenMs).toISOString()}`)
+  printLine(`the store has a whole cut of ${cutTimeText(cut.takenMs)}`)
 }
 
 async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boolean }): Promise<void> {
@@ -107,15 +107,15 @@ function printReport({
 }: VerifyReport): void {
   printLine(`${store}: ${plural(segments, 'segment')} of ${plural(partitions, 'partition')}, ${bytesText(sizeInBytes)}`)
   printLine(backedUpMs === null ? 'there is no back-up' : `the back-up is ${ageText(Date.now() - backedUpMs)} old`)
-  printLine(
-    cuts
-      ? `the newest whole cut is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${timeText(cuts.oldestMs)}`
-      : 'there is no whole cut'
-  )
+  if (cuts)
+    printLine(
+      `the newest whole cut is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${cutTimeText(cuts.oldestMs)}`
+    )
+  else if (!problems.some(each => each.kind === 'owner')) printLine('there is no whole cut')
   for (const line of uncoveredLines(uncovered)) printLine(printable(line))
   if (leftovers.objects > 0)
     printLine(
-      `${plural(leftovers.objects, 'leftover')} with ${bytesText(leftovers.sizeInBytes)}, which no partition needs today`
+      `${plural(leftovers.objects, 'leftover')} with ${bytesText(leftovers.sizeInBytes)}: of earlier cuts, deleted topics or failed uploads`
     )
   for (const { partition, message } of problems)
     printLine(printable(partition === null ? message : `${partition}: ${message}`))

@@ -21,3 +21,8 @@ export function timeText(ms: number): string {
   const date = new Date(ms)
   return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace(/\.\d+Z$/, 'Z')
 }
+
+/** With milliseconds, so that `--at` with this text chooses the same cut. */
+export function cutTimeText(ms: number): string {
+  return new Date(ms).toISOString()
+}

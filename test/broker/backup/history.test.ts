@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { OWNER, ownerOf } from '../../../broker/tiering/access/claims.ts'
 import { applyTrim } from '../../../clients/admin/partitions/trim.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
+import { restoreTopic } from '../../../clients/admin/store/restore.ts'
 import { verify } from '../../../clients/admin/store/verify.ts'
 import { deleteEach } from '../../../clients/admin/topics.ts'
 import { ALL_BROKERS } from '../../../clients/remote/configs.ts'
@@ -148,7 +149,7 @@ test('a back-up that is copied into the store of a running cluster stays, and ca
   }
 })
 
-test('a missing pack or cut is a loss, and a full back-up replaces it', longOnly, async t => {
+test('a missing pack or cut is a loss, and the next back-up that is asked for replaces it', longOnly, async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, IN_PACKS)
   const drill = await Site.start(t, new Bucket())
@@ -164,7 +165,7 @@ test('a missing pack or cut is a loss, and a full back-up replaces it', longOnly
   t.match((await verify(site.remote, false)).problems, [
     { kind: 'missing', partition: 'plain-0', message: /backup --full/ }
   ])
-  await site.cut(true)
+  await site.cut()
   t.strictSame([(await drill.preview(bucket)).losses, (await verify(site.remote, true)).problems], [[], []])
   await site.lose()
   rmSync(bucket.path('cuts'), { recursive: true })
@@ -199,4 +200,33 @@ test('a cluster of 0.3.0 keeps its scope until it is told, and says what it leav
     ['plain', 'table'],
     ['late late-uploads', 'scratch excluded']
   ])
+})
+
+test('a full back-up replaces a damaged copy, and no other', longOnly, async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket)
+  for (const name of ['damaged', 'sound']) {
+    await site.create(name, COMPACTED)
+    await site.writeSegments(name, [`a=${name}`])
+  }
+  const sound = site.copyOf('sound')
+  bucket.flipBit(bucket.keysWith('damaged').find(key => key.startsWith('compacted/'))!)
+  t.match((await verify(site.remote, true)).problems[0]?.message, /backup --full/)
+  await site.cut(true)
+  t.strictSame([(await verify(site.remote, true)).problems, site.copyOf('sound')], [[], sound])
+})
+
+test('a topic comes from the cut before a damaged one only if the loss is accepted', longOnly, async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket, IN_PACKS)
+  await site.create('plain')
+  await site.write('plain', 'a=1')
+  await site.cut()
+  const before = bucket.keys('cuts/')
+  await site.write('plain', 'b=2')
+  const atMs = await site.cut()
+  for (const key of bucket.keys('cuts/')) if (key.endsWith('.cut') && !before.includes(key)) bucket.flipBit(key)
+  await t.rejects(site.restoreTopic('plain', 'back', atMs), /--accept-losses/)
+  await restoreTopic(site.remote, { topic: 'plain', as: 'back', atMs, acceptsLosses: true, keepsExpired: false })
+  t.strictSame(await site.read('back'), ['0 a=1'])
 })

@@ -1,9 +1,12 @@
 // A broker that has lost a partition's files, or starts on an old copy of its disk, beside a store in trouble.
-import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { storeStatusOf } from '../../../broker/handlers/cluster/store-status.ts'
+import { storeFindings } from '../../../clients/admin/checks/store.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
+import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from './fixture.ts'
 
 async function whileDown(site: Site, change: (directory: string) => void): Promise<void> {
@@ -12,6 +15,13 @@ async function whileDown(site: Site, change: (directory: string) => void): Promi
   await node.kill()
   change(directory)
   await node.start()
+}
+
+/** The broker then has no sign that these partitions ever had records. */
+function lose(directory: string, prefix: string): void {
+  for (const name of readdirSync(directory)) {
+    if (name.startsWith(prefix) || /checkpoint|journal/.test(name)) rmSync(join(directory, name), { recursive: true })
+  }
 }
 
 for (const [where, settings] of [
@@ -25,7 +35,7 @@ for (const [where, settings] of [
     await site.write('table', 'a=1', 'b=2')
     await (where === 'packs' ? site.cut() : site.backedUp())
     await whileDown(site, directory => {
-      rmSync(join(directory, 'table-0'), { recursive: true })
+      lose(directory, 'table-0')
       writeFileSync(bucket.path('owners/2-rival.1.token'), '')
     })
     await storeJob(site.remote, { action: 'claim' })
@@ -43,7 +53,7 @@ test('a lost partition is filled from the cut before a damaged one', async t => 
   await site.write('plain', 'b=2')
   await site.cut()
   await whileDown(site, directory => {
-    rmSync(join(directory, 'plain-0'), { recursive: true })
+    lose(directory, 'plain-0')
     for (const key of bucket.keys('cuts/')) if (key.endsWith('.cut') && !before.includes(key)) bucket.flipBit(key)
   })
   t.strictSame(await site.read('plain'), ['0 a=1'])
@@ -57,6 +67,8 @@ test('a restore of all records leaves out the uploads that a claim from old disk
   await site.create('events', TIERED)
   await site.writeSegments('events', ['a=1'])
   await whileDown(site, directory => cpSync(directory, snapshot, { recursive: true }))
+  // Gives these uploads a higher leader epoch than the start on the snapshot has.
+  await whileDown(site, () => {})
   await site.writeSegments('events', ['b=given up'], ['c=given up'], ['d=given up'])
   await site.backedUp()
   await whileDown(site, directory => {
@@ -69,4 +81,35 @@ test('a restore of all records leaves out the uploads that a claim from old disk
   const drill = await Site.start(t, new Bucket())
   await drill.restore(bucket, { takesAllRecords: true })
   t.strictSame(await drill.read('events'), ['0 a=1', '1 b=2'])
+})
+
+test('groups get their offsets from the newest cut if their partition is lost', async t => {
+  const site = await Site.start(t, new Bucket(), IN_PACKS)
+  await site.create('plain')
+  await site.write('plain', 'a=1', 'b=2', 'c=3')
+  await site.commit('a', 'plain', 1)
+  await site.commit('b', 'plain', 2)
+  await site.cut()
+  await whileDown(site, directory => lose(directory, '__consumer_offsets'))
+  t.strictSame([await site.offsets('a'), await site.offsets('b')], [['plain 1'], ['plain 2']])
+})
+
+test('a lost partition waits for a missing pack, and doctor says so', async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket, IN_PACKS)
+  await site.create('plain')
+  await site.write('plain', 'a=first')
+  await site.cut()
+  await site.write('plain', 'b=2')
+  await site.cut()
+  const saved = bucket.copy(['cuts/'])
+  await whileDown(site, directory => {
+    lose(directory, 'plain-0')
+    for (const key of bucket.keysWith('first')) rmSync(bucket.path(key))
+  })
+  await until(() => site.services.partitions.preparationFailure !== null, 'a failed attempt')
+  const [finding] = storeFindings([{ nodeId: 1, store: await storeStatusOf(site.services, false) }])
+  t.match(finding?.text, /cannot fill .* plain-0: .* is missing; put it back/)
+  cpSync(saved.directory, bucket.directory, { recursive: true })
+  t.strictSame(await site.read('plain'), ['0 a=first', '1 b=2'])
 })

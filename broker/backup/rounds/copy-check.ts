@@ -1,0 +1,49 @@
+// Reads the copies of the partitions that this broker leads, and has the damaged ones replaced from its logs.
+import { formatRemoteLog } from '../../../protocol/cluster/remote-log.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { resourceOf } from '../../../replication/metadata/store-state.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
+import { readIndex } from '../../../storage/remote/segment-index.ts'
+import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
+import { partitionIdOf } from '../../tiering/segment-writer.ts'
+import type { Job } from '../jobs.ts'
+import type { BackupParts } from '../parts.ts'
+import { type Copy, ENTRIES, entryOf, folderOf } from '../stored/folders.ts'
+import { readObject } from '../stored/objects.ts'
+
+const AT_ONCE = 4
+
+export async function giveUpDamagedCopies(o: BackupParts, job: Pick<Job, 'check'>): Promise<void> {
+  const { tiering, metadata, partitions } = o
+  const store = await tiering.access.openForWriting()
+  const led = [...partitions.all()].filter(each => each.isLeader)
+  await severalAtOnce(AT_ONCE, led, async partition => {
+    const id = partitionIdOf(partition)
+    if (await isReadable(store, folderOf('compacted', id), entryOf(metadata.image, 'compacted', id), job)) return
+    const copy = entryOf(metadata.image, 'compacted', id)
+    // A copy without the present claim is not continued.
+    const givenUp: Copy = { ...copy, sequence: copy.sequence + 1, claim: '' }
+    const change = { resource: resourceOf(id), name: ENTRIES.compacted, value: formatRemoteLog(givenUp) }
+    if (
+      !(await tiering.state.commit({ ...change, expectedSequence: copy.sequence, leaderEpoch: partition.leaderEpoch }))
+    )
+      throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
+  })
+}
+
+async function isReadable(store: ObjectStore, folder: string, copy: Copy, job: Pick<Job, 'check'>): Promise<boolean> {
+  try {
+    for await (const segments of segmentsOf(store, folder, copy)) {
+      for (const segment of segments) {
+        job.check()
+        const index = await readIndex(store, folder, segment)
+        for (let object = 0; object < segment.objects; object++) await readObject(store, folder, index, object)
+      }
+    }
+    return true
+  } catch (error) {
+    if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+    return false
+  }
+}
