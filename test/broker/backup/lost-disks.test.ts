@@ -7,7 +7,7 @@ import { storeFindings } from '../../../clients/admin/checks/store.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { until } from '../../harness/waiting.ts'
-import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from './fixture.ts'
+import { Bucket, COMPACTED, IN_PACKS, Site } from './fixture.ts'
 
 async function whileDown(site: Site, change: (directory: string) => void): Promise<void> {
   const { directory } = site.services.catalog.members[0]!.parts
@@ -64,23 +64,23 @@ test('a restore of all records leaves out the uploads that a claim from old disk
   const bucket = new Bucket()
   const site = await Site.start(t, bucket)
   const snapshot = temporaryDirectory()
-  await site.create('events', TIERED)
-  await site.writeSegments('events', ['a=1'])
+  await site.create('table', COMPACTED)
+  await site.writeSegments('table', ['a=1'])
   await whileDown(site, directory => cpSync(directory, snapshot, { recursive: true }))
   // Gives these uploads a higher leader epoch than the start on the snapshot has.
   await whileDown(site, () => {})
-  await site.writeSegments('events', ['b=given up'], ['c=given up'], ['d=given up'])
+  await site.writeSegments('table', ['b=given up'], ['c=given up'], ['d=given up'])
   await site.backedUp()
   await whileDown(site, directory => {
     rmSync(directory, { recursive: true })
     cpSync(snapshot, directory, { recursive: true })
   })
   await storeJob(site.remote, { action: 'claim' })
-  await site.writeSegments('events', ['b=2'])
+  await site.writeSegments('table', ['b=2'])
   await site.backedUp()
   const drill = await Site.start(t, new Bucket())
   await drill.restore(bucket, { takesAllRecords: true })
-  t.strictSame(await drill.read('events'), ['0 a=1', '1 b=2'])
+  t.strictSame(await drill.read('table'), ['0 a=1', '1 b=2'])
 })
 
 test('groups get their offsets from the newest cut if their partition is lost', async t => {
