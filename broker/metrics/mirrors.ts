@@ -69,11 +69,12 @@ export function* mirrorPieces({ mirrors }: MirrorSources): Generator<string> {
   }
 }
 
-/** A topic that the source has deleted is not behind. */
+/** A topic that is promoted, or that the source has deleted, is not behind. */
 function byTopic({ partitions }: MirrorReport, add: (before: number, partition: PartitionReport) => number): Sample[] {
   const values = new Map<string, number>()
   for (const each of partitions) {
-    if (each.state !== 'deleted') values.set(each.topic, add(values.get(each.topic) ?? 0, each))
+    if (!['deleted', 'opening', 'open'].includes(each.state))
+      values.set(each.topic, add(values.get(each.topic) ?? 0, each))
   }
   return Array.from(values, ([topic, value]) => [`,topic="${topic}"`, value])
 }

@@ -1,6 +1,7 @@
 // The mirrors of a cluster, as far as this broker has a part in them. Follows the metadata, and starts and stops their
 // work. Nothing runs in a cluster without a mirror.
 import type { Mirror } from '../../protocol/cluster/mirror.ts'
+import { ResourceType } from '../../protocol/constants.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import {
@@ -10,22 +11,33 @@ import {
   mirroredTopicOf,
   mirrorsOf,
   OWN_PRODUCER_IDS,
+  promotedTopicsOf,
   topicsAmong
 } from '../../replication/metadata/mirror-state.ts'
+import type { Topic } from '../../replication/metadata/partition.ts'
+import { Jobs } from '../backup/jobs.ts'
 import { openMirroredTransactions } from '../partitions/partition/mirrored.ts'
 import type { OwnTopic } from './context.ts'
 import type { MirrorParts } from './parts.ts'
+import type { Matcher } from './patterns.ts'
 import type { MirrorReport, PartitionReport } from './reports.ts'
+import { reservedAmong } from './reserved-names.ts'
 import { RunningMirror } from './running.ts'
+
+const NO_WORK = { partitions: [], topicRound: null, groupRound: null, copiedBytes: 0 }
 
 export class Mirrors {
   readonly parts: MirrorParts
+  readonly verifications: Jobs
+  /** Of the copies that were deleted here while this process ran. */
+  readonly #deletedNames = new Set<string>()
   readonly #running = new Map<string, RunningMirror>()
   readonly #topics = new Map<Uuid, MirroredTopic>()
   #isStarted = false
 
   constructor(parts: MirrorParts) {
     this.parts = parts
+    this.verifications = new Jobs(parts.clock)
     parts.metadata.onChange((_, delta) => this.#changed(delta))
   }
 
@@ -38,26 +50,40 @@ export class Mirrors {
 
   stop(): void {
     this.#isStarted = false
+    this.verifications.stopAll()
     this.#follow()
   }
 
-  reports(): readonly MirrorReport[] {
-    return mirrorsOf(this.parts.metadata.image).map(mirror => {
-      const own = [...this.topicsOf(mirror.name).values()]
-      const topics = own.map(({ topic }) => ({ name: topic.name, partitionCount: topic.partitions.length }))
-      const partitions = isPromoted(mirror) ? own.flatMap(each => this.#promotedPartitions(each)) : []
-      const work = this.#running.get(mirror.id)?.work ?? {
-        partitions,
-        topicRound: null,
-        groupRound: null,
-        copiedBytes: 0
-      }
-      return { mirror, topics, ...work }
+  reports(isChosen: Matcher = () => true): readonly MirrorReport[] {
+    const { image } = this.parts.metadata
+    return mirrorsOf(image).map(mirror => {
+      const own = this.topicsOf(mirror.name)
+      const promoted = promotedTopicsOf(image, mirror.name).filter(each => isChosen(each.name))
+      const ids = new Set([
+        ...Array.from(own.values(), each => each.topic.topicId),
+        ...promoted.map(each => each.topicId)
+      ])
+      const all = [...ids].flatMap(topicId => image.topicsById.get(topicId) ?? []).filter(each => isChosen(each.name))
+      const isOpened = ({ name }: Topic): boolean => isPromoted(mirror) || !own.has(name)
+      const topics = all.map(each => ({
+        name: each.name,
+        partitionCount: each.partitions.length,
+        isPromoted: isOpened(each)
+      }))
+      const work = this.#running.get(mirror.id)?.workFor(isChosen) ?? NO_WORK
+      const partitions = [...work.partitions, ...all.filter(isOpened).flatMap(each => this.#promotedPartitions(each))]
+      return { mirror, topics, promoted, ...work, partitions }
     })
   }
 
-  async refresh({ id }: Mirror): Promise<void> {
-    await this.#running.get(id)?.refresh()
+  running({ id }: Mirror): RunningMirror | undefined {
+    return this.#running.get(id)
+  }
+
+  /** The names under which no topic is to be created automatically. */
+  async reservedAmong(names: readonly string[]): Promise<string[]> {
+    const all = Array.from(this.#running.values(), each => reservedAmong(each, names, this.#deletedNames))
+    return (await Promise.all(all)).flat()
   }
 
   topicsOf(mirror: string): ReadonlyMap<string, OwnTopic> {
@@ -69,7 +95,7 @@ export class Mirrors {
     return found
   }
 
-  #promotedPartitions({ topic }: OwnTopic): PartitionReport[] {
+  #promotedPartitions(topic: Topic): PartitionReport[] {
     return topic.partitions.flatMap((_, index) => {
       const { partition } = this.parts.partitions.locate(null, topic.topicId, index)
       if (partition === null) return []
@@ -89,13 +115,17 @@ export class Mirrors {
     })
   }
 
-  #changed({ configs, partitions }: MetadataDelta): void {
+  #changed({ configs, partitions, deletedTopics }: MetadataDelta): void {
     if (!this.#isStarted) return
     const topicIds = [...topicsAmong(configs)]
+    for (const { topicId, name } of deletedTopics.values()) if (this.#topics.has(topicId)) this.#deletedNames.add(name)
     this.#noteTopics(topicIds)
     if (haveMirrorsChanged(configs)) this.#follow()
-    if (this.#running.size === 0) return
-    if (topicIds.length === 0 && ![...partitions.keys()].some(topicId => this.#topics.has(topicId))) return
+    if (this.#running.size === 0) return this.#deletedNames.clear()
+    if (topicIds.length + deletedTopics.size > 0) for (const running of this.#running.values()) running.topicsChanged()
+    const hasSettings = configs.some(each => each.resourceType === ResourceType.TOPIC)
+    if (topicIds.length === 0 && !hasSettings && ![...partitions.keys()].some(topicId => this.#topics.has(topicId)))
+      return
     for (const running of this.#running.values()) running.partitionsChanged()
   }
 

@@ -13,6 +13,7 @@ import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Measures } from '../runtime/measures.ts'
 import type { Persister } from '../shares/state/persister.ts'
+import type { Tiering } from '../tiering/tiering.ts'
 
 export interface MirrorParts {
   readonly nodeId: BrokerId
@@ -29,6 +30,7 @@ export interface MirrorParts {
   readonly metadata: MetadataCache
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
+  readonly tiering: Tiering
   readonly persister: Persister
   readonly channel: ControllerChannel
   readonly producerIds: ProducerIds

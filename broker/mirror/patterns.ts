@@ -10,9 +10,13 @@ const PATTERN_SIZE_MAX = 4096
 const ITEM = /(?:\{[^}]*\}|\[[^\]]*\]|[^,])+/g
 const PLAIN = /^[\w.*-]+$/
 
+export function patternsIn(list: string): string[] {
+  return (list.match(ITEM) ?? []).map(each => each.trim()).filter(each => each !== '')
+}
+
 /** Throws ERR_USAGE. */
 export function matcherOfList(list: string): Matcher {
-  const items = (list.match(ITEM) ?? []).map(each => each.trim()).filter(each => each !== '')
+  const items = patternsIn(list)
   const names = new Set(items)
   const matchers = items.filter(each => each.includes('*') || !PLAIN.test(each)).map(matcherOfItem)
   return name => names.has(name) || matchers.some(matches => matches(name))

@@ -1,18 +1,29 @@
 // What commands ask a broker about mirrors, and what it answers. Both travel as JSON in a field of DescribeCluster. Each
 // broker reports its own share of the work, so a command asks all of them.
-import type { Mirror, MirrorSettings, Stop } from '../../protocol/cluster/mirror.ts'
+import type { Mirror, MirrorSettings, PromotedTopic, Stop, TopicEnds } from '../../protocol/cluster/mirror.ts'
 import { listed } from '../../protocol/listing.ts'
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 
 /** The client settings for the source, with Kafka's names. Certificates and keys must be inline PEM, not files. */
 export type SourceProperties = Readonly<Record<string, string>>
 
-/** The answer to `create` and `update` is a `Preview`, to all others a `BrokerMirrors`. A change is answered when this
+/** The names of the topics that a request is about; all if it is undefined. */
+type Chosen = readonly string[] | undefined
+
+/** The answer to `create` and `update` is a `Preview`, to `verify` a `VerifyState`, to all others a `BrokerMirrors`. A change is answered when this
  *  broker has applied it. */
 export type MirrorRequest =
-  | { readonly action: 'status'; readonly name: string | null }
+  | { readonly action: 'status'; readonly name: string | null; readonly topics?: Chosen }
   /** Like `status`, after this broker has asked the source again for topics, groups and end offsets. */
-  | { readonly action: 'refresh'; readonly name: string }
+  | { readonly action: 'refresh'; readonly name: string; readonly topics?: Chosen }
+  /** This broker's share of a comparison with the source. To be repeated with the same id until it is done. */
+  | {
+      readonly action: 'verify'
+      readonly name: string
+      readonly topics?: Chosen
+      readonly jobId: string
+      readonly isQuick: boolean
+    }
   /** Connects to the source first. Repeating it with the same settings changes nothing. */
   | {
       readonly action: 'create'
@@ -27,11 +38,16 @@ export type MirrorRequest =
       readonly name: string
       readonly settings: Partial<MirrorSettings>
       readonly properties: SourceProperties | null
+      /** Accepts another cluster as the source, in which these topics may have other ids. */
+      readonly movedTopics?: readonly string[] | undefined
     }
   /** Lets the partitions go on that have stopped as `dropped` or `compacted`. */
   | { readonly action: 'accept-losses'; readonly name: string }
-  /** Opens the topics at once, and forgets the secrets. It can be repeated. */
-  | { readonly action: 'promote'; readonly name: string }
+  /** Opens the topics at once, and forgets the secrets. It can be repeated. Only a promotion that has waited for the
+   *  source has `ends`. */
+  | { readonly action: 'promote'; readonly name: string; readonly ends?: TopicEnds | undefined }
+  /** Opens only these topics. */
+  | { readonly action: 'promote-topics'; readonly name: string; readonly ends: TopicEnds }
   /** A mirror that is not promoted and has topics is deleted only together with them. */
   | { readonly action: 'delete'; readonly name: string; readonly deletesTopics: boolean }
 
@@ -50,7 +66,9 @@ export interface BrokerMirrors {
 export interface MirrorReport {
   readonly mirror: Mirror
   /** All mirrored topics, according to this broker's metadata. */
-  readonly topics: readonly { readonly name: string; readonly partitionCount: number }[]
+  readonly topics: readonly { readonly name: string; readonly partitionCount: number; readonly isPromoted?: boolean }[]
+  /** Absent in 0.3.0, which cannot promote single topics. */
+  readonly promoted?: readonly PromotedTopic[]
   /** The partitions that this broker leads. */
   readonly partitions: readonly PartitionReport[]
   /** Of topics, settings and ACLs. Only the live broker with the lowest id has it. */
@@ -66,6 +84,8 @@ export interface Round {
   readonly ageMs: number
   /** Why the last round has failed. */
   readonly failure: string | null
+  /** Whether that needs a decision. */
+  readonly isStopped?: boolean
   /** What the source has and the mirror could not take, such as a topic whose name is in use here. */
   readonly obstacles: readonly string[]
   /** What users should know, though it does not stand in the way of a promotion. */
@@ -110,6 +130,27 @@ export interface PartitionReport {
   /** The source's transactions without a marker here. A promotion aborts them. */
   readonly openTransactions: number
 }
+
+export interface Difference {
+  readonly kind: 'copying' | 'records' | 'groups' | 'settings' | 'rights'
+  readonly text: string
+}
+
+export interface Verified {
+  readonly differences: readonly Difference[]
+  /** What could not be compared, and why. */
+  readonly unchecked: readonly string[]
+  /** The names of those that were compared, such as orders-0. */
+  readonly partitions: readonly string[]
+  readonly records: number
+  readonly groups: number
+  /** Whether settings and rights were compared, which one broker does for all. */
+  readonly hasSettings: boolean
+}
+
+export type VerifyState =
+  | { readonly isDone: false; readonly progress: string }
+  | { readonly isDone: true; readonly result: Verified }
 
 const NAMES_SHOWN = 5
 

@@ -5,7 +5,17 @@ import { matcherOfList } from './patterns.ts'
 import type { MirrorRequest } from './reports.ts'
 
 const NAME = /^[a-zA-Z0-9][\w.-]{0,99}$/
-const ACTIONS: readonly unknown[] = ['status', 'refresh', 'create', 'update', 'accept-losses', 'promote', 'delete']
+const ACTIONS: readonly unknown[] = [
+  'status',
+  'refresh',
+  'create',
+  'update',
+  'accept-losses',
+  'verify',
+  'promote',
+  'promote-topics',
+  'delete'
+]
 const REQUEST_BYTES_MAX = 1024 * 1024
 /** A value of the metadata log has at most 32,767 bytes. */
 const SETTINGS_CHARACTERS_MAX = 8000
@@ -16,6 +26,12 @@ const isWithin = (value: unknown, min: number, max: number): boolean =>
 const isPatterns = (value: unknown): boolean => typeof value === 'string' && Boolean(matcherOfList(value))
 const isAddress = (each: { host?: unknown; port?: unknown } | null): boolean =>
   typeof each?.host === 'string' && each.host !== '' && isWithin(each.port, 1, 65_535)
+const isText = (value: unknown): boolean => typeof value === 'string'
+const isListOf = (value: unknown, isValid: (each: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(isValid)
+const isOffset = (value: unknown): boolean => isWithin(value, 0, Number.MAX_SAFE_INTEGER)
+const isTopicWithEnds = (each: unknown): boolean =>
+  Array.isArray(each) && isText(each[0]) && (each[1] === null || isListOf(each[1], isOffset))
 
 const RULES: Readonly<Record<keyof MirrorSettings, readonly [isValid: (value: unknown) => boolean, expected: string]>> =
   {
@@ -27,7 +43,9 @@ const RULES: Readonly<Record<keyof MirrorSettings, readonly [isValid: (value: un
     copiesSchemas: [isBoolean, 'true or false'],
     rate: [value => value === -1 || isWithin(value, 1, Number.MAX_SAFE_INTEGER), 'bytes per second, or -1'],
     replicationFactor: [value => value === -1 || isWithin(value, 1, 32_767), 'a number of replicas, or -1'],
-    isPaused: [isBoolean, 'true or false']
+    isPaused: [isBoolean, 'true or false'],
+    skippingTopics: [isPatterns, 'a list of patterns'],
+    isReverse: [isBoolean, 'true or false']
   }
 
 /** Throws ERR_USAGE. Its message never repeats the request, which may contain passwords. */
@@ -39,6 +57,11 @@ export function parseMirrorRequest(json: Buffer): MirrorRequest {
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'this broker does not know the request; upgrade it')
   if (!(typeof name === 'string' ? NAME.test(name) : name === null && action === 'status'))
     refuse("a mirror's name has up to 100 letters, digits, '.', '_' and '-', and begins with a letter or a digit")
+  const { topics = [], movedTopics = [], ends = action === 'promote-topics' ? null : [] } = request
+  if (!isListOf(topics, isText) || !isListOf(movedTopics, isText)) refuse('expected a list of topics')
+  if (!isListOf(ends, isTopicWithEnds)) refuse('expected a list of topics with their ends')
+  if (action === 'verify' && !(isText(request.jobId) && NAME.test(request.jobId as string)))
+    refuse('a verification needs an id')
   if (action !== 'create' && action !== 'update')
     return { ...request, deletesTopics: request.deletesTopics === true } as unknown as MirrorRequest
   const all =

@@ -1,36 +1,49 @@
 // Carries out what `moldau mirror` asks of a broker.
-import type { Mirror, MirrorSettings } from '../../protocol/cluster/mirror.ts'
+import type { Mirror, MirrorSettings, TopicEnds } from '../../protocol/cluster/mirror.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ZERO_UUID } from '../../protocol/types.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../replication/controller/mirrors.ts'
 import { isPromoted, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
+import type { JobState } from '../backup/jobs.ts'
 import { usesSasl } from '../config/endpoints.ts'
 import type { Mirrors } from './mirrors.ts'
 import type { MirrorParts } from './parts.ts'
+import type { Matcher } from './patterns.ts'
 import type { BrokerMirrors, MirrorRequest, Preview, SourceProperties } from './reports.ts'
 import { readAcls } from './rounds/acls.ts'
-import { planTopics } from './rounds/topics.ts'
+import { KnownSettings } from './rounds/known-settings.ts'
+import { planTopics } from './rounds/topic-plan.ts'
 import { seal, unseal } from './source/secrets.ts'
 import { Source, type SourceMetadata } from './source/source.ts'
 import { change, takeStep } from './steps.ts'
 
 type Request<Action> = Extract<MirrorRequest, { action: Action }>
 
+const TOPICS_PER_STEP = 100
+
 /** Throws a MoldauError. */
-export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promise<Preview | BrokerMirrors> {
+export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promise<Preview | BrokerMirrors | JobState> {
   const { parts } = mirrors
   if (request.action === 'create') return await create(mirrors, request)
   const { name } = request
   const mirror = name === null ? null : mirrorOf(parts.metadata.image, name)
   if (name !== null && mirror === null) throw new MoldauError('ERR_UNKNOWN_NAME', `there is no mirror ${name}`)
+  const chosen = 'topics' in request && request.topics ? new Set(request.topics) : null
+  const isChosen: Matcher = topic => chosen?.has(topic) ?? true
   if (mirror !== null) {
+    if (request.action === 'verify') return await verify(mirrors, mirror, request, isChosen)
     if (request.action === 'update') return await update(mirrors, mirror, request)
-    if (request.action === 'refresh') await mirrors.refresh(mirror)
+    if (request.action === 'refresh') await mirrors.running(mirror)?.refresh()
     if (request.action === 'accept-losses') await take(parts, mirror, { kind: 'accept-losses' })
-    if (request.action === 'promote') await promote(parts, mirror)
+    if (request.action === 'promote') await promote(parts, mirror, request.ends ?? [])
+    if (request.action === 'promote-topics') await promoteTopics(parts, mirror, request.ends)
     if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics)
   }
-  return { nodeId: parts.nodeId, mirrors: mirrors.reports().filter(each => name === null || each.mirror.name === name) }
+  return {
+    nodeId: parts.nodeId,
+    mirrors: mirrors.reports(isChosen).filter(each => name === null || each.mirror.name === name)
+  }
 }
 
 async function create(
@@ -75,7 +88,11 @@ function isRepeated(
   )
 }
 
-async function update(mirrors: Mirrors, mirror: Mirror, { settings, properties }: Request<'update'>): Promise<Preview> {
+async function update(
+  mirrors: Mirrors,
+  mirror: Mirror,
+  { settings, properties, movedTopics }: Request<'update'>
+): Promise<Preview> {
   const { parts } = mirrors
   const { name, sourceClusterId } = mirror
   if (isPromoted(mirror)) refuse([`mirror ${name} is promoted`])
@@ -85,22 +102,70 @@ async function update(mirrors: Mirrors, mirror: Mirror, { settings, properties }
   if (isMoved && hasLogin && properties === null)
     refuse(['the stored login is not sent to other addresses; give --config again'])
   const preview =
-    isMoved || properties !== null
+    isMoved || properties !== null || movedTopics
       ? await look(
           mirrors,
           name,
           { ...mirror.settings, ...settings },
           properties ?? storedProperties(parts, mirror),
-          sourceClusterId
+          movedTopics ? null : sourceClusterId
         )
       : { sourceClusterId, topics: [], notes: [] }
   await take(parts, mirror, { kind: 'update', settings, login: properties && loginOf(parts, properties) })
+  if (movedTopics) await moveSource(mirrors, mirror, preview.sourceClusterId, movedTopics)
   return preview
 }
 
-async function promote(parts: MirrorParts, mirror: Mirror): Promise<void> {
-  await take(parts, mirror, { kind: 'promote', nowMs: Math.floor(parts.clock.nowMs()) })
+/** The next round takes the new ids of the topics. Their leaders compare the last batches before they go on. */
+async function moveSource(
+  mirrors: Mirrors,
+  mirror: Mirror,
+  sourceClusterId: string,
+  names: readonly string[]
+): Promise<void> {
+  if (sourceClusterId === mirror.sourceClusterId) return
+  const own = mirrors.topicsOf(mirror.name)
+  for (const {
+    topic: { name, topicId, partitions },
+    settings
+  } of names.flatMap(each => own.get(each) ?? [])) {
+    const topic = { name, settings, partitionCount: partitions.length, sourceTopicId: ZERO_UUID }
+    await take(mirrors.parts, mirror, { kind: 'follow-topic', topicId, topic })
+  }
+  await take(mirrors.parts, mirror, { kind: 'new-source', sourceClusterId })
+}
+
+function verify(
+  mirrors: Mirrors,
+  mirror: Mirror,
+  { jobId, isQuick }: Request<'verify'>,
+  isChosen: Matcher
+): Promise<JobState> {
+  const running = mirrors.running(mirror)
+  if (isPromoted(mirror)) refuse([`mirror ${mirror.name} is promoted, and has no connection to its source`])
+  if (running === undefined) throw new MoldauError('ERR_CLOSED', 'the broker is starting or stopping')
+  return mirrors.verifications.ask(jobId, async job =>
+    (await import('./verify/verify.ts')).verifyMirror(running, isChosen, isQuick, job)
+  )
+}
+
+async function promote(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  const nowMs = Math.floor(parts.clock.nowMs())
+  await take(parts, mirror, { kind: 'promote', nowMs })
   if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
+  // Only a reversal needs the ends, so a controller of 0.3.0 may refuse them.
+  for (const topics of inSteps(ends)) await change(parts, mirror, { kind: 'promote-topics', topics, nowMs })
+}
+
+async function promoteTopics(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  for (const topics of inSteps(ends)) {
+    await take(parts, mirror, { kind: 'promote-topics', topics, nowMs: Math.floor(parts.clock.nowMs()) })
+    parts.logger.info({ mirror: mirror.name, topics: topics.map(([name]) => name) }, 'mirror-promoted')
+  }
+}
+
+function* inSteps(ends: TopicEnds): Generator<TopicEnds> {
+  for (let at = 0; at < ends.length; at += TOPICS_PER_STEP) yield ends.slice(at, at + TOPICS_PER_STEP)
 }
 
 async function remove(parts: MirrorParts, mirror: Mirror, deletesTopics: boolean): Promise<void> {
@@ -130,15 +195,23 @@ async function look(
     if (isOwnCluster(parts, metadata))
       refuse(['the source is this cluster itself; --from names the source, and -b the target'])
     const own = mirrors.topicsOf(name)
-    const plan = await planTopics(parts, settings, source, metadata, () => own)
+    const plan = await planTopics(
+      { parts, mirror: { name, settings }, source, known: new KnownSettings(parts, 'TOPIC'), topics: () => own },
+      metadata
+    )
     const acls = settings.copiesAcls ? await readAcls(source) : []
     if (typeof acls === 'string') refuse([acls])
     const copied = Array.from(own.values(), ({ topic }) => ({
       name: topic.name,
       partitionCount: topic.partitions.length
     }))
-    const topics = [...copied, ...plan.created.map(({ name, partitionCount }) => ({ name, partitionCount }))]
-    return { sourceClusterId: metadata.clusterId ?? '', topics, notes: [...plan.obstacles, ...plan.notes] }
+    const planned = [...plan.created, ...plan.reversed.map(each => each.topic)]
+    const topics = [...copied, ...planned.map(({ name, partitionCount }) => ({ name, partitionCount }))]
+    return {
+      sourceClusterId: metadata.clusterId ?? '',
+      topics,
+      notes: [...plan.obstacles.map(each => each.text), ...plan.notes]
+    }
   } finally {
     source.close()
   }

@@ -6,7 +6,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { haveMirrorsChanged, writingMirrorOf } from '../../replication/metadata/mirror-state.ts'
+import { haveMirrorsChanged, topicsAmong, writingMirrorOf } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import { partitionsAmong, remoteLogOf, resourceOf, STORE_RESOURCE } from '../../replication/metadata/store-state.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
@@ -169,6 +169,11 @@ export class OpenPartitions {
     }
     for (const id of partitionsAmong(configs)) {
       this.get(id.topicId, id.partition)?.remoteChanged(remoteLogOf(metadata.image, id))
+    }
+    for (const topicId of topicsAmong(configs)) {
+      const mirror = writingMirrorOf(metadata.image, topicId)
+      if (metadata.image.topicsById.has(topicId))
+        for (const each of this.of(topicId)?.values() ?? []) each.mirrorChanged(mirror)
     }
     if (!haveMirrorsChanged(configs)) return
     for (const partition of this.all())

@@ -15,7 +15,14 @@ export interface MirrorSettings {
   /** -1: as many replicas as the topic of the groups' offsets gets. */
   readonly replicationFactor: number
   readonly isPaused: boolean
+  /** Patterns of the topics that go on by themselves where the source has deleted records that were not copied. */
+  readonly skippingTopics?: string
+  /** Whether topics of this cluster from which the source's were mirrored and promoted become the copies. */
+  readonly isReverse?: boolean
 }
+
+/** Kafka Streams deletes their records as soon as it has processed them. */
+export const DEFAULT_SKIPPING_TOPICS = '*-repartition'
 
 export const DEFAULT_MIRROR_SETTINGS: Omit<MirrorSettings, 'from' | 'topics'> = {
   excludedTopics: '',
@@ -40,15 +47,39 @@ export interface Mirror {
   readonly promotedMs: number
 }
 
+/** Where the partitions of each topic end, on both sides; null if that is not known. */
+export type TopicEnds = readonly (readonly [name: string, ends: readonly number[] | null])[]
+
+/** A topic that a mirror has opened for writing. The mirror never copies a topic of this name again. */
+export interface PromotedTopic {
+  readonly name: string
+  readonly topicId: string
+  readonly sourceTopicId: string
+  readonly promotedMs: number
+  /** Where its partitions ended on both sides. Null unless the promotion has waited for that, and has aborted nothing. */
+  readonly ends: readonly number[] | null
+}
+
 /**
  * Why a partition has stopped.
  * - truncated: the source lacks records that were copied, or has other ones at their offsets
  * - recreated: the source's topic was deleted and made again
  * - dropped: the source has deleted records that were not copied yet
- * - compacted: the source was compacted during an interruption longer than delete.retention.ms
+ * - compacted: the source was compacted while the copy was behind for longer than delete.retention.ms
+ * - lost-marker: the same with an open transaction, whose outcome is then unknown
+ * - reversing: the leader has yet to check that its log ends where the source's copy of it was promoted
+ * - diverged: it does not
  * - old-format: the next records are in a format from before Kafka 0.11
  */
-export type StopReason = 'truncated' | 'recreated' | 'dropped' | 'compacted' | 'old-format'
+export type StopReason =
+  | 'truncated'
+  | 'recreated'
+  | 'dropped'
+  | 'compacted'
+  | 'lost-marker'
+  | 'reversing'
+  | 'diverged'
+  | 'old-format'
 
 export interface Stop {
   readonly reason: StopReason

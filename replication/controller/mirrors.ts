@@ -2,13 +2,15 @@
 // two brokers at once. Nothing that comes from the source is taken after the promotion.
 
 import type { Acl } from '../../protocol/acls.ts'
-import type { Mirror, MirrorSettings, Stop } from '../../protocol/cluster/mirror.ts'
+import type { Mirror, MirrorSettings, Stop, TopicEnds } from '../../protocol/cluster/mirror.ts'
 import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { LeaderEpoch, TimestampMs, Uuid } from '../../protocol/types.ts'
+import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import {
+  copiedGroupSettings,
+  groupsResource,
   isPromoted,
   MIRROR_RESOURCE,
   type MirroredTopic,
@@ -17,28 +19,24 @@ import {
   mirrorsOf,
   OF_MIRRORS,
   OWN_PRODUCER_IDS,
+  promotedResource,
   SECRETS,
   secretsOf,
   secretsResource,
   stopName,
   stopOf,
-  TOPIC,
   topicResource,
   topicsAmong
 } from '../metadata/mirror-state.ts'
 import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../metadata/programs.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
-import { ConfigOperation, decideIncrementalAlterConfigs } from './configs.ts'
-import { type Decision, type Outcome, RECORDS_MAX, type Rules, recordFor } from './decision.ts'
+import { RECORDS_MAX, type Rules, recordFor } from './decision.ts'
 import { protectionRefusal } from './kept-entries.ts'
+import { accept, entryRecord, followSettings, refuse, type Taken } from './mirror-entries.ts'
+import { type CopiedTopic, createTopics, followTopic, promoteTopics, reverseTopic } from './mirror-topics.ts'
 import { decideCreateAcls } from './security/acls.ts'
 import { storeDeletionRecords } from './store-deletions.ts'
-import { decideCreatePartitions, decideCreateTopics, mirrorEntryRemovals } from './topics.ts'
-
-export interface CopiedTopic extends Omit<MirroredTopic, 'mirror'> {
-  readonly name: string
-  readonly partitionCount: number
-}
+import { mirrorEntryRemovals } from './topics.ts'
 
 export interface Login extends Pick<Mirror, 'security'> {
   readonly secrets: string
@@ -57,6 +55,15 @@ export type MirrorChange =
       readonly stop: Stop | null
     }
   | { readonly kind: 'accept-losses' }
+  | { readonly kind: 'new-source'; readonly sourceClusterId: string }
+  | { readonly kind: 'group-settings'; readonly groupId: string; readonly settings: MirroredTopic['settings'] }
+  | {
+      readonly kind: 'reverse-topic'
+      readonly topicId: Uuid
+      readonly topic: CopiedTopic
+      readonly ends: readonly Offset[]
+    }
+  | { readonly kind: 'promote-topics'; readonly topics: TopicEnds; readonly nowMs: TimestampMs }
   | { readonly kind: 'promote'; readonly nowMs: TimestampMs }
   /** With many topics, it has to be repeated until the mirror is gone. */
   | { readonly kind: 'delete'; readonly deletesTopics: boolean }
@@ -65,14 +72,9 @@ export type MirrorStep =
   | { readonly kind: 'create'; readonly mirror: Mirror; readonly secrets: string }
   | (MirrorChange & Pick<Mirror, 'name' | 'id'>)
 
-/** The response has a line for each refusal. */
-type Taken = Decision<string[]>
-
 const MIRRORS_MAX = 64
 /** A value of the metadata log has at most 32,767 bytes, and a list of authorities may have more. */
 const PIECE_CHARACTERS = 30_000
-const accept = (records: readonly MetadataRecord[]): Taken => ({ records, response: [] })
-const refuse = (reason: string): Taken => ({ records: [], response: [reason] })
 
 /** Only brokers send steps, so their fields are not checked. */
 export function parseMirrorStep(json: Buffer): MirrorStep {
@@ -88,6 +90,7 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
   const mirror = mirrorOf(image, step.name)
   if (mirror?.id !== step.id) return step.kind === 'delete' ? accept([]) : refuse(`there is no mirror ${step.name}`)
   if (step.kind === 'delete') return remove(image, mirror, step.deletesTopics, rules)
+  if (step.kind === 'promote-topics') return promoteTopics(image, mirror, step.topics, step.nowMs)
   if (isPromoted(mirror)) return step.kind === 'promote' ? accept([]) : refuse(`mirror ${mirror.name} is promoted`)
   const secrets = (sealed: string) => secretsRecords(image, mirror.name, sealed)
   switch (step.kind) {
@@ -100,11 +103,18 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
       return createTopics(image, mirror, step.topics, step.replicationFactor, rules)
     case 'follow-topic':
       return followTopic(image, mirror, step.topicId, step.topic, rules)
+    case 'reverse-topic':
+      return reverseTopic(image, mirror, step.topicId, step.topic, step.ends)
+    case 'new-source':
+      return accept([mirrorRecord(image, { ...mirror, sourceClusterId: step.sourceClusterId })])
+    case 'group-settings':
+      return followGroup(image, mirror, step.groupId, step.settings, rules)
     case 'acls':
       return changeAcls(image, step.added, step.removed)
     case 'stop': {
       const { topicId, partition, leaderEpoch, stop } = step
       if (image.partition(topicId, partition)?.leaderEpoch !== leaderEpoch) return refuse('the leader has changed')
+      if (mirroredTopicOf(image, topicId)?.mirror !== mirror.name) return refuse('the topic is promoted')
       return accept([entryRecord(image, topicResource(topicId), stopName(partition), stop)])
     }
     case 'accept-losses':
@@ -139,55 +149,22 @@ function create(image: MetadataImage, mirror: Mirror, secrets: string, rules: Ru
   return accept(records)
 }
 
-function createTopics(
+/** A value that was set here stays, because the group may be another one of the same name. */
+function followGroup(
   image: MetadataImage,
   mirror: Mirror,
-  wanted: readonly CopiedTopic[],
-  replicationFactor: number,
+  groupId: string,
+  after: MirroredTopic['settings'],
   rules: Rules
 ): Taken {
-  const isCopied = ({ name }: CopiedTopic): boolean => {
-    const topic = image.topicsByName.get(name)
-    return topic !== undefined && mirroredTopicOf(image, topic.topicId)?.mirror === mirror.name
-  }
-  const missing = new Map(wanted.filter(each => !isCopied(each)).map(each => [each.name, each]))
-  const topics = Array.from(missing.values(), ({ name, partitionCount, settings }) => ({
-    name,
-    numPartitions: partitionCount,
-    replicationFactor,
-    assignments: [],
-    configs: Object.entries(settings).map(([name, value]) => ({ name, value }))
-  }))
-  const { records, response } = decideCreateTopics(image, { topics, validateOnly: false }, rules)
-  const created = response.filter(each => each.errorCode === ErrorCode.NONE)
-  return {
-    records: [...created.map(each => topicRecord(image, mirror, each.topicId, missing.get(each.name)!)), ...records],
-    response: response.flatMap(each => reasonsOf(each.name, each))
-  }
-}
-
-function followTopic(image: MetadataImage, mirror: Mirror, topicId: Uuid, wanted: CopiedTopic, rules: Rules): Taken {
-  const topic = image.topicsById.get(topicId)
-  const entry = mirroredTopicOf(image, topicId)
-  if (topic === undefined || entry?.mirror !== mirror.name) return accept([])
-  const { name, partitionCount: count, settings } = wanted
-  const topics = count > topic.partitions.length ? [{ name, count, assignments: null }] : []
-  const grown = decideCreatePartitions(image, { topics, validateOnly: false, isOfMirror: true }, rules)
-  const configs = Object.keys({ ...entry.settings, ...settings })
-    .filter(key => entry.settings[key] !== settings[key])
-    .map(key => ({
-      name: key,
-      value: settings[key] ?? null,
-      configOperation: key in settings ? ConfigOperation.SET : ConfigOperation.DELETE
-    }))
-  const resource = { resourceType: ResourceType.TOPIC, resourceName: name, configs }
-  const altered = decideIncrementalAlterConfigs(image, [resource], false, rules)
-  const isAltered = altered.response[0]!.errorCode === ErrorCode.NONE
-  const noted = isAltered ? [topicRecord(image, mirror, topicId, wanted)] : []
-  return {
-    records: [...grown.records, ...altered.records, ...noted],
-    response: [...grown.response, ...altered.response].flatMap(each => reasonsOf(name, each))
-  }
+  const before = copiedGroupSettings(image, mirror.name).get(groupId) ?? {}
+  const here = image.configs(ResourceType.GROUP, groupId)
+  const stays = (key: string): boolean => here.has(key) && here.get(key) !== before[key]
+  const resource = { resourceType: ResourceType.GROUP, resourceName: groupId }
+  const { records, response } = followSettings(image, resource, { before, after, stays }, rules)
+  if (response.errorCode !== ErrorCode.NONE) return refuse(response.errorMessage ?? '')
+  const entry = Object.keys(after).length === 0 ? null : after
+  return accept([...records, entryRecord(image, groupsResource(mirror.name), groupId, entry)])
 }
 
 function changeAcls(image: MetadataImage, added: readonly (Acl & { id: Uuid })[], removed: readonly Uuid[]): Taken {
@@ -235,16 +212,18 @@ function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, ru
       )
     for (const each of mirrorEntryRemovals(image, topicId)) records.push(each)
   }
+  for (const resource of [promotedResource(name), groupsResource(name)]) {
+    for (const key of image.configs(MIRROR_RESOURCE, resource).keys()) {
+      if (records.length > RECORDS_MAX) return accept(records)
+      records.push(entryRecord(image, resource, key, null))
+    }
+  }
   records.push(...secretsRecords(image, name, ''), entryRecord(image, OF_MIRRORS, name, null))
   return accept(records)
 }
 
 function topicsOf(image: MetadataImage, { name }: Mirror): Uuid[] {
   return [...topicsAmong(image.configResources())].filter(topicId => mirroredTopicOf(image, topicId)?.mirror === name)
-}
-
-function reasonsOf(topic: string, { errorCode, errorMessage }: Outcome): string[] {
-  return errorCode === ErrorCode.NONE ? [] : [`topic ${topic}: ${errorMessage}`]
 }
 
 function mirrorRecord(image: MetadataImage, mirror: Mirror): MetadataRecord {
@@ -258,14 +237,4 @@ function secretsRecords(image: MetadataImage, mirror: string, sealed: string): M
     const piece = sealed.slice(at * PIECE_CHARACTERS, (at + 1) * PIECE_CHARACTERS)
     return entryRecord(image, secretsResource(mirror, at), SECRETS, piece || null)
   })
-}
-
-function topicRecord(image: MetadataImage, mirror: Mirror, topicId: Uuid, topic: CopiedTopic): MetadataRecord {
-  const entry: MirroredTopic = { mirror: mirror.name, sourceTopicId: topic.sourceTopicId, settings: topic.settings }
-  return entryRecord(image, topicResource(topicId), TOPIC, entry)
-}
-
-function entryRecord(image: MetadataImage, resourceName: string, name: string, entry: unknown): MetadataRecord {
-  const value = entry === null ? null : JSON.stringify(entry)
-  return recordFor(image)('ConfigRecord', { resourceType: MIRROR_RESOURCE, resourceName, name, value })
 }

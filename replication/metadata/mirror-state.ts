@@ -1,8 +1,8 @@
 // The mirrors of a cluster, as entries in the metadata log: ConfigRecords of a resource type that no client can name, with
 // JSON as their values (like store-state.ts). A topic gets its entry in the batch that creates it, so no leader ever sees
 // a mirrored topic as an ordinary one.
-import type { Mirror, Stop } from '../../protocol/cluster/mirror.ts'
-import type { Uuid } from '../../protocol/types.ts'
+import type { Mirror, PromotedTopic, Stop } from '../../protocol/cluster/mirror.ts'
+import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { ConfigResource } from './delta.ts'
 import type { MetadataImage } from './image.ts'
 
@@ -23,10 +23,16 @@ export interface MirroredTopic {
   readonly sourceTopicId: Uuid
   /** What the mirror has set last. Only changes are applied, so a value that was set here stays. */
   readonly settings: Readonly<Record<string, string>>
+  /** No record was copied before this time. Absent in 0.3.0. */
+  readonly createdMs?: TimestampMs
 }
 
 export const secretsResource = (mirror: string, piece: number): string => `mirror/${mirror}/${piece}`
 export const topicResource = (topicId: Uuid): string => TOPIC_PREFIX + topicId
+/** Has a PromotedTopic under each name. */
+export const promotedResource = (mirror: string): string => `promoted/${mirror}`
+/** Has the settings that the mirror has set last, under the id of each group. */
+export const groupsResource = (mirror: string): string => `groups/${mirror}`
 export const stopName = (partition: number): string => `stop/${partition}`
 
 function entry<T>(image: MetadataImage, resource: string, name: string): T | null {
@@ -57,6 +63,20 @@ export function secretsOf(image: MetadataImage, mirror: string): string | null {
 
 export function mirroredTopicOf(image: MetadataImage, topicId: Uuid): MirroredTopic | null {
   return entry(image, topicResource(topicId), TOPIC)
+}
+
+export function promotedTopicsOf(image: MetadataImage, mirror: string): PromotedTopic[] {
+  return Array.from(image.configs(MIRROR_RESOURCE, promotedResource(mirror)).values(), each => JSON.parse(each))
+}
+
+export function isPromotedName(image: MetadataImage, mirror: string, topic: string): boolean {
+  return image.configs(MIRROR_RESOURCE, promotedResource(mirror)).has(topic)
+}
+
+export function copiedGroupSettings(image: MetadataImage, mirror: string): Map<string, MirroredTopic['settings']> {
+  return new Map(
+    Array.from(image.configs(MIRROR_RESOURCE, groupsResource(mirror)), ([id, json]) => [id, JSON.parse(json)])
+  )
 }
 
 export function stopOf(image: MetadataImage, topicId: Uuid, partition: number): Stop | null {

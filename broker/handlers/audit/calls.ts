@@ -48,7 +48,9 @@ const CHANGES_MIRROR: Readonly<Record<MirrorRequest['action'], boolean>> = {
   create: true,
   update: true,
   'accept-losses': true,
+  verify: false,
   promote: true,
+  'promote-topics': true,
   delete: true
 }
 
@@ -111,10 +113,16 @@ function parsedOrNull(json: Buffer): MirrorRequest | null {
 }
 
 function detailsOf(asked: MirrorRequest): object | undefined {
+  if (asked.action === 'promote-topics') return { topics: asked.ends.map(([name]) => name) }
   if (asked.action === 'delete') return { deletesTopics: asked.deletesTopics }
   if (asked.action !== 'create' && asked.action !== 'update') return undefined
   const { settings, properties } = asked
-  const names = ['topics', ...Object.keys(DEFAULT_MIRROR_SETTINGS)] as (keyof MirrorSettings)[]
+  const names = [
+    'topics',
+    'skippingTopics',
+    'isReverse',
+    ...Object.keys(DEFAULT_MIRROR_SETTINGS)
+  ] as (keyof MirrorSettings)[]
   const from = settings.from?.map(({ host, port }) => `${host}:${port}`)
   return {
     setsProperties: properties !== null,

@@ -29,6 +29,7 @@ type Needs = Pick<
   | 'metadata'
   | 'controller'
   | 'channel'
+  | 'mirrors'
   | 'authorizer'
   | 'quotas'
   | 'audit'
@@ -79,11 +80,24 @@ export const onMetadata = handler({
     }
     const missing = toCreate(request, context, services)
     if (missing === null) return response(request, NOTHING, context, services)
-    return services.channel
-      .autoCreate(missing, autoCreationLog(metadata, context, services))
-      .then(created => response(request, created, context, services))
+    return autoCreate(missing, context, services).then(created => response(request, created, context, services))
   }
 })
+
+/** A topic that a mirror is about to copy counts as being created. */
+async function autoCreate(
+  names: readonly string[],
+  context: RequestContext,
+  services: Needs
+): Promise<ReadonlyMap<string, number>> {
+  const reserved = new Map(
+    (await services.mirrors.reservedAmong(names)).map(name => [name, ErrorCode.TOPIC_ALREADY_EXISTS])
+  )
+  const free = names.filter(name => !reserved.has(name))
+  const created =
+    free.length === 0 ? NOTHING : await services.channel.autoCreate(free, autoCreationLog(metadata, context, services))
+  return new Map([...created, ...reserved])
+}
 
 /** Versions 10 and 11 have a field for topic ids, but topics can be looked up by id only since version 12. */
 function hasUnsupportedIds({ topics }: Request, { apiVersion }: RequestContext): boolean {

@@ -2,11 +2,11 @@
 // in each cluster.
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import {
+  BATCH_HEADER_BYTES,
   baseOffset,
   baseSequence,
   batchesOf,
   checkBatch,
-  crc,
   hasDeleteHorizon,
   isControl,
   lastOffset,
@@ -22,6 +22,7 @@ import {
   setPartitionLeaderEpoch,
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
+import { crc32c } from '../../../protocol/records/crc32c.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 
 /** The most offsets that one empty batch spans. The offsets in a segment differ by less than 2^31. */
@@ -38,7 +39,7 @@ export interface BatchSummary {
   readonly maxTimestamp: TimestampMs
   /** Compaction keeps these: producer id, epoch and sequence, and whether it is a marker. */
   readonly producer: string
-  /** Null once the cleaner has set a delete horizon. */
+  /** Of the records alone. Null once the cleaner has set a delete horizon. */
   readonly crc: number | null
   /** At the source; -1 for a batch that was read from the copy. */
   readonly sourceEpoch: LeaderEpoch
@@ -62,12 +63,15 @@ export function summaryOf(buffer: Buffer, at: number, sourceEpoch: LeaderEpoch =
     recordCount: recordCount(buffer, at),
     maxTimestamp: maxTimestamp(buffer, at),
     producer: [
-      producerId(buffer, at),
+      // Each mirror on the way has raised it.
+      producerId(buffer, at) % MIRRORED_PRODUCER_IDS,
       producerEpoch(buffer, at),
       baseSequence(buffer, at),
       isControl(buffer, at)
     ].join(),
-    crc: hasDeleteHorizon(buffer, at) ? null : crc(buffer, at),
+    crc: hasDeleteHorizon(buffer, at)
+      ? null
+      : crc32c(buffer.subarray(at + BATCH_HEADER_BYTES, at + sizeInBytes(buffer, at))),
     sourceEpoch
   }
 }
@@ -76,11 +80,18 @@ export function summaryOf(buffer: Buffer, at: number, sourceEpoch: LeaderEpoch =
 export function isSameBatch(a: BatchSummary, b: BatchSummary): boolean {
   if (a.baseOffset !== b.baseOffset || a.lastOffset !== b.lastOffset || a.producer !== b.producer) return false
   if (a.sourceEpoch >= 0 && b.sourceEpoch >= 0 && a.sourceEpoch !== b.sourceEpoch) return false
-  return a.crc === b.crc || a.crc === null || b.crc === null || a.recordCount !== b.recordCount
+  if (a.crc === null || b.crc === null || a.recordCount !== b.recordCount) return true
+  return a.crc === b.crc && a.maxTimestamp === b.maxTimestamp
 }
 
 export function isCompacted({ baseOffset, lastOffset, recordCount }: BatchSummary): boolean {
   return recordCount <= lastOffset - baseOffset
+}
+
+/** The size of the first batch if it begins below `offset`; else 0. */
+export function overlapBytes(bytes: Buffer, offset: Offset): number {
+  const [at] = batchesOf(bytes)
+  return at !== undefined && baseOffset(bytes, at) < offset ? sizeInBytes(bytes, at) : 0
 }
 
 /** Checks the batches and changes them in place. Ends before a gap that needs an empty batch. Throws ERR_CORRUPT_BATCH. */
@@ -109,7 +120,7 @@ export function receive(bytes: Buffer, leaderEpoch: LeaderEpoch): Received {
     end = at + sizeInBytes(bytes, at)
   }
   const first = end === 0 ? null : summaryOf(bytes, 0, firstEpoch)
-  const last = end === 0 ? null : summaryOf(bytes, lastAt, lastEpoch)
+  const last = lastAt <= 0 ? first : summaryOf(bytes, lastAt, lastEpoch)
   return { records: bytes.subarray(0, end), first, last, hasGaps, isBeforeOldFormat }
 }
 

@@ -1,45 +1,55 @@
 // The partitions of one mirror that this broker leads. Each round finds them, looks up their leaders at the source, gives
 // each to the fetcher for that leader, and stores the stops in the metadata.
+
+import { DEFAULT_SKIPPING_TOPICS } from '../../../protocol/cluster/mirror.ts'
 import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { type BrokerId, ZERO_UUID } from '../../../protocol/types.ts'
 import { stopOf } from '../../../replication/metadata/mirror-state.ts'
 import { addressText } from '../../config/endpoints.ts'
 import type { Address } from '../../net/network.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import { ByteLimit } from '../../quotas/replication.ts'
-import type { MirrorContext } from '../context.ts'
+import type { MirrorContext, OwnTopic } from '../context.ts'
+import { Pace } from '../pace.ts'
+import { matcherOfList } from '../patterns.ts'
 import type { PartitionReport } from '../reports.ts'
 import type { Source, SourceTopic } from '../source/source.ts'
 import { change } from '../steps.ts'
-import { type CopyOwner, LACKS_READ, PartitionCopy } from './copy.ts'
+import { type CopyOwner, type CopyRules, type CopyStart, LACKS_READ, PartitionCopy } from './copy.ts'
 import { Fetcher } from './fetcher.ts'
 import { listSourceOffsets } from './source-offsets.ts'
 
 const BURST_MS = 1000
 /** The source's end is asked for if no fetch has told it for this long. */
 const HEARD_MS = 1000
+/** How long a round waits for last batches that only the object store has. */
+const STORE_MS = 3000
 
 export class Copies {
   copiedBytes = 0
+  readonly limit: ByteLimit
   readonly #context: MirrorContext
   readonly #owner: CopyOwner
-  readonly #limit: ByteLimit
   readonly #copies = new Map<Partition, PartitionCopy>()
   /** By the address of the source's broker. */
   readonly #fetchers = new Map<string, Fetcher>()
   readonly #leaders = new Map<PartitionCopy, Address>()
+  /** Of the question for all topics, which finds a leader that was replaced without knowing. */
+  readonly #pace: Pace
   #asksAllEnds = false
 
   constructor(context: MirrorContext, hurry: () => void) {
-    const { clock, measures } = context.parts
+    const { clock, measures, tiering } = context.parts
+    this.#pace = new Pace(context.parts)
     this.#context = context
-    this.#limit = new ByteLimit(clock, BURST_MS)
+    this.limit = new ByteLimit(clock, BURST_MS)
     const copied = (bytes: number): void => {
       this.copiedBytes += bytes
     }
-    this.#owner = { clock, measures, hurry, copied }
+    this.#owner = { clock, measures, tiering, hurry, copied }
   }
 
   get reports(): PartitionReport[] {
@@ -72,27 +82,50 @@ export class Copies {
   }
 
   async #findCopies(): Promise<void> {
-    const { partitions, metadata, nodeId } = this.#context.parts
+    const { partitions, nodeId, clock } = this.#context.parts
     await partitions.settled()
+    const topics = this.#context.topics()
     for (const [partition, copy] of this.#copies) {
-      if (copy.isCurrent) continue
+      if (copy.isCurrent && copy.sourceTopicId === topics.get(partition.topicPartition.topic)?.sourceTopicId) continue
       this.#copies.delete(partition)
       this.#unassign(copy)
     }
     const leaders = new Set<BrokerId>([nodeId])
-    for (const { topic, sourceTopicId } of this.#context.topics().values()) {
+    const rulesOf = copyRules(this.#context)
+    const deadlineMs = clock.monotonicMs() + STORE_MS
+    for (const own of topics.values()) {
+      const { topic, sourceTopicId, createdMs = this.#context.mirror.createdMs } = own
+      const rules = rulesOf(own)
       for (const [index, { leader }] of topic.partitions.entries()) {
         if (leader >= 0) leaders.add(leader)
         const partition = leader === nodeId ? partitions.locate(null, topic.topicId, index).partition : null
-        if (partition === null || this.#copies.has(partition) || !this.#context.isRunning) continue
-        const stop = stopOf(metadata.image, topic.topicId, index)
-        const copy = await PartitionCopy.open(partition, sourceTopicId, stop, this.#owner).catch(ignoreFailure)
-        if (copy) this.#copies.set(partition, copy)
+        if (!partition?.mirror || !this.#context.isRunning) continue
+        const known = this.#copies.get(partition)
+        if (known) known.rules = rules
+        else await this.#open(partition, { sourceTopicId, createdMs, rules, deadlineMs }).catch(ignoreFailure)
       }
     }
     const { rate } = this.#context.mirror.settings
-    this.#limit.perSecond = rate < 0 ? Number.POSITIVE_INFINITY : rate / leaders.size
+    this.limit.perSecond = rate < 0 ? Number.POSITIVE_INFINITY : rate / leaders.size
     this.#closeIdleFetchers()
+  }
+
+  async #open(partition: Partition, start: Omit<CopyStart, 'stop'>): Promise<void> {
+    const { parts, mirror } = this.#context
+    const {
+      topicId,
+      leaderEpoch,
+      logEndOffset,
+      topicPartition: { partition: index }
+    } = partition
+    let stop = stopOf(parts.metadata.image, topicId, index)
+    if (stop?.reason === 'reversing') {
+      const message = `this cluster has got records from offset ${stop.offset} on, after the source's copy was promoted`
+      stop = logEndOffset === stop.offset ? null : { ...stop, reason: 'diverged', message }
+      const refusals = await change(parts, mirror, { kind: 'stop', topicId, partition: index, leaderEpoch, stop })
+      if (refusals.length > 0) return
+    }
+    this.#copies.set(partition, await PartitionCopy.open(partition, { ...start, stop }, this.#owner))
   }
 
   async #storeStops(): Promise<void> {
@@ -114,12 +147,17 @@ export class Copies {
   }
 
   async #askSource(heardBeforeMs: number): Promise<void> {
-    const copies = [...this.#copies.values()]
+    const answered = this.#pace.isDue ? this.#pace.begin() : null
+    const isSettled = (copy: PartitionCopy): boolean =>
+      copy.isUntroubled && copy.heardMs >= heardBeforeMs && this.#isFetched(copy) && !copy.rules.isExcluded
+    const copies = [...this.#copies.values()].filter(each => answered !== null || !isSettled(each))
+    if (copies.length === 0) return
     const names = new Set(copies.map(each => each.partition.topicPartition.topic))
     try {
       const source = await this.#context.source()
       const { topics } = await source.metadata([...names])
       if (!this.#context.isRunning) return
+      answered?.(topics.reduce((sum, each) => sum + each.partitions.length, 0))
       const byName = new Map(topics.map(each => [each.name, each]))
       for (const copy of copies) this.#assign(copy, byName.get(copy.partition.topicPartition.topic), source)
       this.#closeIdleFetchers()
@@ -146,15 +184,21 @@ export class Copies {
     copy.isDeleted = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     copy.missing = address ? null : whyMissing(errorCode, found !== undefined)
     const before = this.#leaders.get(copy)
-    if (!address || !before || addressText(before) !== addressText(address)) this.#unassign(copy)
+    if (copy.rules.isExcluded || !address || !before || addressText(before) !== addressText(address))
+      this.#unassign(copy)
     if (!address) return
     if (!this.#leaders.has(copy) || copy.sourceEpoch !== found.leaderEpoch) copy.moved(found.leaderEpoch)
     this.#leaders.set(copy, address)
-    if (this.#context.mirror.settings.isPaused) return
+    if (this.#context.mirror.settings.isPaused || copy.rules.isExcluded) return
     const fetcher =
-      this.#fetchers.get(addressText(address)) ?? new Fetcher(this.#context.parts, source.newLink(address), this.#limit)
+      this.#fetchers.get(addressText(address)) ?? new Fetcher(this.#context.parts, source.newLink(address), this.limit)
     this.#fetchers.set(addressText(address), fetcher)
     if (!fetcher.copies.has(copy)) fetcher.add(copy)
+  }
+
+  #isFetched(copy: PartitionCopy): boolean {
+    const address = this.#leaders.get(copy)
+    return address !== undefined && this.#fetchers.get(addressText(address))?.copies.has(copy) === true
   }
 
   #unassign(copy: PartitionCopy): void {
@@ -172,13 +216,12 @@ export class Copies {
   }
 
   async #askForEnds(source: Source, heardBeforeMs: number): Promise<void> {
-    const byLeader = new Map<Address, PartitionCopy[]>()
-    for (const [copy, address] of this.#leaders) {
-      if (copy.heardMs >= heardBeforeMs || copy.stop?.reason === 'recreated') continue
-      if (!byLeader.has(address)) byLeader.set(address, [])
-      byLeader.get(address)!.push(copy)
-    }
-    const asked = Array.from(byLeader, async ([address, copies]) => {
+    const unheard = [...this.#leaders].filter(
+      ([copy]) => copy.heardMs < heardBeforeMs && copy.stop?.reason !== 'recreated'
+    )
+    const asked = Array.from(groupedBy(unheard, ([, address]) => addressText(address)).values(), async some => {
+      const [[, address]] = some
+      const copies = some.map(([copy]) => copy)
       const unanswered = new Set(copies)
       let reason = 'the source has not told its end offset'
       await listSourceOffsets(source.linkTo(address), copies, LATEST, (copy, errorCode, offset) => {
@@ -191,6 +234,21 @@ export class Copies {
       for (const copy of unanswered) copy.missing = reason
     })
     await Promise.all(asked)
+  }
+}
+
+function copyRules({ parts: { config, metadata }, mirror }: MirrorContext): (own: OwnTopic) => CopyRules {
+  const isExcluded = matcherOfList(mirror.settings.excludedTopics)
+  const isSkipping = matcherOfList(mirror.settings.skippingTopics ?? DEFAULT_SKIPPING_TOPICS)
+  return ({ topic: { name }, settings }) => {
+    const there = config.logConfig(new Map(Object.entries(settings)))
+    const here = config.logConfig(metadata.topicConfigs(name))
+    return {
+      tombstoneMs: there.compacts ? there.deleteRetentionMs : Number.POSITIVE_INFINITY,
+      skipsDeleted: isSkipping(name),
+      isArchive: here.retentionMs > there.retentionMs || here.retentionBytes > there.retentionBytes,
+      isExcluded: name !== config.get('moldau.schema.registry.topic') && isExcluded(name)
+    }
   }
 }
 

@@ -5,21 +5,41 @@ import { backoffMs } from '../../../protocol/backoff.ts'
 import type { Stop } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { isBug } from '../../../protocol/failure.ts'
+import { baseOffset as baseOffsetOf } from '../../../protocol/records/batch.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
-import type { LeaderEpoch, Offset, Uuid } from '../../../protocol/types.ts'
+import { type LeaderEpoch, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import type { FetchedPartition } from '../../partitions/partition/following.ts'
 import { abortMirroredTransactions, openMirroredTransactions } from '../../partitions/partition/mirrored.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { MirrorParts } from '../parts.ts'
 import type { PartitionReport } from '../reports.ts'
-import { type BatchSummary, receive, SPAN_MAX, summaryOf } from './batches.ts'
+import { type BatchSummary, overlapBytes, receive, SPAN_MAX, summaryOf } from './batches.ts'
 import { Lag } from './lag.ts'
 import { beginCopy, type Copy, fetchOffsetOf, type Input, settleAcceptance, step } from './step.ts'
 
-export interface CopyOwner extends Pick<MirrorParts, 'clock' | 'measures'> {
+export interface CopyOwner extends Pick<MirrorParts, 'clock' | 'measures' | 'tiering'> {
   /** The source's leader is to be looked up again, or the stop has changed. */
   hurry(): void
   copied(bytes: number): void
+}
+
+/** What the settings of the mirror and of the topic say about a copy. */
+export interface CopyRules {
+  /** The source's delete.retention.ms if it compacts the topic; else infinite. */
+  readonly tombstoneMs: number
+  readonly skipsDeleted: boolean
+  /** The copy has got a longer retention here, and does not follow the source's deletions. */
+  readonly isArchive: boolean
+  readonly isExcluded: boolean
+}
+
+export interface CopyStart {
+  readonly sourceTopicId: Uuid
+  readonly stop: Stop | null
+  readonly createdMs: TimestampMs
+  readonly rules: CopyRules
+  /** For a read from the object store, on the monotonic clock. */
+  readonly deadlineMs: number
 }
 
 /** The copy waits for its replicas when this many bytes are not committed. */
@@ -28,7 +48,7 @@ const BUSY_MS = 5
 const SHORTEST_BACKOFF_MS = 50
 const LONGEST_BACKOFF_MS = 1000
 const STOPPED_BACKOFF_MS = 10_000
-/** After this long without a fetch, the source may have changed unnoticed. */
+/** After this long without a fetch, a source without leader epochs or topic ids may have changed unnoticed. */
 const TRUSTED_MS = 10_000
 const OUTDATED_MS = 30_000
 const NO_BYTES = Buffer.alloc(0)
@@ -43,6 +63,7 @@ export class PartitionCopy {
   /** Why the source's leader is not known. */
   missing: string | null = 'the source has not been asked yet'
   isDeleted = false
+  rules: CopyRules
   /** When the source's end was last heard, on the monotonic clock. */
   heardMs = Number.NEGATIVE_INFINITY
   /** Rises with each interruption. An answer to an earlier request is ignored. */
@@ -58,28 +79,30 @@ export class PartitionCopy {
   #failures = 0
   #retryMs = 0
   #epochSeenMs = 0
-  #answeredMs: number
+  /** Infinite until the first answer after a comparison, so that a slow copy does more than compare. */
+  #answeredMs = Number.POSITIVE_INFINITY
   #sourceEnd: Offset = -1
   #sourceStart: Offset = 0
   #hasAppended = false
   #hasEnded = false
 
   /** Rejects if the log cannot be read. */
-  static async open(partition: Partition, sourceTopicId: Uuid, stop: Stop | null, owner: CopyOwner) {
-    const { log, leaderEpoch, logEndOffset: endOffset } = partition
+  static async open(partition: Partition, start: CopyStart, owner: CopyOwner) {
+    const { leaderEpoch, logEndOffset: endOffset } = partition
+    const limits = { upto: endOffset, maxBytes: 1, minOneMessage: true }
     const read =
-      endOffset > log.localStartOffset
-        ? await log.read(endOffset - 1, { upto: endOffset, maxBytes: 1, minOneMessage: true })
+      endOffset > Math.min(partition.logStartOffset, partition.log.localStartOffset)
+        ? await owner.tiering.reads.readEitherTier(partition, endOffset - 1, limits, start.deadlineMs)
         : null
     const last = read?.records[0] ? summaryOf(read.records[0], 0) : null
-    const copy = beginCopy({ endOffset, last, stop, contactMs: log.lastAppendMs })
-    return new PartitionCopy(partition, leaderEpoch, sourceTopicId, copy, owner, last)
+    const copy = beginCopy({ endOffset, last, stop: start.stop, beganMs: start.createdMs })
+    return new PartitionCopy(partition, leaderEpoch, start, copy, owner, last)
   }
 
   private constructor(
     partition: Partition,
     leaderEpoch: LeaderEpoch,
-    sourceTopicId: Uuid,
+    { sourceTopicId, rules }: CopyStart,
     copy: Copy,
     owner: CopyOwner,
     last: BatchSummary | null
@@ -87,11 +110,12 @@ export class PartitionCopy {
     this.partition = partition
     this.leaderEpoch = leaderEpoch
     this.sourceTopicId = sourceTopicId
+    this.rules = rules
     this.#copy = copy
     this.#owner = owner
-    this.#answeredMs = owner.clock.monotonicMs()
     const nowMs = owner.clock.nowMs()
-    this.#lag = new Lag(last !== null && last.maxTimestamp > 0 ? Math.min(nowMs, last.maxTimestamp) : nowMs)
+    const appendedMs = last === null ? nowMs : Math.min(nowMs, partition.log.lastAppendMs)
+    this.#lag = new Lag(last !== null && last.maxTimestamp > 0 ? Math.min(appendedMs, last.maxTimestamp) : appendedMs)
   }
 
   get isCurrent(): boolean {
@@ -110,6 +134,11 @@ export class PartitionCopy {
 
   get isBehind(): boolean {
     return this.#copy.endOffset < this.#sourceEnd
+  }
+
+  /** True if the last fetch has shown nothing that the source's metadata could explain. */
+  get isUntroubled(): boolean {
+    return this.missing === null && this.#failures === 0 && this.stop === null
   }
 
   get isLocating(): boolean {
@@ -132,7 +161,8 @@ export class PartitionCopy {
     if (!this.isCurrent || (!this.isLocating && fetchOffsetOf(this.#copy) === null)) return Number.POSITIVE_INFINITY
     if (this.#localProblem !== null) return LONGEST_BACKOFF_MS
     if (nowMs < this.#retryMs) return this.#retryMs - nowMs
-    if (nowMs - this.#answeredMs > TRUSTED_MS) this.interrupt()
+    const isFenced = this.sourceEpoch >= 0 && this.sourceTopicId !== ZERO_UUID
+    if (!isFenced && nowMs - this.#answeredMs > TRUSTED_MS) this.interrupt()
     return this.uncommittedBytes > UNCOMMITTED_BYTES_MAX ? BUSY_MS : 0
   }
 
@@ -142,7 +172,7 @@ export class PartitionCopy {
 
   interrupt(): void {
     this.turn++
-    this.#answeredMs = this.#owner.clock.monotonicMs()
+    this.#answeredMs = Number.POSITIVE_INFINITY
     this.#step({ kind: 'interrupted' })
   }
 
@@ -194,8 +224,6 @@ export class PartitionCopy {
 
   /** Changes the bytes of the answer. */
   fetched({ errorCode, records, highWatermark, logStartOffset }: FetchedPartition): void {
-    const { clock } = this.#owner
-    this.#answeredMs = clock.monotonicMs()
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       this.#step({ kind: 'out-of-range' })
       return
@@ -205,13 +233,12 @@ export class PartitionCopy {
       return
     }
     if (this.#localProblem !== null) return
-    const { compacts, deleteRetentionMs } = this.partition.log.config
-    const tombstoneMs = compacts ? deleteRetentionMs : Number.POSITIVE_INFINITY
     const wasCopying = this.#copy.phase === 'copying'
-    const received = receive(records ?? NO_BYTES, this.leaderEpoch)
-    this.#problem = null
-    this.#isDenied = false
-    this.#step({ kind: 'fetched', received, highWatermark, nowMs: clock.nowMs(), tombstoneMs })
+    if (wasCopying) this.#answeredMs = this.#owner.clock.monotonicMs()
+    const bytes = records ?? NO_BYTES
+    const compared = this.#copy.phase === 'comparing' ? overlapBytes(bytes, this.#copy.endOffset) : 0
+    if (compared > 0) this.#receive(bytes.subarray(0, compared), highWatermark)
+    if (compared === 0 || this.#copy.phase === 'copying') this.#receive(bytes.subarray(compared), highWatermark)
     const { phase, stop, endOffset } = this.#copy
     if (phase !== 'copying' || (stop !== null && !stop.isAccepted)) return
     this.#failures = 0
@@ -219,6 +246,22 @@ export class PartitionCopy {
     if (logStartOffset <= endOffset) this.#sourceStart = logStartOffset
     this.#followLogStart()
     settleAcceptance(this.#copy, this.partition.highWatermark, this.#sourceEnd)
+  }
+
+  #receive(bytes: Buffer, highWatermark: Offset): void {
+    const received = receive(bytes, this.leaderEpoch)
+    this.#problem = null
+    this.#isDenied = false
+    this.#step({
+      kind: 'fetched',
+      received,
+      highWatermark,
+      nowMs: this.#owner.clock.nowMs(),
+      tombstoneMs: this.rules.tombstoneMs,
+      completeMs: this.#lag.completeMsAt(this.#copy.endOffset),
+      hasOpenTransactions: this.partition.log.producers.firstUndecidedOffset !== undefined,
+      skipsDeleted: this.rules.skipsDeleted
+    })
   }
 
   report(isPaused: boolean): PartitionReport {
@@ -233,7 +276,7 @@ export class PartitionCopy {
     const isStopped = stop !== null && !stop.isAccepted
     const state = isStopped
       ? 'stopped'
-      : isPaused
+      : isPaused || this.rules.isExcluded
         ? 'paused'
         : this.isDeleted
           ? 'deleted'
@@ -312,7 +355,7 @@ export class PartitionCopy {
 
   #append(records: Buffer): void {
     const { partition } = this
-    const { baseOffset } = summaryOf(records, 0)
+    const baseOffset = baseOffsetOf(records, 0)
     assert(baseOffset >= partition.logEndOffset, 'a batch that overlaps the copy has stopped it')
     // Followers take the start of an epoch from its first batch, and must find the same offset as the leader.
     if (!this.#hasAppended || baseOffset - partition.logEndOffset > SPAN_MAX) this.#fill(baseOffset)
@@ -329,7 +372,7 @@ export class PartitionCopy {
   #followLogStart(): void {
     const { partition } = this
     const start = Math.min(this.#sourceStart, partition.highWatermark)
-    if (start <= partition.logStartOffset) return
+    if (start <= partition.logStartOffset || this.rules.isArchive) return
     partition.deleteRecordsBefore(start)
     // Storage reports a failed disk itself. A start that is lost in a crash is taken from the source again.
     partition.log.recordLogStart()?.catch(error => {

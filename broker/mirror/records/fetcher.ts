@@ -3,33 +3,45 @@
 import { EARLIEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
 import { Holds } from '../../../protocol/memory-pool.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
-import type { ResponseOf } from '../../../protocol/schema.ts'
+import { commonVersion } from '../../../protocol/offers.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import type { FetchedPartition } from '../../partitions/partition/following.ts'
 import type { ByteLimit } from '../../quotas/replication.ts'
 import type { MirrorParts } from '../parts.ts'
 import type { SourceLink } from '../source/link.ts'
 import { checkAnswer } from '../source/source.ts'
 import type { PartitionCopy } from './copy.ts'
 import { listSourceOffsets } from './source-offsets.ts'
+import { keyOf, SourceSession, type Wanted } from './source-session.ts'
 
+const WITH_SESSIONS = 7
 const WITH_NAMES = 12
 const WITH_TOPIC_IDS = 13
 const WAIT_MS = 500
 const FETCH_MS = 30_000
-const BYTES_MAX = 8 * 1024 * 1024
+/** Also for one partition: Kafka fills each limit with a part of a batch, which has to be fetched again. */
+const BYTES_MAX = 16 * 1024 * 1024
 /** On a slow link, the size falls to this until answers arrive in time. */
 const BYTES_MIN = 64 * 1024
-const PARTITION_BYTES_MAX = 4 * 1024 * 1024
 /** Of all partitions of this fetcher. */
 const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024
 const BUSY_MS = 5
-/** Each fetch names all partitions. So after a small answer, it pauses for a millisecond for each so many of them. */
+/** Both sides visit all partitions for each fetch. So after a small answer, it pauses for a millisecond for each so many of them. */
 const PARTITIONS_PER_MS = 20
 /** After a fetch of all partitions, those with a backlog are fetched alone for this many such pauses. */
 const BEHIND_FACTOR = 4
+const OF_SESSIONS: readonly number[] = [
+  ErrorCode.FETCH_SESSION_ID_NOT_FOUND,
+  ErrorCode.INVALID_FETCH_SESSION_EPOCH,
+  ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR
+]
+
+interface Asked extends Wanted {
+  readonly copy: PartitionCopy
+  readonly turn: number
+}
 
 export class Fetcher {
   readonly link: SourceLink
@@ -38,7 +50,9 @@ export class Fetcher {
   readonly #o: Pick<MirrorParts, 'clock' | 'logger'>
   readonly #limit: ByteLimit
   readonly #holds = new Holds()
-  #bytesMax = BYTES_MAX
+  readonly #session = new SourceSession(true)
+  /** An answer that comes too late is lost, so the size grows only on a link that has proved quick. */
+  #bytesMax = BYTES_MAX / 8
   #linkEnds = 0
   #allDueMs = 0
   #isClosed = false
@@ -80,7 +94,10 @@ export class Fetcher {
 
   /** Returns the pause before the next round. */
   async #round(): Promise<number> {
-    if (this.#linkEnds !== this.link.ends) for (const copy of this.copies) copy.interrupt()
+    if (this.#linkEnds !== this.link.ends) {
+      for (const copy of this.copies) copy.interrupt()
+      this.#session.restart()
+    }
     this.#linkEnds = this.link.ends
     const nowMs = this.#o.clock.monotonicMs()
     const ready: PartitionCopy[] = []
@@ -93,6 +110,10 @@ export class Fetcher {
       if (ms <= BUSY_MS) uncommitted += copy.uncommittedBytes
     }
     if (ready.length === 0) return waitMs
+    if (this.link.offers === null) {
+      await this.link.versionOf(fetch, WITH_TOPIC_IDS)
+      return 0
+    }
     const locating = ready.filter(each => each.isLocating)
     if (locating.length > 0) {
       await listSourceOffsets(this.link, locating, EARLIEST, (copy, errorCode, offset) =>
@@ -104,68 +125,63 @@ export class Fetcher {
     const taking = uncommitted > UNCOMMITTED_BYTES_MAX ? ready.filter(each => each.uncommittedBytes === 0) : ready
     if (taking.length === 0) return BUSY_MS
     const behind = nowMs < this.#allDueMs ? taking.filter(each => each.isBehind) : []
-    if (behind.length > 0 && behind.length < taking.length) return await this.#fetch(behind, BUSY_MS)
-    const pauseMs = await this.#fetch(taking, taking === ready ? waitMs : BUSY_MS)
+    if (behind.length > 0 && behind.length < taking.length) return await this.#fetch(behind, BUSY_MS, false)
+    const pauseMs = await this.#fetch(taking, taking === ready ? waitMs : BUSY_MS, true)
     this.#allDueMs = this.#o.clock.monotonicMs() + Math.floor((BEHIND_FACTOR * taking.length) / PARTITIONS_PER_MS)
     return pauseMs
   }
 
-  async #fetch(copies: readonly PartitionCopy[], maxWaitMs: number): Promise<number> {
+  async #fetch(copies: readonly PartitionCopy[], maxWaitMs: number, usesSession: boolean): Promise<number> {
     const { clock } = this.#o
     const maxBytes = this.#limit.reserveAll(this.#bytesMax)
     if (maxBytes === 0) return Math.max(1, this.#limit.waitMs)
-    const turns = new Map(copies.map(copy => [copy, copy.turn]))
-    const byTopic = groupedBy(copies, copy => copy.partition.topicPartition.topic)
-    const topics = Array.from(byTopic, ([topic, some]) => ({
-      topic,
-      topicId: some[0].sourceTopicId,
-      partitions: some.map(({ partition, sourceEpoch, fetchOffset }) => ({
-        partition: partition.topicPartition.partition,
-        currentLeaderEpoch: sourceEpoch,
-        fetchOffset,
-        partitionMaxBytes: Math.min(maxBytes, PARTITION_BYTES_MAX)
-      }))
-    }))
-    const upTo = topics.some(each => each.topicId === ZERO_UUID) ? WITH_NAMES : WITH_TOPIC_IDS
-    const request = { maxWaitMs, minBytes: 1, maxBytes, isolationLevel: 0, sessionId: 0, sessionEpoch: -1, topics }
+    const upTo = copies.some(each => each.sourceTopicId === ZERO_UUID) ? WITH_NAMES : WITH_TOPIC_IDS
+    const version = commonVersion(fetch, fetch.versions[0], upTo, this.link.offers!) ?? upTo
+    const asked = new Map(
+      copies
+        .map(askedOf)
+        .map(each => [keyOf(version < WITH_TOPIC_IDS ? each.topic : each.topicId, each.partition), each])
+    )
+    const session = usesSession && version >= WITH_SESSIONS ? this.#session : new SourceSession(false)
+    const request = { maxWaitMs, minBytes: 1, maxBytes, isolationLevel: 0, ...session.fieldsFor(asked) }
     const sentMs = clock.monotonicMs()
     let bytes = 0
     try {
       const response = await this.link.send(fetch, request, { upTo, timeoutMs: FETCH_MS, holds: this.#holds })
       if (this.#isClosed || this.#linkEnds !== this.link.ends) return 0
+      if (OF_SESSIONS.includes(response.errorCode)) {
+        session.restart(response.errorCode)
+        return Math.max(BUSY_MS, response.throttleTimeMs)
+      }
       checkAnswer(response.errorCode, 'Fetch')
-      if (clock.monotonicMs() - sentMs < FETCH_MS / 10) this.#bytesMax = Math.min(BYTES_MAX, 2 * this.#bytesMax)
-      bytes = this.#take(response, turns)
+      bytes = this.#take(session.answersIn(response), asked)
+      if (2 * bytes >= this.#bytesMax && clock.monotonicMs() - sentMs < FETCH_MS / 10)
+        this.#bytesMax = Math.min(BYTES_MAX, 2 * this.#bytesMax)
       // With nothing to send, a source that does not wait would be asked without a pause.
       const pauseMs =
         bytes < BYTES_MIN ? Math.max(Number(bytes === 0), Math.floor(copies.length / PARTITIONS_PER_MS)) : 0
       return Math.max(response.throttleTimeMs, Math.min(WAIT_MS, pauseMs))
+    } catch (error) {
+      session.restart()
+      throw error
     } finally {
       this.#limit.settle(maxBytes, bytes)
     }
   }
 
   /** Returns the number of bytes in the answer. */
-  #take({ responses }: ResponseOf<typeof fetch>, turns: ReadonlyMap<PartitionCopy, number>): number {
-    const hasIds = responses[0]?.topic === ''
-    const asked = new Map<string, PartitionCopy>()
-    for (const copy of turns.keys()) {
-      const { topic, partition } = copy.partition.topicPartition
-      asked.set(`${hasIds ? copy.sourceTopicId : topic} ${partition}`, copy)
-    }
+  #take(answers: ReadonlyMap<string, FetchedPartition>, asked: ReadonlyMap<string, Asked>): number {
     let bytes = 0
-    for (const { topic, topicId, partitions } of responses) {
-      for (const answer of partitions) {
-        const copy = asked.get(`${hasIds ? topicId : topic} ${answer.partitionIndex}`)
-        const size = answer.errorCode === ErrorCode.NONE ? (answer.records?.length ?? 0) : 0
-        bytes += size
-        if (!copy?.isCurrent || copy.turn !== turns.get(copy) || !this.copies.has(copy)) continue
-        if (size > 0 && this.copies.delete(copy)) this.copies.add(copy)
-        try {
-          copy.fetched(answer)
-        } catch (error) {
-          this.#failed(error, [copy])
-        }
+    for (const [key, answer] of answers) {
+      const { copy, turn } = asked.get(key) ?? {}
+      const size = answer.errorCode === ErrorCode.NONE ? (answer.records?.length ?? 0) : 0
+      bytes += size
+      if (!copy?.isCurrent || copy.turn !== turn || !this.copies.has(copy)) continue
+      if (size > 0 && this.copies.delete(copy)) this.copies.add(copy)
+      try {
+        copy.fetched(answer)
+      } catch (error) {
+        this.#failed(error, [copy])
       }
     }
     return bytes
@@ -178,4 +194,10 @@ export class Fetcher {
     for (const copy of copies) copy.failed((error as Error).message)
     return 1
   }
+}
+
+function askedOf(copy: PartitionCopy): Asked {
+  const { sourceTopicId: topicId, sourceEpoch: currentLeaderEpoch, fetchOffset, turn } = copy
+  const { topic, partition } = copy.partition.topicPartition
+  return { topic, topicId, partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes: BYTES_MAX, copy, turn }
 }

@@ -28,6 +28,11 @@ export class Lag {
     this.#samples.push({ atMs, endOffset })
   }
 
+  /** The source had nothing beyond `ownEnd` at this time. */
+  completeMsAt(ownEnd: Offset): TimestampMs {
+    return this.#samples.findLast(each => each.endOffset <= ownEnd)?.atMs ?? this.#completeMs
+  }
+
   msAt(nowMs: TimestampMs, ownEnd: Offset): number {
     this.#reach(ownEnd)
     const ms = Math.max(0, nowMs - this.#completeMs)

@@ -24,10 +24,8 @@ export interface Copy {
   refusedOffset: Offset
   /** Since when the source seems to end below the copy. Only an equal last batch ends the doubt. */
   doubtedMs: TimestampMs | null
-  /** When the source last answered a fetch at the end of the copy. */
-  contactMs: TimestampMs
-  /** The source's records below this offset may have been compacted so long ago that their tombstones are gone. */
-  unseenEnd: Offset
+  /** No record was copied before this time. */
+  beganMs: TimestampMs
   stop: Stop | null
 }
 
@@ -42,6 +40,11 @@ export type Input =
       readonly nowMs: TimestampMs
       /** delete.retention.ms of a compacted topic; else infinite. */
       readonly tombstoneMs: number
+      /** The source had nothing beyond the end of the copy at this time. */
+      readonly completeMs: TimestampMs
+      readonly hasOpenTransactions: boolean
+      /** Whether the user has agreed beforehand to pass over deleted records. */
+      readonly skipsDeleted: boolean
     }
   /** Whether the source's topic has the id that it had when the copy was created. */
   | { readonly kind: 'identified'; readonly isSameTopic: boolean }
@@ -55,27 +58,24 @@ export type Effect =
 
 /** A broker that was replaced without noticing it has a shorter log, too. Meanwhile other brokers are asked. */
 const DOUBT_MS = 5000
-/** A restart or an election does not stop a topic with a very short delete.retention.ms. */
-const SHORT_ABSENCE_MS = 60_000
 
-export interface CopyOptions extends Pick<Copy, 'endOffset' | 'stop' | 'contactMs'> {
+export interface CopyOptions extends Pick<Copy, 'endOffset' | 'stop' | 'beganMs'> {
   readonly last: BatchSummary | null
 }
 
-export function beginCopy({ endOffset, last, stop, contactMs }: CopyOptions): Copy {
+export function beginCopy({ endOffset, last, stop, beganMs }: CopyOptions): Copy {
   const isEmpty = last?.recordCount === 0
   const isOnItsWay = isEmpty && last.lastOffset - last.baseOffset + 1 === SPAN_MAX
   const copy: Copy = {
     phase: 'copying',
     endOffset,
     stop,
-    contactMs,
+    beganMs,
     last: isEmpty ? null : last,
     hasBegun: endOffset > 0 && !isOnItsWay,
     skipsTo: -1,
     refusedOffset: -1,
-    doubtedMs: null,
-    unseenEnd: -1
+    doubtedMs: null
   }
   interrupt(copy)
   return copy
@@ -187,7 +187,10 @@ function compare(copy: Copy, fetched: Fetched, effects: Effect[]): void {
     backOff(copy, effects)
   } else if (isDoubted(copy)) doubt(copy, fetched.nowMs, effects)
   // Compaction has removed the batch, so there is nothing to compare.
-  else copy.phase = 'copying'
+  else {
+    copy.phase = 'copying'
+    take(copy, fetched, first, effects)
+  }
 }
 
 function take(copy: Copy, fetched: Fetched, first: BatchSummary | null, effects: Effect[]): void {
@@ -214,7 +217,8 @@ function take(copy: Copy, fetched: Fetched, first: BatchSummary | null, effects:
   const resumesAt = Math.min(skipsTo, first?.baseOffset ?? skipsTo)
   if (first === null && skipsTo > endOffset && highWatermark !== skipsTo) return
   endDoubt(copy)
-  if (!copy.stop?.isAccepted && stopsAtLoss(copy, fetched, resumesAt)) return
+  if (!copy.hasBegun || endOffset === 0) copy.beganMs = fetched.nowMs
+  if (resumesAt > endOffset ? stopsAtDeletion(copy, fetched, resumesAt) : stopsAtCompaction(copy, fetched)) return
   if (resumesAt > endOffset) {
     effects.push({ kind: 'skip', to: resumesAt })
     copy.endOffset = resumesAt
@@ -227,26 +231,30 @@ function take(copy: Copy, fetched: Fetched, first: BatchSummary | null, effects:
   }
   copy.skipsTo = -1
   copy.hasBegun = true
-  copy.contactMs = fetched.nowMs
 }
 
-function stopsAtLoss(copy: Copy, fetched: Fetched, resumesAt: Offset): boolean {
-  const { endOffset } = copy
-  const { first, hasGaps } = fetched.received
-  if (resumesAt > endOffset && copy.hasBegun) {
-    stop(copy, 'dropped', `the source has deleted the offsets ${endOffset} to ${resumesAt - 1} before they were copied`)
-    return true
-  }
-  const absentMs = fetched.nowMs - copy.contactMs
-  if (copy.last !== null && absentMs > Math.max(fetched.tombstoneMs, SHORT_ABSENCE_MS))
-    copy.unseenEnd = fetched.highWatermark
-  if (first === null || endOffset >= copy.unseenEnd) return false
-  if (first.baseOffset === endOffset && !isCompacted(first) && !hasGaps) return false
+function stopsAtDeletion(copy: Copy, { skipsDeleted }: Fetched, resumesAt: Offset): boolean {
+  if (!copy.hasBegun || skipsDeleted || copy.stop?.isAccepted) return false
   stop(
     copy,
-    'compacted',
-    `the source has compacted the offsets from ${endOffset} on during an interruption longer than delete.retention.ms, so keys that it has deleted could remain here`
+    'dropped',
+    `the source has deleted the offsets ${copy.endOffset} to ${resumesAt - 1} before they were copied`
   )
+  return true
+}
+
+/** A tombstone or a marker stays for delete.retention.ms after the compaction that has removed its records (KIP-534). For
+ *  one that the copy needs, that came after it was written, and after the copy began. */
+function stopsAtCompaction(copy: Copy, fetched: Fetched): boolean {
+  const { endOffset } = copy
+  const { first, hasGaps } = fetched.received
+  if (first === null || (first.baseOffset === endOffset && !isCompacted(first) && !hasGaps)) return false
+  if (fetched.nowMs - Math.max(copy.beganMs, fetched.completeMs) <= fetched.tombstoneMs) return false
+  const cause = `the source has compacted the offsets from ${endOffset} on while the copy was behind for longer than delete.retention.ms`
+  if (fetched.hasOpenTransactions)
+    stop(copy, 'lost-marker', `${cause}, so an aborted transaction could count as committed here`)
+  else if (copy.stop?.isAccepted) return false
+  else stop(copy, 'compacted', `${cause}, so keys that it has deleted could remain here`)
   return true
 }
 
@@ -255,5 +263,4 @@ export function settleAcceptance(copy: Copy, highWatermark: Offset, sourceEnd: O
   const { stop } = copy
   if (!stop?.isAccepted || copy.phase !== 'copying' || sourceEnd < 0 || highWatermark < sourceEnd) return
   copy.stop = null
-  copy.unseenEnd = -1
 }

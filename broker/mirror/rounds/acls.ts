@@ -1,16 +1,18 @@
-// Follows the source's ACLs for the mirrored topics, for groups and for transactional ids. Those of the cluster would give
-// rights on this one, and are left out. The id of a copied ACL is a hash of the ACL and of the mirror's id, so the mirror
-// recognizes its own ones, and removes no other.
+// Follows the source's ACLs for the mirrored topics, for groups and for transactional ids, with each DENY that limits
+// one of them. Those of the cluster would give rights on this one, and are left out. The id of a copied ACL is a hash
+// of the ACL and of the mirror's id, so the mirror recognizes its own ones, and removes no other.
 import { createHash } from 'node:crypto'
 import { type Acl, AclOperation, AclPattern, AclPermission, AclResource, WILDCARD } from '../../../protocol/acls.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { describeAcls } from '../../../protocol/messages/describe-acls.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { aclKeyOf, creationSteps } from '../../../replication/controller/security/acls.ts'
+import { promotedTopicsOf } from '../../../replication/metadata/mirror-state.ts'
 import type { MirrorContext } from '../context.ts'
+import { unlessUnsupported } from '../source/settings.ts'
 import type { Source } from '../source/source.ts'
 import { change } from '../steps.ts'
-import { type Findings, NO_FINDINGS } from './rounds.ts'
+import { type Findings, NO_FINDINGS, obstaclesOf } from './rounds.ts'
 
 type Stored = Acl & { readonly id: Uuid }
 
@@ -19,6 +21,7 @@ export interface AclChanges {
   readonly removed: Stored[]
 }
 
+export const NO_AUTHORIZER = 'the ACLs cannot be copied, because the source has no authorizer'
 const UP_TO = 3
 const EVERY_ACL = {
   resourceTypeFilter: AclResource.ANY,
@@ -30,33 +33,48 @@ const EVERY_ACL = {
   permissionType: AclPermission.ANY
 }
 
-export async function followAcls(context: MirrorContext): Promise<Findings> {
+/** `planned` are the names of the topics that are about to be created. */
+export async function followAcls(context: MirrorContext, planned: readonly string[]): Promise<Findings> {
   const { parts, mirror } = context
   if (!mirror.settings.copiesAcls) return NO_FINDINGS
   const found = await readAcls(await context.source())
-  if (typeof found === 'string') return { obstacles: [found], notes: [] }
-  const topics = [...context.topics().keys()]
-  const { added, removed } = aclChanges(mirror.id, found, topics, [...parts.metadata.image.acls.values()])
-  const obstacles: string[] = []
-  for (const some of creationSteps(added))
-    obstacles.push(...(await change(parts, mirror, { kind: 'acls', added: some, removed: [] })))
-  // In the reverse order, a DENY goes last.
-  for (const some of creationSteps(removed).reverse())
-    obstacles.push(...(await change(parts, mirror, { kind: 'acls', added: [], removed: some.map(each => each.id) })))
+  if (typeof found === 'string') return { obstacles: obstaclesOf(null, [found]), notes: [] }
+  const { image } = parts.metadata
+  const topics = {
+    mirrored: [...context.topics().keys(), ...planned],
+    promoted: promotedTopicsOf(image, mirror.name).map(each => each.name)
+  }
+  const { added, removed } = aclChanges(mirror.id, found, topics, [...image.acls.values()])
+  const refusals: string[] = []
+  const apply = async (adds: readonly Stored[], removes: readonly Stored[]): Promise<void> => {
+    for (const some of creationSteps(adds))
+      refusals.push(...(await change(parts, mirror, { kind: 'acls', added: some, removed: [] })))
+    for (const some of creationSteps(removes))
+      refusals.push(...(await change(parts, mirror, { kind: 'acls', added: [], removed: some.map(each => each.id) })))
+  }
+  // Rights are widened only when all that limits them is in place. An ALLOW that replaces another one comes first.
+  await apply(added.filter(isDeny), [])
+  await apply(
+    refusals.length > 0 ? [] : added.filter(each => !isDeny(each)),
+    removed.filter(each => !isDeny(each))
+  )
+  if (refusals.length === 0) await apply([], removed.filter(isDeny))
   const hasEffect = Boolean(parts.config.get('authorizer.class.name'))
   return {
-    obstacles,
+    obstacles: obstaclesOf(null, refusals),
     notes: hasEffect ? [] : ['the ACLs have no effect here, because the brokers have no authorizer.class.name']
   }
 }
 
 /** Returns the reason if the source does not tell. */
 export async function readAcls(source: Source): Promise<Acl[] | string> {
-  const { errorCode, resources } = await source.any(describeAcls, UP_TO, EVERY_ACL)
+  const { errorCode, resources } = await source.any(describeAcls, UP_TO, EVERY_ACL).catch(error => {
+    unlessUnsupported(error)
+    return { errorCode: ErrorCode.UNSUPPORTED_VERSION, resources: [] }
+  })
   if (errorCode === ErrorCode.NONE)
     return resources.flatMap(({ acls, ...resource }) => acls.map(each => ({ ...resource, ...each })))
-  if (errorCode === ErrorCode.SECURITY_DISABLED)
-    return 'the ACLs cannot be copied, because the source has no authorizer'
+  if (errorCode === ErrorCode.SECURITY_DISABLED) return NO_AUTHORIZER
   const isDenied = errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   const why = isDenied ? "the source's user lacks the right Describe on the cluster" : errorName(errorCode)
   return `the ACLs cannot be copied: ${why}`
@@ -65,7 +83,7 @@ export async function readAcls(source: Source): Promise<Acl[] | string> {
 export function aclChanges(
   mirrorId: string,
   found: readonly Acl[],
-  topics: readonly string[],
+  { mirrored, promoted }: Readonly<Record<'mirrored' | 'promoted', readonly string[]>>,
   present: readonly Stored[]
 ): AclChanges {
   const idOf = (acl: Acl): Uuid =>
@@ -74,17 +92,51 @@ export function aclChanges(
       .digest()
       .subarray(0, 16)
       .toString('base64url')
-  const names = new Set(topics)
-  const isWanted = ({ resourceType, resourceName, patternType }: Acl): boolean => {
-    if (resourceType !== AclResource.TOPIC)
-      return resourceType === AclResource.GROUP || resourceType === AclResource.TRANSACTIONAL_ID
-    if (patternType === AclPattern.PREFIXED) return topics.some(name => name.startsWith(resourceName))
-    return resourceName === WILDCARD || names.has(resourceName)
-  }
+  const coversMirrored = coversAny(mirrored)
+  const coversPromoted = coversAny(promoted)
+  // Its producers lose their rights at the source, and need them here.
+  const isFrozen = (acl: Acl): boolean => coversPromoted(acl) && !coversMirrored(acl)
+  const isNeeded = (acl: Acl): boolean => isOfClients(acl) || coversMirrored(acl) || isOfAllTopics(acl)
+  const allows = [...found.filter(isNeeded), ...present.filter(acl => acl.id === idOf(acl))].filter(acl => !isDeny(acl))
+  const limitsAllow = (acl: Acl): boolean =>
+    isDeny(acl) &&
+    allows.some(
+      each =>
+        covers(each, acl.resourceName) || (each.resourceType === AclResource.TOPIC && covers(acl, each.resourceName))
+    )
+  const isWanted = (acl: Acl): boolean =>
+    !isFrozen(acl) && (isNeeded(acl) || (acl.resourceType === AclResource.TOPIC && limitsAllow(acl)))
   const atSource = new Set(found.map(aclKeyOf))
   const here = new Set(present.map(aclKeyOf))
   return {
     added: found.filter(acl => !here.has(aclKeyOf(acl)) && isWanted(acl)).map(acl => ({ ...acl, id: idOf(acl) })),
-    removed: present.filter(acl => !atSource.has(aclKeyOf(acl)) && acl.id === idOf(acl))
+    removed: present.filter(acl => !atSource.has(aclKeyOf(acl)) && acl.id === idOf(acl) && !isFrozen(acl))
   }
+}
+
+export function isDeny({ permissionType }: Acl): boolean {
+  return permissionType === AclPermission.DENY
+}
+
+export function isOfClients({ resourceType }: Acl): boolean {
+  return resourceType === AclResource.GROUP || resourceType === AclResource.TRANSACTIONAL_ID
+}
+
+function isOfAllTopics({ resourceType, resourceName, patternType }: Acl): boolean {
+  return resourceType === AclResource.TOPIC && patternType === AclPattern.LITERAL && resourceName === WILDCARD
+}
+
+function covers(acl: Acl, topic: string): boolean {
+  if (acl.resourceType !== AclResource.TOPIC) return false
+  return acl.patternType === AclPattern.PREFIXED
+    ? topic.startsWith(acl.resourceName)
+    : isOfAllTopics(acl) || acl.resourceName === topic
+}
+
+export function coversAny(topics: readonly string[]): (acl: Acl) => boolean {
+  const names = new Set(topics)
+  return acl =>
+    acl.patternType === AclPattern.PREFIXED || isOfAllTopics(acl)
+      ? topics.some(each => covers(acl, each))
+      : acl.resourceType === AclResource.TOPIC && names.has(acl.resourceName)
 }

@@ -3,25 +3,27 @@
 
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
+import type { StopReason } from '../../../protocol/cluster/mirror.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName, isRetriable } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import type { Offset } from '../../../protocol/types.ts'
 import { stopOf } from '../../../replication/metadata/mirror-state.ts'
-import { remoteEndOffsets } from '../../partitions/fetchers/remote-end-offsets.ts'
 import type { MirrorContext } from '../context.ts'
-import { matcherOfList } from '../patterns.ts'
+import { ownEnds } from '../own-ends.ts'
+import { Pace } from '../pace.ts'
+import { type Matcher, matcherOfList } from '../patterns.ts'
 import type { GroupRound } from '../reports.ts'
 import { someOf } from '../reports.ts'
+import { deleteGoneOffsets, livingTopics } from './gone-offsets.ts'
 import { groupOf, shareGroupOf } from './own-groups.ts'
-import type { Findings } from './rounds.ts'
+import { type Findings, obstaclesOf } from './rounds.ts'
 import { groupsAt, offsetsAt, type SourceGroup, type SourceOffset } from './source-groups.ts'
-import { isSameTopic } from './topics.ts'
 
-interface Known extends SourceGroup {
+export interface Known extends SourceGroup {
   readonly offsets: readonly SourceOffset[]
 }
 
+const OTHER_RECORDS: readonly (StopReason | undefined)[] = ['truncated', 'recreated', 'reversing', 'diverged']
 const ACTIVE_SHOWN = 100
 const HAS_MEMBERS: readonly number[] = [
   ErrorCode.UNKNOWN_MEMBER_ID,
@@ -30,20 +32,31 @@ const HAS_MEMBERS: readonly number[] = [
 ]
 
 export class GroupCopies {
+  /** Slows the rounds while nothing changes at the source. */
+  readonly pace: Pace
   readonly #context: MirrorContext
   /** As last read. They are still committed when the source is gone, as further records become committed here. */
   readonly #known = new Map<string, Known>()
   #behind = 0
+  #readMs = 0
 
   constructor(context: MirrorContext) {
     this.#context = context
+    this.pace = new Pace(context.parts)
   }
 
-  get figures(): Pick<GroupRound, 'groups' | 'behind' | 'active' | 'digest'> {
-    const groups = [...this.#known.values()].filter(each => each.offsets.length > 0)
-    const lines = groups.flatMap(({ groupId, offsets }) =>
-      offsets.map(each => `${groupId} ${each.topic} ${each.partition} ${each.offset}`)
-    )
+  /** The source's groups with offsets in these topics. */
+  knownIn(isChosen: Matcher): Known[] {
+    const all = Array.from(this.#known.values(), group => ({
+      ...group,
+      offsets: group.offsets.filter(each => isChosen(each.topic))
+    }))
+    return all.filter(each => each.offsets.length > 0)
+  }
+
+  figuresFor(isChosen: Matcher): Pick<GroupRound, 'groups' | 'behind' | 'active' | 'digest'> {
+    const groups = this.knownIn(isChosen)
+    const lines = groups.flatMap(({ groupId, offsets }) => offsets.map(each => lineOf(groupId, each)))
     return {
       groups: groups.length,
       behind: this.#behind,
@@ -57,16 +70,22 @@ export class GroupCopies {
 
   async round(): Promise<Findings> {
     const failures: unknown[] = []
-    await this.#read().catch(error => failures.push(error))
+    if (this.pace.isDue) await this.#read().catch(error => failures.push(error))
     const findings = await this.#write()
     if (failures.length > 0) throw failures[0]
-    return findings
+    return { ...findings, readMs: this.#readMs }
   }
 
   async #read(): Promise<void> {
+    const beganMs = this.#context.parts.clock.monotonicMs()
     const patterns = this.#context.mirror.settings.groups
-    if (patterns.trim() === '') return this.#known.clear()
-    const isChosen = matcherOfList(patterns)
+    if (patterns.trim() === '') this.#known.clear()
+    else await this.#readChosen(matcherOfList(patterns))
+    this.#readMs = beganMs
+  }
+
+  async #readChosen(isChosen: Matcher): Promise<void> {
+    const answered = this.pace.begin()
     const source = await this.#context.source()
     await source.metadata([])
     const found = new Map<string, Known>()
@@ -80,18 +99,21 @@ export class GroupCopies {
     )
     // Asked afterwards, so that no offset in a topic that was made again is taken for one in the old topic.
     const own = this.#context.topics()
-    const names = new Set([...found.values()].flatMap(group => group.offsets.map(each => each.topic)))
-    const { topics } = await source.metadata([...names].filter(name => own.has(name)))
-    const same = new Set(
-      topics
-        .filter(each => own.has(each.name!) && isSameTopic(own.get(each.name!)!, each.topicId))
-        .map(each => each.name)
+    const all = [...found.values()].flatMap(({ groupId, offsets }) => offsets.map(each => ({ groupId, ...each })))
+    const before = new Set(
+      [...this.#known.values()].flatMap(({ groupId, offsets }) => offsets.map(each => lineOf(groupId, each)))
     )
+    const moved = new Set(
+      all.filter(each => own.has(each.topic) && !before.has(lineOf(each.groupId, each))).map(each => each.topic)
+    )
+    const living = await livingTopics(this.#context, [...moved])
+    const isValid = ({ topic }: SourceOffset): boolean => (moved.has(topic) ? living : own).has(topic)
     const failed = reads.find(each => each.status === 'rejected')
     if (failed === undefined) this.#known.clear()
-    for (const [groupId, group] of found)
-      this.#known.set(groupId, { ...group, offsets: group.offsets.filter(each => same.has(each.topic)) })
+    for (const [groupId, group] of found) this.#known.set(groupId, { ...group, offsets: group.offsets.filter(isValid) })
     if (failed !== undefined) throw failed.reason
+    await deleteGoneOffsets(this.#context, groupId => found.get(groupId)?.offsets ?? [])
+    if (living.size === 0) answered(all.length)
   }
 
   /** Throws if one of the groups has no coordinator here, since no broker would report it. */
@@ -117,7 +139,10 @@ export class GroupCopies {
       return { groupId, own, offsets: copied.filter(each => own.toCommit(each, each.offset) !== null) }
     })
     const pending = (await Promise.all(all)).filter(each => each.offsets.length > 0)
-    const ends = await this.#endsOf(pending.flatMap(each => each.offsets))
+    const ends = await ownEnds(
+      this.#context.parts,
+      pending.flatMap(each => each.offsets)
+    )
     const endOf = ({ topic, partition }: SourceOffset) => ends.get(`${topic}-${partition}`)
     this.#behind = pending.filter(group => group.offsets.some(each => each.offset > (endOf(each) ?? -1))).length
     const commits = pending.map(async ({ groupId, own, offsets }) => {
@@ -149,26 +174,8 @@ export class GroupCopies {
       const topic = own.get(name)?.topic
       if (topic?.partitions[partition] === undefined) return false
       const reason = stopOf(this.#context.parts.metadata.image, topic.topicId, partition)?.reason
-      return reason !== 'truncated' && reason !== 'recreated'
+      return !OTHER_RECORDS.includes(reason)
     }
-  }
-
-  async #endsOf(offsets: readonly SourceOffset[]): Promise<Map<string, Offset>> {
-    const { partitions, nodeId, openLink } = this.#context.parts
-    const located = offsets.map(each => ({
-      ...partitions.locate(each.topic, null, each.partition),
-      index: each.partition
-    }))
-    const ends = await remoteEndOffsets(
-      located.filter(each => each.leaderId !== nodeId),
-      openLink
-    )
-    for (const { topic, index, partition } of located) {
-      // A new leader's high watermark may be behind for a moment, which would move an offset back.
-      if (partition && partition.highWatermark >= (partition.epochStartOffset ?? 0))
-        ends.set(`${topic}-${index}`, partition.highWatermark)
-    }
-    return ends
   }
 
   #findingsOf(outcomes: readonly { groupId: string; errorCode: number }[]): Findings {
@@ -181,6 +188,10 @@ export class GroupCopies {
     if (passing) throw new MoldauError('ERR_REQUEST_FAILED', textOf(passing))
     const names = someOf(inUse.map(each => each.groupId))
     const notes = names ? [`${names}: the source's offsets are not taken while the group has members here`] : []
-    return { obstacles: refused.map(textOf), notes }
+    return { obstacles: obstaclesOf(null, refused.map(textOf)), notes }
   }
+}
+
+function lineOf(groupId: string, { topic, partition, offset }: SourceOffset): string {
+  return `${groupId} ${topic} ${partition} ${offset}`
 }

@@ -12,6 +12,8 @@ import type { MirrorParts } from '../parts.ts'
 import type { SourceOffset } from './source-groups.ts'
 
 export interface OwnGroup {
+  /** Where the group stands here; -1 if nowhere. */
+  offsetOf(wanted: SourceOffset): Offset
   /** Null if the group is to stay where it is. `end` is the high watermark here. */
   toCommit(wanted: SourceOffset, end: Offset): Offset | null
   /** Returns the first error code. */
@@ -41,6 +43,7 @@ function offsetToCommit(
 export function groupOf({ groups, clock, config }: MirrorParts, groupId: string): OwnGroup {
   const renewsBeforeMs = clock.nowMs() - config.get('offsets.retention.minutes') * 60_000 * RENEWED_AFTER
   return {
+    offsetOf: wanted => groups.offsetOf(groupId, wanted.topic, wanted.partition)?.offset ?? -1,
     toCommit: (wanted, end) =>
       offsetToCommit(wanted, groups.offsetOf(groupId, wanted.topic, wanted.partition), end, renewsBeforeMs),
     async commit(offsets) {
@@ -88,6 +91,7 @@ export async function shareGroupOf(
   })
   await Promise.all(reads)
   return {
+    offsetOf: wanted => starts.get(wanted) ?? -1,
     toCommit: (wanted, end) =>
       Math.min(wanted.offset, end) > (starts.get(wanted) ?? -1) ? Math.min(wanted.offset, end) : null,
     async commit(moved) {

@@ -2,9 +2,26 @@
 import { firstLines } from '../../../protocol/listing.ts'
 import { Rounds } from '../../runtime/rounds.ts'
 import type { MirrorContext } from '../context.ts'
+import type { Matcher } from '../patterns.ts'
 import type { Round } from '../reports.ts'
+import { OtherCluster } from '../source/source.ts'
 
-export type Findings = Pick<Round, 'obstacles' | 'notes'>
+export interface Obstacle {
+  /** Null if it stands in the way of all topics. */
+  readonly topic: string | null
+  readonly text: string
+}
+
+export interface Findings {
+  readonly obstacles: readonly Obstacle[]
+  readonly notes: readonly string[]
+  /** When the source was read, on the monotonic clock, if that may have been before this round. */
+  readonly readMs?: number
+}
+
+export function obstaclesOf(topic: string | null, texts: readonly string[]): Obstacle[] {
+  return texts.map(text => ({ topic, text }))
+}
 
 export const NO_FINDINGS: Findings = { obstacles: [], notes: [] }
 /** A pause is at least this many times as long as a round that has succeeded, so a large source is asked less often. */
@@ -21,6 +38,7 @@ export class MirrorSchedule {
   #beganMs = 0
   #endedMs = Number.NEGATIVE_INFINITY
   #isHurried = false
+  #isStopped = false
   #waitingForNext: (() => void)[] = []
   #waitingForCurrent: (() => void)[] = []
 
@@ -35,17 +53,24 @@ export class MirrorSchedule {
       onFirstFailure: error => logger.warn({ ...facts, reason: error.message }, 'mirror-interrupted'),
       onBug: err => logger.error({ ...facts, err }, 'mirror-failed'),
       onResumed: () => logger.info(facts, 'mirror-continues'),
-      onEnd: error => this.#ended(error === null)
+      onEnd: error => {
+        this.#isStopped = error instanceof OtherCluster
+        this.#ended(error === null)
+      }
     })
   }
 
-  get report(): Round {
+  reportFor(isChosen: Matcher): Round {
     const nowMs = this.#context.parts.clock.monotonicMs()
-    const { obstacles, notes } = this.#findings
+    const { notes } = this.#findings
+    const obstacles = this.#findings.obstacles
+      .filter(each => each.topic === null || isChosen(each.topic))
+      .map(each => each.text)
     const ageMs = this.#succeededMs === null ? -1 : Math.round(nowMs - this.#succeededMs)
     return {
       ageMs,
       failure: this.#rounds.failure,
+      isStopped: this.#isStopped,
       obstacles: firstLines(obstacles, LINES_MAX),
       notes: firstLines(notes, LINES_MAX)
     }
@@ -79,7 +104,7 @@ export class MirrorSchedule {
     this.#beganMs = this.#context.parts.clock.monotonicMs()
     this.#isHurried = false
     this.#findings = await work()
-    this.#succeededMs = this.#beganMs
+    this.#succeededMs = this.#findings.readMs ?? this.#beganMs
   }
 
   #ended(hasSucceeded: boolean): void {

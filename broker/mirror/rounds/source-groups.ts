@@ -6,11 +6,13 @@ import { listGroups } from '../../../protocol/messages/list-groups.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { SourceLink } from '../source/link.ts'
-import { checkAnswer } from '../source/source.ts'
+import { checkAnswer, type Source } from '../source/source.ts'
 
 export interface SourceGroup {
   readonly groupId: string
   readonly isShare: boolean
+  /** Such a group has no settings. */
+  readonly isClassic: boolean
   readonly hasMembers: boolean
 }
 
@@ -34,6 +36,7 @@ export async function groupsAt(link: SourceLink): Promise<SourceGroup[]> {
   return groups.map(({ groupId, groupType, groupState }) => ({
     groupId,
     isShare: groupType.toLowerCase() === 'share',
+    isClassic: ['', 'classic'].includes(groupType.toLowerCase()),
     hasMembers: !['', 'Empty', 'Dead'].includes(groupState)
   }))
 }
@@ -63,8 +66,23 @@ async function startOffsetsAt(link: SourceLink, groupId: string): Promise<Source
   })
 }
 
+/** Has only the groups for which their coordinator has answered, be it that it does not know them. */
+export async function offsetsAtCoordinators(
+  source: Source,
+  groupIds: readonly string[]
+): Promise<Map<string, SourceOffset[]>> {
+  const all = await Promise.all(
+    Array.from(source.brokers.values(), each => committedOffsetsAt(source.linkTo(each), groupIds, true))
+  )
+  return new Map(all.flatMap(each => [...each]).sort((a, b) => a[1].length - b[1].length))
+}
+
 /** The offsets of open transactions are left out, as their records will be. */
-async function committedOffsetsAt(link: SourceLink, groupIds: readonly string[]): Promise<Map<string, SourceOffset[]>> {
+async function committedOffsetsAt(
+  link: SourceLink,
+  groupIds: readonly string[],
+  mayBeElsewhere = false
+): Promise<Map<string, SourceOffset[]>> {
   const found = new Map<string, SourceOffset[]>()
   const takesSeveral = (await link.versionOf(offsetFetch, FETCH_UP_TO)) >= SEVERAL_GROUPS_SINCE
   const send = (request: Parameters<typeof link.send<typeof offsetFetch>>[1]) =>
@@ -75,7 +93,8 @@ async function committedOffsetsAt(link: SourceLink, groupIds: readonly string[])
       ? (await send({ groups: asked })).groups
       : await Promise.all(asked.map(async each => ({ ...(await send(each)), groupId: each.groupId })))
     for (const { groupId, errorCode, topics } of answers) {
-      if (WITHOUT_OFFSETS.includes(errorCode)) continue
+      if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND) found.set(groupId, [])
+      if (WITHOUT_OFFSETS.includes(errorCode) || (mayBeElsewhere && errorCode !== ErrorCode.NONE)) continue
       checkAnswer(errorCode, `the offsets of group ${groupId}`)
       const offsets = topics.flatMap(({ name, partitions }) =>
         partitions

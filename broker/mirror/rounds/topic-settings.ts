@@ -1,28 +1,23 @@
 // Decides which settings of the source's topic its copy gets.
 import { type BrokerTexts, inheritedText } from '../../config/log-settings.ts'
 import { settingRefusal } from '../../config/settings/table.ts'
-
-export interface SourceSetting {
-  readonly name: string
-  readonly value: string | null
-  /** False if the topic inherits it from its brokers. */
-  readonly isOwn: boolean
-}
+import type { SourceSetting } from '../source/settings.ts'
 
 export interface Target {
   readonly broker: BrokerTexts
   readonly replicationFactor: number
   readonly copiesSchemas: boolean
+  readonly isTiered: boolean
 }
 
 export interface CopiedSettings {
   readonly settings: Record<string, string>
-  /** The names of those that are set at the source, and cannot be set here. */
-  readonly refused: string[]
+  /** About those that the source has, and that cannot be set here. */
+  readonly notes: string[]
 }
 
 /** These decide which records a topic keeps or accepts, so other defaults must not change them. */
-const INHERITED = [
+export const INHERITED = [
   'cleanup.policy',
   'retention.ms',
   'retention.bytes',
@@ -34,27 +29,49 @@ const INHERITED = [
 ] as const
 
 /** Each cluster has its own brokers and its own store. */
-const OF_ONE_CLUSTER = /\.throttled\.replicas$|^(moldau\.)?remote\.|^local\.retention\./
+export const OF_ONE_CLUSTER = /\.throttled\.replicas$|^(moldau\.)?remote\.|^local\.retention\./
+export const MIN_ISR = 'min.insync.replicas'
 const OF_SCHEMAS = /\.(schema|subject)\./
 
 /** If the source's settings are unknown, the copy only deletes what the source has deleted. */
 export const KEEPS_ALL = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' } as const
 
 export function copiedSettings(found: readonly SourceSetting[], target: Target): CopiedSettings {
-  const copied: CopiedSettings = { settings: {}, refused: [] }
+  const copied: CopiedSettings = { settings: {}, notes: [] }
   for (const { name, value, isOwn } of found.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    if (name === 'remote.storage.enable' && value === 'true' && !target.isTiered)
+      copied.notes.push(
+        'tiered at the source; here all records stay on the disks, unless you set remote.storage.enable=true'
+      )
     if (value === null || OF_ONE_CLUSTER.test(name)) continue
+    if (name === MIN_ISR) {
+      copyMinIsr(copied, Number(value), isOwn, target)
+      continue
+    }
     const inherited = INHERITED.find(each => each === name)
     if (!isOwn && (inherited === undefined || inheritedText(inherited, target.broker) === value)) continue
     if (fits(name, value, target)) copied.settings[name] = value
-    else copied.refused.push(name)
+    else copied.notes.push(`${name} is not copied`)
   }
   return copied
 }
 
-function fits(name: string, value: string, { replicationFactor, copiesSchemas }: Target): boolean {
-  if (settingRefusal('topic', name, value) !== null) return false
+/** An inherited value is copied only if it is higher than the one here. */
+function copyMinIsr(
+  copied: CopiedSettings,
+  wanted: number,
+  isOwn: boolean,
+  { broker, replicationFactor }: Target
+): void {
+  const inherited = Number(inheritedText(MIN_ISR, broker))
   // A topic that needs all its replicas would stop with each restart of a broker.
-  if (name === 'min.insync.replicas') return Number(value) < Math.max(2, replicationFactor)
-  return copiesSchemas || !OF_SCHEMAS.test(name)
+  const possible = Math.min(wanted, Math.max(1, replicationFactor - 1))
+  if (possible > inherited || (isOwn && possible === wanted)) copied.settings[MIN_ISR] = String(possible)
+  const here = Math.max(possible, inherited)
+  if (here < wanted)
+    copied.notes.push(`${MIN_ISR} is ${here} instead of ${wanted}, which would need ${wanted + 1} replicas`)
+}
+
+function fits(name: string, value: string, { copiesSchemas }: Target): boolean {
+  return settingRefusal('topic', name, value) === null && (copiesSchemas || !OF_SCHEMAS.test(name))
 }

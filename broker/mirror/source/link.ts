@@ -1,4 +1,4 @@
-// One connection to a broker of the source, which may be any version of Kafka from 2.8 on. Each request goes at the newest
+// One connection to a broker of the source, which may be any version of Kafka from 2.8 on, or a service with its protocol. Each request goes at the newest
 // version that both sides know.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Holds } from '../../../protocol/memory-pool.ts'
@@ -31,6 +31,8 @@ export class SourceLink {
   readonly address: Address
   /** Rises whenever the connection ends. The broker may have restarted, with less data or as another version. */
   ends = 0
+  /** Null until the broker has told its versions on this connection. */
+  offers: Offers | null = null
   readonly #link: PeerLink
   #versions: Promise<Offers> | null = null
 
@@ -38,6 +40,7 @@ export class SourceLink {
     this.address = address
     const onDown = (): void => {
       this.ends++
+      this.offers = null
       this.#versions = null
     }
     this.#link = new PeerLink({ ...o, address: () => address, timeoutMs: () => REQUEST_MS, onDown })
@@ -55,6 +58,7 @@ export class SourceLink {
       this.#versions = null
       return this.#failed(error)
     })
+    this.offers = versions
     const version = commonVersion(api, api.versions[0], upTo, versions)
     if (version !== null) return version
     const what = `${addressText(this.address)} does not offer ${api.name} at a version that moldau can use`

@@ -25,13 +25,18 @@ export interface SourceOptions {
   readonly clock: Clock
 }
 
-/** The first version with leader epochs. */
-const METADATA_FROM = 7
+/** The first version that can ask without creating topics. Azure Event Hubs offers 5. */
+const METADATA_FROM = 4
 const METADATA_UP_TO = 12
+
+/** No address of the source leads to its cluster, and one leads to another. */
+export class OtherCluster extends MoldauError {}
 
 export class Source {
   /** As of the last answer. */
   brokers: ReadonlyMap<BrokerId, Address> = new Map()
+  /** The source logs each denied request, so ListConfigResources is tried only until then. */
+  hidesConfigResources = false
   readonly #o: SourceOptions
   /** For requests that are answered at once. */
   readonly #links = new Map<string, SourceLink>()
@@ -73,9 +78,18 @@ export class Source {
 
   /** To the broker that has last answered `metadata`. */
   async any<A extends Api>(api: A, upTo: number, request: RequestDraft<A>): Promise<ResponseOf<A>> {
+    return await this.#askedLink.send(api, request, { upTo })
+  }
+
+  /** At which `any` would send. */
+  async versionOf(api: Api, upTo: number): Promise<number> {
+    return await this.#askedLink.versionOf(api, upTo)
+  }
+
+  get #askedLink(): SourceLink {
     const link = this.#links.get(this.#asked)
     if (link === undefined) throw new MoldauError('ERR_DISCONNECTED', 'the brokers of the source have changed')
-    return await link.send(api, request, { upTo })
+    return link
   }
 
   linkTo(address: Address): SourceLink {
@@ -117,7 +131,10 @@ export class Source {
     const expected = this.#o.clusterId
     const found = response.clusterId ?? ''
     if (expected !== null && found !== expected)
-      throw new MoldauError('ERR_CONFIG', `${where} belongs to cluster ${found}, but the source is cluster ${expected}`)
+      throw new OtherCluster(
+        'ERR_CONFIG',
+        `${where} belongs to cluster ${found}, but the source is cluster ${expected}; if it was restored or mirrored from that one, 'moldau mirror update ${this.#o.name} --new-source' goes on there`
+      )
     if (response.brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', `${where}: the broker is starting`)
     this.#asked = where
     const sorted = response.brokers.toSorted((a, b) => a.nodeId - b.nodeId)

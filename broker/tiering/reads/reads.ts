@@ -150,7 +150,7 @@ export class RemoteReads {
     offset: Offset,
     o: ReadOptions,
     deadlineMs = this.#parts.clock.monotonicMs() + WAIT_MS_MAX
-  ): Promise<ReadResult> {
+  ): Promise<ReadResult & Partial<Pick<RemoteRecords, 'aborted'>>> {
     for (let from = offset; ; ) {
       if (!isRemote(partition, from)) {
         const local = await readLocal(partition, from, o)

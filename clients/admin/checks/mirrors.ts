@@ -52,6 +52,8 @@ export function mirrorFindings(status: MirrorStatus): Finding[] {
   }
   if (mirror.settings.isPaused)
     findings.push(warning('is paused', `${command('resume')} lets it go on, if the source still has the records`))
+  else if (status.state === 'stopped' && stop === undefined)
+    findings.push({ level: 'problem', text: `mirror ${mirror.name} has stopped: ${cause}`, advice: details })
   else if (cause !== undefined)
     findings.push(warning(`is held up, and ${ageText(lagMs ?? 0)} behind: ${cause}`, details))
   else if (stop === undefined && (lagMs ?? 0) > FAR_BEHIND_MS)
@@ -60,5 +62,10 @@ export function mirrorFindings(status: MirrorStatus): Finding[] {
     )
   if (obstacles.length > 0) findings.push(warning(`cannot copy everything: ${obstacles[0]}`, details))
   if (findings.length > 0) return findings
-  return [{ level: 'ok', text: `mirror ${mirror.name} copies ${plural(topics.length, 'topic')}, ${lag}` }]
+  return [
+    {
+      level: 'ok',
+      text: `mirror ${mirror.name} copies ${plural(topics.filter(each => !each.isPromoted).length, 'topic')}, ${lag}`
+    }
+  ]
 }

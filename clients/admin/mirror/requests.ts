@@ -1,5 +1,5 @@
 // Asks brokers about mirrors. Each broker knows only its own share of a mirror's work, so a survey asks all of them.
-import type { BrokerMirrors, MirrorRequest, Preview } from '../../../broker/mirror/reports.ts'
+import type { BrokerMirrors, MirrorRequest, Preview, VerifyState } from '../../../broker/mirror/reports.ts'
 import { AclOperation } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { FAILURES, type FailureCode, isFailure, MoldauError } from '../../../protocol/failure.ts'
@@ -10,7 +10,11 @@ import { pause } from '../../pause.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import type { Survey } from './status.ts'
 
-type AnswerTo<R extends MirrorRequest> = R extends { action: 'create' | 'update' } ? Preview : BrokerMirrors
+type AnswerTo<R extends MirrorRequest> = R extends { action: 'create' | 'update' }
+  ? Preview
+  : R extends { action: 'verify' }
+    ? VerifyState
+    : BrokerMirrors
 
 /** All that a promotion needs of the world, so that the simulator can run it. */
 export interface MirrorCluster {
@@ -33,6 +37,14 @@ export function mirrorCluster(remote: Pick<Requests, 'to' | 'metadata'>, time: T
   }
 }
 
+export async function askBroker<R extends MirrorRequest>(
+  remote: Pick<Requests, 'to'>,
+  nodeId: BrokerId,
+  request: R
+): Promise<AnswerTo<R>> {
+  return answerIn(await remote.to(nodeId, describeCluster, fieldsOf(request)), request)
+}
+
 /** Asks any broker. A change is answered when that broker has applied it. */
 export async function askAny<R extends MirrorRequest>(remote: Pick<Requests, 'any'>, request: R): Promise<AnswerTo<R>> {
   return answerIn(await remote.any(describeCluster, fieldsOf(request)), request)
@@ -46,7 +58,11 @@ export async function mirrorsOfTopics(remote: Pick<Requests, 'any'>): Promise<Re
     if ((rights.clusterAuthorizedOperations & (1 << AclOperation.DESCRIBE)) === 0) return new Map()
     const { mirrors } = await askAny(remote, { action: 'status', name: null })
     const running = mirrors.filter(each => each.mirror.promotedMs < 0)
-    return new Map(running.flatMap(({ mirror, topics }) => topics.map(each => [each.name, mirror.name])))
+    return new Map(
+      running.flatMap(({ mirror, topics }) =>
+        topics.filter(each => !each.isPromoted).map(each => [each.name, mirror.name])
+      )
+    )
   } catch (error) {
     if (isFailure(error)) return new Map()
     throw error
@@ -92,7 +108,7 @@ function answerIn<Answer>(response: ResponseOf<typeof describeCluster>, { action
   if (answer.failure === null) return JSON.parse(answer.report.toString())
   // A broker that is stopping counts as one that is gone.
   if (answer.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', answer.message)
-  const isAboutSource = (action === 'create' || action === 'update') && !answer.failure.match(/USAGE|CONFIG|NAME/)
+  const isAboutSource = ['create', 'update', 'verify'].includes(action) && !answer.failure.match(/USAGE|CONFIG|NAME/)
   const isKnown = Object.hasOwn(FAILURES, answer.failure) && !isAboutSource
   throw new MoldauError(isKnown ? (answer.failure as FailureCode) : 'ERR_REQUEST_FAILED', answer.message)
 }

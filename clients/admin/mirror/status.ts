@@ -31,6 +31,7 @@ export interface Summary {
 
 export interface TopicStatus extends Summary {
   readonly name: string
+  readonly isPromoted: boolean
   readonly partitions: readonly PartitionStatus[]
 }
 
@@ -96,7 +97,7 @@ export function statusOf(survey: Survey, name: string): MirrorStatus | null {
   return {
     mirror,
     ...summary,
-    state: stateOf(mirror, summary.state, roundFailures.length > 0),
+    state: stateOf(mirror, rounds.some(each => each.isStopped) ? 'stopped' : summary.state, roundFailures.length > 0),
     topics,
     groups: {
       count: sum(groupRounds.map(each => each.groups)),
@@ -110,6 +111,15 @@ export function statusOf(survey: Survey, name: string): MirrorStatus | null {
     obstacles: distinct(rounds.flatMap(each => each.obstacles)),
     notes: distinct(rounds.flatMap(each => each.notes))
   }
+}
+
+/** Leaves out the topics that were promoted on their own. */
+export function withoutPromoted({ answers, silent }: Survey): Survey {
+  const narrowed = (report: MirrorReport): MirrorReport => ({
+    ...report,
+    topics: report.topics.filter(each => !each.isPromoted)
+  })
+  return { silent, answers: answers.map(each => ({ ...each, mirrors: each.mirrors.map(narrowed) })) }
 }
 
 export function partitionsOf({ topics }: MirrorStatus): PartitionStatus[] {
@@ -140,7 +150,8 @@ function topicsOf(mirror: Mirror, reports: readonly BrokerReport[]): TopicStatus
       const reason = first === undefined ? 'no leader, or its leader has not answered' : 'the leader is changing'
       return { ...UNKNOWN, topic: name, partition, reason }
     })
-    return { name, ...summaryOf(partitions), partitions }
+    const isPromoted = mirror.promotedMs >= 0 || known.get(name)!.some(each => each.isPromoted)
+    return { name, isPromoted, ...summaryOf(partitions), partitions }
   })
 }
 
@@ -171,6 +182,8 @@ function partitionOf(mirror: Mirror, report: PartitionReport, leader: BrokerId):
   }
 }
 
+const LONGER_RETENTION = "a first copy must take less than the source's delete.retention.ms"
+
 function remedyOf(name: string, topic: string, { reason }: Stop): string {
   const anew = `'${commandText(['topic', 'delete'], [topic])}' on this cluster deletes the copy, and the mirror copies the topic anew`
   const accept = `'${commandText(['mirror', 'resume'], [name], ['--accept-losses'])}'`
@@ -178,7 +191,9 @@ function remedyOf(name: string, topic: string, { reason }: Stop): string {
     case 'dropped':
       return `${accept} goes on without the missing records`
     case 'compacted':
-      return `${anew}; or resume the mirror with --accept-losses, and keys that the source has deleted may stay here`
+      return `${anew}; or resume the mirror with --accept-losses, and keys that the source has deleted may stay here; ${LONGER_RETENTION}`
+    case 'lost-marker':
+      return `${anew}; ${LONGER_RETENTION}`
     case 'old-format':
       return `delete the old records at the source, or let them expire; then ${anew}`
     default:

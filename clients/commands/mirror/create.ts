@@ -4,10 +4,14 @@ import { type Command, InvalidArgumentError, type Option } from 'commander'
 import { plainBytes } from '../../../broker/config/units.ts'
 import type { Preview, SourceProperties } from '../../../broker/mirror/reports.ts'
 import { someOf } from '../../../broker/mirror/reports.ts'
-import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
+import {
+  DEFAULT_MIRROR_SETTINGS,
+  DEFAULT_SKIPPING_TOPICS,
+  type MirrorSettings
+} from '../../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { askAny } from '../../admin/mirror/requests.ts'
-import { sum } from '../../admin/mirror/status.ts'
+import { type MirrorStatus, partitionsOf, sum } from '../../admin/mirror/status.ts'
 import { plural } from '../../admin/quantities.ts'
 import { addressText, parseAddresses } from '../../remote/addresses.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -26,6 +30,9 @@ interface Flags extends TargetFlags {
   readonly schemas?: boolean
   readonly rate?: number
   readonly replicationFactor?: number
+  readonly skipDeleted?: string
+  readonly reverse?: boolean
+  readonly newSource?: boolean
   readonly dryRun?: boolean
 }
 
@@ -46,6 +53,7 @@ Examples:
 export function defineCreate(command: Command): void {
   withSettings(command.argument('<NAME>', 'a name for the mirror'), true)
     .description('Begin to copy topics of another cluster, with their offsets.')
+    .option('--reverse', "after a promotion at the source: this cluster's topics become the copies")
     .option('--dry-run', 'only connect to the source, and list the topics that match')
     .addHelpText('after', HELP + EXAMPLES)
     .action(create)
@@ -54,6 +62,7 @@ export function defineCreate(command: Command): void {
 export function defineUpdate(command: Command): void {
   withSettings(command.argument('<MIRROR>'), false)
     .description("Change a mirror's patterns, rate, addresses or login.")
+    .option('--new-source', 'go on with a cluster that was restored or mirrored from the source')
     .option('--no-acls', 'stop copying ACLs')
     .option('--no-schemas', 'stop copying schemas')
     .addHelpText('after', HELP)
@@ -71,6 +80,11 @@ function withSettings(command: Command, isNew: boolean): Command {
     .option('--groups <PATTERN>', `the groups whose offsets are copied; '' for none${unless('all')}`, patterns)
     .option('--acls', 'also copy the ACLs of these topics, of groups and of transactional ids')
     .option('--schemas', "also copy the schema registry's topic")
+    .option(
+      '--skip-deleted <PATTERN>',
+      `topics that go on if the source deletes records before they are copied${unless(DEFAULT_SKIPPING_TOPICS)}`,
+      patterns
+    )
     .option('--rate <SIZE>', `bytes per second for all brokers together, such as 50MB, or none${unless('none')}`, rate)
     .option('--replication-factor <N>', `replicas of new topics${unless('as for the offsets of groups')}`, replicas)
   const config = command.options.find(each => each.long === '--config') as Option
@@ -114,6 +128,8 @@ async function givenBy({ config, ...flags }: Flags): Promise<Given> {
     groups: flags.groups,
     copiesAcls: flags.acls,
     copiesSchemas: flags.schemas,
+    skippingTopics: flags.skipDeleted,
+    isReverse: flags.reverse,
     rate: flags.rate,
     replicationFactor: flags.replicationFactor
   }
@@ -147,16 +163,32 @@ async function create(name: string, flags: Flags): Promise<void> {
 
 async function update(name: string, flags: Flags, command: Command): Promise<void> {
   const { settings, properties, target } = await givenBy(flags)
-  if (Object.keys(settings).length === 0 && properties === null)
+  if (Object.keys(settings).length === 0 && properties === null && !flags.newSource)
     command.error('error: nothing to change: give --topics, --rate, --config or another setting')
   const preview = await withTargetRemote(target, async (remote, ofTarget) => {
-    await mirrorNamed(remote, name)
+    const status = await mirrorNamed(remote, name)
+    const movedTopics = flags.newSource ? movableTopics(status) : undefined
     warnOfPlainText(remote, ofTarget, properties)
-    return await askAny(remote, { action: 'update', name, settings, properties })
+    return await askAny(remote, { action: 'update', name, settings, properties, movedTopics })
   })
   if (flags.output === 'json') return printJson({ name, isChanged: true, settings, ...preview })
   printLine(`changed mirror ${name}`)
   for (const each of preview.notes) printLine(`note: ${printable(each)}`)
+}
+
+/** The members of a chain of mirrors have different producer ids, so no marker of another one would end a transaction
+ *  that is open here. */
+function movableTopics(status: MirrorStatus): string[] {
+  const { name } = status.mirror
+  if (partitionsOf(status).some(each => each.state === 'copying'))
+    throw new MoldauError(
+      'ERR_REQUEST_FAILED',
+      `mirror ${name} still copies from its source; '${commandText(['mirror', 'pause'], [name])}' first`
+    )
+  const settled = status.topics.filter(topic =>
+    topic.partitions.every(each => each.leader !== null && each.openTransactions === 0)
+  )
+  return settled.map(each => each.name)
 }
 
 function topicsText({ topics }: Preview): string {

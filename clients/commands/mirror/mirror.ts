@@ -15,6 +15,7 @@ import { defineCreate, defineUpdate } from './create.ts'
 import { definePromote } from './promote.ts'
 import { defineList, defineStatus } from './status.ts'
 import { mirrorNamed, type TargetFlags, targetOf, withTarget, withTargetRemote } from './target.ts'
+import { defineVerify } from './verify.ts'
 
 export function define(command: Command): void {
   defineCreate(command.command('create'))
@@ -30,6 +31,7 @@ export function define(command: Command): void {
     .argument('<MIRROR>')
     .option('--accept-losses', 'also where the source has deleted records that were not copied')
     .action(resume)
+  defineVerify(command.command('verify'))
   definePromote(command.command('promote'))
   withTarget(command.command('delete'))
     .description('Delete a promoted mirror, or another one together with its topics.')
@@ -76,8 +78,8 @@ async function remove(name: string, flags: TargetFlags & ConfirmFlags & { withTo
   const deletesTopics = flags.withTopics === true
   const topics = await withTargetRemote(flags, async remote => {
     const status = await mirrorNamed(remote, name)
-    const names = status.topics.map(each => each.name)
     const isPromoted = status.mirror.promotedMs >= 0
+    const names = status.topics.filter(each => !each.isPromoted).map(each => each.name)
     if (!isPromoted && !deletesTopics && names.length > 0) {
       const keep = `'${commandText(['mirror', 'promote'], [name])}' first`
       const message = `mirror ${name} has ${plural(names.length, 'topic')}; to keep them, run ${keep}; to delete them, add --with-topics`
@@ -93,7 +95,7 @@ async function remove(name: string, flags: TargetFlags & ConfirmFlags & { withTo
         question: `Delete mirror ${name} and ${plural(names.length, 'topic')} from ${clusterText(remote, targetOf(flags))}?`
       }))
     await askAny(remote, { action: 'delete', name, deletesTopics })
-    return names
+    return deletesTopics ? names : status.topics.map(each => each.name)
   })
   if (flags.output === 'json') return printJson({ name, deletedTopics: deletesTopics ? topics : [] })
   const count = plural(topics.length, 'topic')

@@ -7,6 +7,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { type Promotion, type PromotionOptions, promote } from '../../admin/mirror/promotion.ts'
 import { mirrorCluster } from '../../admin/mirror/requests.ts'
 import { partitionsOf } from '../../admin/mirror/status.ts'
+import { differenceText, type Verification, verifyMirror } from '../../admin/mirror/verify.ts'
 import { plural } from '../../admin/quantities.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
@@ -15,13 +16,16 @@ import { interrupts } from '../base/interrupt.ts'
 import { note, printable, printJson, printLine } from '../base/print.ts'
 import { parsed } from '../base/record-flags.ts'
 import { parseDuration } from '../base/waiting.ts'
-import { mirrorNamed, type TargetFlags, targetOf, withTarget, withTargetRemote } from './target.ts'
+import { chosenTopics, type TargetFlags, targetOf, withTarget, withTargetRemote, withTopics } from './target.ts'
 
 interface Flags extends TargetFlags, ConfirmFlags {
+  readonly topics?: string
   readonly now?: boolean
   readonly quietFor?: number
   readonly timeout?: number
 }
+
+type Compared = Pick<Verification, 'differences' | 'unchecked'>
 
 /** A cause of waiting is printed again after this time, with its new figures. */
 const REPEAT_MS = 10_000
@@ -29,15 +33,17 @@ const REPEAT_MS = 10_000
 const HELP = `
 Stop the source's producers and consumers first. The command waits until the
 source is quiet and all records and offsets have arrived; until then, Ctrl-C
-leaves the mirror running. A promotion cannot be undone.
+leaves the mirror running. It names what 'moldau mirror verify --quick' finds,
+and then asks on a terminal. A promotion cannot be undone.
 
 Examples:
   moldau mirror promote old
+  moldau mirror promote old --topics orders,invoices
   moldau mirror promote standby --now`
 
 export function definePromote(command: Command): void {
   const quietFor = command.createOption('--quiet-for <TIME>', 'how long the source must not change (default: 2s)')
-  withTarget(command)
+  withTopics(withTarget(command))
     .description('End the copying, and open the topics for writing.')
     .argument('<MIRROR>')
     .option('--now', 'do not wait for the source, and say what may be missing')
@@ -56,15 +62,17 @@ async function run(name: string, flags: Flags): Promise<void> {
   const { isChanged, status } = promotion
   const closed = partitionsOf(status).filter(each => each.state !== 'open')
   const open = `${plural(status.topics.length, 'topic')} ${status.topics.length === 1 ? 'is' : 'are'} open for writing`
-  printLine(isChanged ? `promoted mirror ${name}: ${open}` : `mirror ${name} was promoted before: ${open}`)
+  const subject = `${flags.topics === undefined ? '' : `${someOf(status.topics.map(each => each.name))} of `}mirror ${name}`
+  printLine(isChanged ? `promoted ${subject}: ${open}` : `${subject} was promoted before: ${open}`)
   if (closed.length > 0)
     printLine(
       `these open as soon as they have a leader: ${someOf(closed.map(each => `${each.topic}-${each.partition}`))}`
     )
 }
 
-async function carryOut(remote: Remote, name: string, flags: Flags): Promise<Promotion> {
-  await mirrorNamed(remote, name)
+async function carryOut(remote: Remote, name: string, flags: Flags): Promise<Promotion & Compared> {
+  const topics = await chosenTopics(remote, name, flags.topics)
+  const say = flags.output === 'json' ? note : printLine
   const interrupt = interrupts()
   const interrupted = once(interrupt.signal, 'abort').then(() => remote.close())
   const beforeOpening: PromotionOptions['beforeOpening'] = async ({ risks, warnings }, { topics }) => {
@@ -73,15 +81,30 @@ async function carryOut(remote: Remote, name: string, flags: Flags): Promise<Pro
         'ERR_REQUEST_FAILED',
         `mirror ${name} has no topics; check its pattern, and the rights of the source's user`
       )
-    const say = flags.output === 'json' ? note : printLine
     if (risks.length > 0) say('what may be missing:')
     for (const each of risks) say(`  ${printable(each)}`)
     for (const each of warnings) say(`warning: ${printable(each)}`)
     const question = `Promote ${name} in ${clusterText(remote, targetOf(flags))} without waiting for the source?`
     if (flags.now) await Promise.race([confirm(flags, () => ({ lines: [], question })), interrupted])
   }
+  let compared: Compared = { differences: [], unchecked: [] }
+  const compare = async (): Promise<void> => {
+    const { differences, unchecked } = await verifyMirror(remote, name, { topics, isQuick: true }).catch(
+      (error): Compared => {
+        if (!isFailure(error) || interrupt.signal.aborted) throw error
+        return { differences: [], unchecked: [`groups, settings and rights: ${error.message}`] }
+      }
+    )
+    compared = { differences, unchecked }
+    for (const each of differences) say(`difference in ${printable(differenceText(each))}`)
+    for (const each of unchecked) say(`not compared: ${printable(each)}`)
+    const question = `Promote with ${plural(differences.length, 'difference')}?`
+    if (differences.length > 0) await Promise.race([confirm(flags, () => ({ lines: [], question })), interrupted])
+  }
   try {
-    return await promote(mirrorCluster(remote), name, {
+    const promotion = await promote(mirrorCluster(remote), name, {
+      topics,
+      compare,
       isForced: flags.now === true,
       ...(flags.quietFor !== undefined && { quietForMs: flags.quietFor }),
       ...(flags.timeout !== undefined && { timeoutMs: flags.timeout }),
@@ -89,6 +112,7 @@ async function carryOut(remote: Remote, name: string, flags: Flags): Promise<Pro
       onWait: waitNotes(),
       beforeOpening
     })
+    return { ...promotion, ...compared }
   } catch (error) {
     if (interrupt.exitCode === null || !isFailure(error)) throw error
     note(`moldau: ${error.message}`)

@@ -114,7 +114,9 @@ async function loginOf(written: Properties, directory: string): Promise<Entries>
   if (!mechanism) failSetting(`it has no sasl.mechanism; add one of ${MECHANISMS.join(', ')}`)
   login.set('sasl.mechanism', mechanism)
   if (mechanism === 'AWS_MSK_IAM' || login.get('sasl.login.callback.handler.class')?.startsWith('software.amazon.msk.'))
-    failSetting("a login with AWS IAM is not supported; use MSK's listener for SASL/SCRAM or for TLS certificates")
+    failSetting(
+      "a login with AWS IAM is not supported; use MSK's listener for SASL/SCRAM or for TLS certificates; MSK Serverless has neither, so copy it with MirrorMaker 2"
+    )
   // Two lines that have become one may have put a password into this value.
   if (!/^[\w-]+$/.test(mechanism)) failSetting(`sasl.mechanism must be one of ${MECHANISMS.join(', ')}`)
   if (/^file:/i.test(login.get(TOKEN_URL) ?? ''))

@@ -1,6 +1,7 @@
 // The connection of the mirror commands to the cluster that has the mirror. `create` and `update` use --config for the
 // source, so all of them have another flag for this cluster's file.
 import type { Command } from 'commander'
+import { matcherOfList, patternsIn } from '../../../broker/mirror/patterns.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { mirrorCluster, surveyMirrors } from '../../admin/mirror/requests.ts'
 import { type MirrorStatus, statusesOf } from '../../admin/mirror/status.ts'
@@ -51,4 +52,25 @@ export async function mirrorNamed(remote: Remote, name: string): Promise<MirrorS
   if (found !== undefined) return found
   const names = all.map(each => each.mirror.name)
   throw new MoldauError('ERR_UNKNOWN_NAME', `there is no mirror '${name}'${hintFor(name, names)}`)
+}
+
+export function withTopics(command: Command): Command {
+  const added = (text: string, earlier: string | undefined): string => (earlier ? `${earlier},${text}` : text)
+  return command.option('--topics <PATTERN>', 'only these of the mirrored topics', added)
+}
+
+/** The mirrored topics that match; undefined without patterns. Throws if one of the patterns matches none. */
+export async function chosenTopics(
+  remote: Remote,
+  name: string,
+  patterns: string | undefined
+): Promise<string[] | undefined> {
+  const names = (await mirrorNamed(remote, name)).topics.map(each => each.name)
+  if (patterns === undefined) return undefined
+  const items = patternsIn(patterns)
+  if (items.length === 0) throw new MoldauError('ERR_USAGE', '--topics is empty')
+  const unused = items.find(each => !names.some(matcherOfList(each)))
+  if (unused !== undefined)
+    throw new MoldauError('ERR_UNKNOWN_NAME', `mirror ${name} has no topic '${unused}'${hintFor(unused, names)}`)
+  return names.filter(matcherOfList(patterns))
 }

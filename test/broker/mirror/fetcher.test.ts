@@ -6,6 +6,7 @@ import type { PartitionCopy } from '../../../broker/mirror/records/copy.ts'
 import { Fetcher } from '../../../broker/mirror/records/fetcher.ts'
 import type { SourceLink } from '../../../broker/mirror/source/link.ts'
 import { ByteLimit } from '../../../broker/quotas/replication.ts'
+import { offersOf } from '../../../protocol/offers.ts'
 import type { Api } from '../../../protocol/schema.ts'
 import { TestClock } from '../../harness/clock.ts'
 
@@ -19,7 +20,11 @@ for (const isIdle of [false, true]) {
   test(`${isIdle ? 'an idle' : 'a new'} fetcher asks for an added partition at once`, async t => {
     const clock = new TestClock()
     const sent: string[] = []
-    const link = { ends: 0, send: (api: Api) => new Promise(() => sent.push(api.name)) } as unknown as SourceLink
+    const link = {
+      ends: 0,
+      offers: offersOf([{ apiKey: 1, minVersion: 4, maxVersion: 13 }]),
+      send: (api: Api) => new Promise(() => sent.push(api.name))
+    } as unknown as SourceLink
     const limit = new ByteLimit(clock, 1000)
     limit.perSecond = Number.POSITIVE_INFINITY
     const fetcher = new Fetcher({ clock, logger: pino({ level: 'silent' }) }, link, limit)

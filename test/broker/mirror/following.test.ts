@@ -34,7 +34,7 @@ test('topics, partitions and changes of settings follow, and a topic of the targ
   t.strictSame(topics, [{ name: 'app.orders', partitionCount: 1 }])
   t.strictSame(notes, [
     'topic app.taken exists here already; delete it here, or exclude it from the mirror',
-    'app.orders: min.insync.replicas is not copied'
+    'app.orders: min.insync.replicas is 1 instead of 2, which would need 3 replicas'
   ])
   await source.create('app.later')
   await pair.refreshed()

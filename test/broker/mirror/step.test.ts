@@ -4,7 +4,14 @@ import { test } from 'tap'
 import { matcherOfList } from '../../../broker/mirror/patterns.ts'
 import { receive, SPAN_MAX, summaryOf } from '../../../broker/mirror/records/batches.ts'
 import { Lag } from '../../../broker/mirror/records/lag.ts'
-import { beginCopy, type Copy, fetchOffsetOf, settleAcceptance, step } from '../../../broker/mirror/records/step.ts'
+import {
+  beginCopy,
+  type Copy,
+  fetchOffsetOf,
+  type Input,
+  settleAcceptance,
+  step
+} from '../../../broker/mirror/records/step.ts'
 import { seal, unseal } from '../../../broker/mirror/source/secrets.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
@@ -21,15 +28,19 @@ function batchAt(baseOffset: number, value = 'v', more: Partial<BatchDraft> = {}
 }
 
 /** A copy whose last batch has the offsets 8 and 9. */
-const resumed = (): Copy => beginCopy({ endOffset: 10, last: summaryOf(batchAt(8), 0), stop: null, contactMs: 0 })
+const resumed = (): Copy => beginCopy({ endOffset: 10, last: summaryOf(batchAt(8), 0), stop: null, beganMs: 0 })
 
-function fetched(
-  copy: Copy,
-  batches: Buffer[],
-  { nowMs = 0, highWatermark = 100, tombstoneMs = HOUR_MS } = {}
-): string[] {
+function fetched(copy: Copy, batches: Buffer[], more: Partial<Extract<Input, { kind: 'fetched' }>> = {}): string[] {
   const received = receive(Buffer.concat(batches), 0)
-  return step(copy, { kind: 'fetched', received, highWatermark, nowMs, tombstoneMs }).map(each => each.kind)
+  const usual = {
+    nowMs: 0,
+    highWatermark: 100,
+    tombstoneMs: HOUR_MS,
+    completeMs: 0,
+    hasOpenTransactions: false,
+    skipsDeleted: false
+  }
+  return step(copy, { kind: 'fetched', received, ...usual, ...more }).map(each => each.kind)
 }
 
 function outOfRange(copy: Copy, startOffset: number, nowMs = 0): void {
@@ -52,7 +63,7 @@ test('the last batch counts as the same after compaction, but not with other byt
     fetched(copy, [batch])
     return copy.stop?.reason ?? fetchOffsetOf(copy)
   })
-  t.strictSame(outcomes, [10, 10, 10, 'truncated', 'truncated', 'truncated'])
+  t.strictSame(outcomes, [10, 10, 22, 'truncated', 'truncated', 'truncated'])
 })
 
 test('a source that stays shorter stops the copy, which goes on only after an equal last batch', async t => {
@@ -75,24 +86,35 @@ test('a start inside of the next batch is no loss, and neither is one that was n
   outOfRange(inside, 11)
   t.strictSame(fetched(inside, [batchAt(10)]), ['append'])
   const begunAt = (endOffset: number) => {
-    const copy = beginCopy({ endOffset, last: summaryOf(emptyBatch(0, endOffset, 0), 0), stop: null, contactMs: 0 })
+    const copy = beginCopy({ endOffset, last: summaryOf(emptyBatch(0, endOffset, 0), 0), stop: null, beganMs: 0 })
     outOfRange(copy, 3 * SPAN_MAX)
     return [...fetched(copy, [batchAt(3 * SPAN_MAX)]), copy.stop?.reason]
   }
   t.strictSame([begunAt(SPAN_MAX), begunAt(7)], [['skip', 'append', undefined], ['dropped']])
 })
 
-test('a gap stops the copy only after an absence longer than delete.retention.ms, also in a later answer', async t => {
-  const after = (nowMs: number, tombstoneMs: number, offsets: number[]) => {
-    const copy = resumed()
-    fetched(copy, [batchAt(8)], { nowMs })
-    for (const offset of offsets) fetched(copy, [batchAt(offset)], { nowMs, tombstoneMs, highWatermark: 14 })
-    return copy.stop?.reason ?? copy.endOffset
+test('a gap stops a copy that has been behind for longer than delete.retention.ms, even without a pause', async t => {
+  const after = (offsets: number[], more: Parameters<typeof fetched>[2], copy = resumed()) => {
+    for (const offset of [8, ...offsets]) fetched(copy, [batchAt(offset)], { nowMs: 2 * HOUR_MS, ...more })
+    return copy.stop?.isAccepted === false ? copy.stop.reason : copy.endOffset
   }
-  t.equal(after(HOUR_MS, HOUR_MS, [12]), 14)
-  t.equal(after(30_000, 1, [12]), 14, 'a restart')
-  t.equal(after(2 * HOUR_MS, HOUR_MS, [10, 13]), 'compacted')
-  t.equal(after(2 * HOUR_MS, HOUR_MS, [10, 12, 50]), 52, 'a gap in what was written after the return')
+  const accepted = (): Copy => ({
+    ...resumed(),
+    stop: { reason: 'compacted', message: '', offset: 10, isAccepted: true }
+  })
+  t.equal(after([10, 12], {}), 14)
+  t.equal(after([10, 13], {}), 'compacted')
+  t.equal(after([13], { nowMs: 2, tombstoneMs: 1 }), 'compacted')
+  t.equal(after([13], { completeMs: HOUR_MS }), 15)
+  t.equal(after([13], {}, beginCopy({ endOffset: 0, last: null, stop: null, beganMs: 0 })), 15, 'a first copy')
+  t.equal(after([13], {}, accepted()), 15)
+  t.equal(after([13], { hasOpenTransactions: true }, accepted()), 'lost-marker')
+})
+
+test('deleted records are passed over if the user has agreed beforehand', async t => {
+  const copy = resumed()
+  outOfRange(copy, 20)
+  t.strictSame(fetched(copy, [batchAt(20)], { skipsDeleted: true }), ['skip', 'append'])
 })
 
 test('the copy ends before a batch of an old format, and takes no damaged one', async t => {
@@ -150,7 +172,7 @@ test('a login opens only with its secret, or if it was stored without one', asyn
 test("an accepted loss is over only when the committed records have reached the source's end", async t => {
   const stop = { reason: 'dropped', message: '', offset: 10, isAccepted: true } as const
   const stopAfter = (highWatermark: number, sourceEnd: number) => {
-    const copy = beginCopy({ endOffset: 10, last: null, stop, contactMs: 0 })
+    const copy = beginCopy({ endOffset: 10, last: null, stop, beganMs: 0 })
     settleAcceptance(copy, highWatermark, sourceEnd)
     return copy.stop
   }
