@@ -10,6 +10,7 @@ import { deleteEach } from '../../../clients/admin/topics.ts'
 import { ALL_BROKERS } from '../../../clients/remote/configs.ts'
 import { OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
 import { longOnly } from '../../form.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, coverageOf, IN_PACKS, Site, TIERED } from './fixture.ts'
 
@@ -126,7 +127,8 @@ test('a mistaken take-over is undone', longOnly, async t => {
 })
 
 test('a back-up that is copied into the store of a running cluster stays, and can be restored', longOnly, async t => {
-  const [saved, bucket] = [new Bucket(), new Bucket()]
+  const saved = new Bucket()
+  const bucket = new Bucket()
   const [old, site] = await Promise.all([
     Site.start(t, saved),
     Site.start(t, bucket, { 'moldau.remote.backup.history.ms': 0 })
@@ -162,7 +164,7 @@ test('a missing pack or cut is a loss, and the next back-up that is asked for re
   t.strictSame((await drill.preview(bucket)).losses, [
     'plain-0: objects are missing or damaged, so offsets 0 to 1 are lost'
   ])
-  t.match((await verify(site.remote, false)).problems, [
+  shows(t, (await verify(site.remote, false)).problems, [
     { kind: 'missing', partition: 'plain-0', message: /backup --full/ }
   ])
   await site.cut()
