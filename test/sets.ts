@@ -36,6 +36,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/audit/cluster',
     'broker/audit/http',
     'broker/audit/requests',
+    'broker/audit/tools',
     'broker/backup/claims',
     'broker/backup/cluster',
     'broker/backup/commands',

@@ -1,10 +1,12 @@
 // Writes one log line for each resource that a client has changed, with the client's principal, address and id.
+
 import { ANONYMOUS, type Caller, type RequestContext } from '../net/request-context.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { bounded, shortened } from './bounds.ts'
 import { CONSOLE_CLIENT, consoleUserIn } from './console-client.ts'
+import { JoiningTools } from './joining-tools.ts'
 import { RecentCommits } from './recent-commits.ts'
 
 export type Sender = Caller & Pick<RequestContext, 'clientId' | 'proxy'>
@@ -26,6 +28,7 @@ export interface Result {
 
 export class AuditLog {
   readonly commits: RecentCommits
+  readonly tools: JoiningTools
   /** For requests that clients repeat by themselves until there is an outcome. */
   readonly repeats: QuietPeriods
   readonly #logger: Logger
@@ -34,6 +37,7 @@ export class AuditLog {
 
   constructor(logger: Logger, clock: Clock) {
     this.commits = new RecentCommits(clock)
+    this.tools = new JoiningTools(clock)
     this.repeats = new QuietPeriods(clock)
     this.#keepsLevel = logger.isLevelEnabled('info')
     this.#logger = this.#keepsLevel ? logger.child({}) : logger

@@ -12,3 +12,8 @@ export function consoleClientFor(address: string | null): string {
 export function consoleUserIn(clientId: string): string | null {
   return clientId.startsWith(PREFIX) ? clientId.slice(PREFIX.length) : null
 }
+
+/** Quotas know the console by one id, whoever uses it. */
+export function withoutConsoleUser(clientId: string): string {
+  return clientId.startsWith(PREFIX) ? CONSOLE_CLIENT : clientId
+}

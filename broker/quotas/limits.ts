@@ -1,11 +1,13 @@
 // Finds the quota that applies to a client or an address, and the clients that share this quota (KIP-55). Each kind of
 // quota is looked up separately, so the limits of one client may come from different entities.
+
 import { addressOf } from '../../protocol/address-ranges.ts'
 import {
   ADDRESS_QUOTA,
   type ClientQuota,
   type QuotaEntity
 } from '../../replication/controller/security/client-quotas.ts'
+import { withoutConsoleUser } from '../audit/console-client.ts'
 import type { RequestContext } from '../net/request-context.ts'
 
 export type Client = Pick<RequestContext, 'principal' | 'clientId'>
@@ -55,7 +57,7 @@ export class Limits {
     const byUser = this.#ofClients.get(quota)
     if (byUser === undefined) return null
     const user = client.principal.slice(client.principal.indexOf(':') + 1)
-    const clientId = client.clientId ?? ''
+    const clientId = withoutConsoleUser(client.clientId ?? '')
     for (const name of [user, DEFAULT, ABSENT]) {
       const byClientId = byUser.get(name)
       if (byClientId === undefined) continue

@@ -80,16 +80,42 @@ function ofStore({ storeRequest: [asked] }: Request, response: Part, { audit, me
   const action = RESTORE_ACTIONS.get(asked.action) ?? shortened(asked.action)
   const isRunning = errorCode === ErrorCode.NONE && !result?.report?.length
   if (isRunning && !audit.repeats.mayLog(`store ${action} ${shortened(jobId)}`)) return null
-  const details = { takesOver, acceptsLosses, keepsExpired }
+  const { topic, as, atMs, takesAllRecords } = fieldsIn(asked.details)
+  const options = { atMs: typeof atMs === 'number' ? atMs : undefined, acceptsLosses, keepsExpired }
+  if (asked.action === 'one-topic')
+    return {
+      resource: 'topic',
+      name: textOf(as),
+      action,
+      details: { from: textOf(topic), ...options },
+      errorCode,
+      isRunning
+    }
+  const isRestore = RESTORE_ACTIONS.has(asked.action)
+  const details = isRestore ? { takesOver, ...options, takesAllRecords: takesAllRecords === true } : { acceptsLosses }
   return { resource: 'store', name: withoutUrlSecrets(from), action, details, errorCode, isRunning }
+}
+
+const textOf = (value: unknown): string => (typeof value === 'string' ? value : '')
+
+/** None if the text is not JSON. */
+function fieldsIn(json = ''): Record<string, unknown> {
+  try {
+    return { ...JSON.parse(json) }
+  } catch {
+    return {}
+  }
 }
 
 function ofKeptTopic({ keptRequest: [asked] }: Request, response: Part): Attempt | null {
   if (asked?.action !== 'undelete' && asked?.action !== 'purge') return null
-  const errorCode = codeOfCall(response, response.keptResponse?.[0], failure => REFUSALS.includes(failure))
+  const result = response.keptResponse?.[0]
+  const errorCode = codeOfCall(response, result, failure => REFUSALS.includes(failure))
   if (errorCode === null) return null
-  const { action, name, topicId, newName, acceptsLoss, allowsNewReaders } = asked
-  const details = action === 'purge' ? { topicId } : { topicId, newName, acceptsLoss, allowsNewReaders }
+  const { topicId = asked.topicId, count, notes } = fieldsIn(result?.report?.toString())
+  if (count === 0) return null
+  const { action, name, newName, acceptsLoss, allowsNewReaders } = asked
+  const details = action === 'purge' ? { topicId, count } : { topicId, newName, acceptsLoss, allowsNewReaders, notes }
   return { resource: 'topic', name, action, details, errorCode }
 }
 

@@ -25,8 +25,32 @@ function ofGroup(action: string, name: string, { metadata, nodeId }: Services) {
 }
 
 const forOffsetCommit = rule(offsetCommit, (request, context, services) =>
-  request.generationIdOrMemberEpoch >= 0 && !request.removeMembers ? null : ofNonMember(request, context, services)
+  request.generationIdOrMemberEpoch >= 0 && !request.removeMembers
+    ? ofMember(request, context, services)
+    : ofNonMember(request, context, services)
 )
+
+function ofMember(
+  { groupId, topics }: RequestOf<typeof offsetCommit>,
+  { signal }: RequestContext,
+  services: Services
+): ReadResponse<typeof offsetCommit> | null {
+  const moved = services.audit.tools.movedBy(signal, groupId)
+  if (moved === null) return null
+  const change = ofGroup('set-offsets', groupId, services)
+  return response => {
+    const find = finderOf(response.topics, each => each.name)
+    return topics.flatMap(({ name: topic, partitions }) => {
+      const result = find(topic)
+      const first = partitions.filter(each => !moved.has(`${topic}-${each.partitionIndex}`))
+      for (const each of result?.partitions ?? []) if (!each.errorCode) moved.add(`${topic}-${each.partitionIndex}`)
+      return ofPartitions(first, response, result, alike => ({
+        ...change,
+        details: { topic, mayBeConsumer: true, offsets: byPartition(alike, 'committedOffset') }
+      }))
+    })
+  }
+}
 
 function ofNonMember(
   { groupId, topics, removeMembers }: RequestOf<typeof offsetCommit>,
@@ -60,12 +84,22 @@ function ofNonMember(
 }
 
 /** Tools look at a group before they move it, and consumers do not. So the next commit of the connection is logged. */
-const FOR_DESCRIPTIONS = [describeGroups, consumerGroupDescribe, streamsGroupDescribe].map(api =>
+const FOR_DESCRIPTIONS = [consumerGroupDescribe, streamsGroupDescribe].map(api =>
   rule(api, (_request, { signal }, { audit }) => {
     audit.commits.forget(signal)
     return null
   })
 )
+
+const forDescribeGroups = rule(describeGroups, ({ groups }, { signal }, { audit }) => {
+  audit.commits.forget(signal)
+  if (groups.length !== 1) return null
+  return response => {
+    const state = response.groups?.[0]?.groupState
+    if (state === 'Empty' || state === 'Dead') audit.tools.sawEmpty(signal, groups[0]!)
+    return []
+  }
+})
 
 const forOffsetDelete = rule(offsetDelete, ({ groupId, topics }, _context, services) => {
   const change = ofGroup('delete-offsets', groupId, services)
@@ -116,6 +150,7 @@ const forDeleteShareOffsets = rule(deleteShareGroupOffsets, ({ groupId, topics }
 export const FOR_GROUPS = [
   forOffsetCommit,
   ...FOR_DESCRIPTIONS,
+  forDescribeGroups,
   forOffsetDelete,
   forDeleteGroups,
   forAlterShareOffsets,
