@@ -2,6 +2,7 @@
 import type { Mirror, MirrorSettings } from '../../protocol/cluster/mirror.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
+import type { Keeping } from '../../replication/controller/kept-entries.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../replication/controller/mirrors.ts'
 import { isPromoted, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
 import { usesSasl } from '../config/endpoints.ts'
@@ -16,8 +17,12 @@ import { change, takeStep } from './steps.ts'
 
 type Request<Action> = Extract<MirrorRequest, { action: Action }>
 
-/** Throws a MoldauError. */
-export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promise<Preview | BrokerMirrors> {
+/** Throws a MoldauError. `keeping` is for the topics that the request deletes. */
+export async function carryOut(
+  mirrors: Mirrors,
+  request: MirrorRequest,
+  keeping: Keeping | null = null
+): Promise<Preview | BrokerMirrors> {
   const { parts } = mirrors
   if (request.action === 'create') return await create(mirrors, request)
   const { name } = request
@@ -28,7 +33,7 @@ export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promis
     if (request.action === 'refresh') await mirrors.refresh(mirror)
     if (request.action === 'accept-losses') await take(parts, mirror, { kind: 'accept-losses' })
     if (request.action === 'promote') await promote(parts, mirror)
-    if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics)
+    if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics, keeping)
   }
   return { nodeId: parts.nodeId, mirrors: mirrors.reports().filter(each => name === null || each.mirror.name === name) }
 }
@@ -103,9 +108,14 @@ async function promote(parts: MirrorParts, mirror: Mirror): Promise<void> {
   if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
 }
 
-async function remove(parts: MirrorParts, mirror: Mirror, deletesTopics: boolean): Promise<void> {
+async function remove(
+  parts: MirrorParts,
+  mirror: Mirror,
+  deletesTopics: boolean,
+  keeping: Keeping | null
+): Promise<void> {
   while (mirrorOf(parts.metadata.image, mirror.name)?.id === mirror.id)
-    await take(parts, mirror, { kind: 'delete', deletesTopics })
+    await take(parts, mirror, { kind: 'delete', deletesTopics, keeping })
   parts.logger.info({ mirror: mirror.name }, 'mirror-deleted')
 }
 

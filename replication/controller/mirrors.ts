@@ -30,7 +30,7 @@ import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../metadata/progra
 import type { MetadataRecord } from '../metadata/records.ts'
 import { ConfigOperation, decideIncrementalAlterConfigs } from './configs.ts'
 import { type Decision, type Outcome, RECORDS_MAX, type Rules, recordFor } from './decision.ts'
-import { protectionRefusal } from './kept-entries.ts'
+import { type Keeping, keepingRecords, protectionRefusal } from './kept-entries.ts'
 import { decideCreateAcls } from './security/acls.ts'
 import { storeDeletionRecords } from './store-deletions.ts'
 import { decideCreatePartitions, decideCreateTopics, mirrorEntryRemovals } from './topics.ts'
@@ -59,7 +59,7 @@ export type MirrorChange =
   | { readonly kind: 'accept-losses' }
   | { readonly kind: 'promote'; readonly nowMs: TimestampMs }
   /** With many topics, it has to be repeated until the mirror is gone. */
-  | { readonly kind: 'delete'; readonly deletesTopics: boolean }
+  | { readonly kind: 'delete'; readonly deletesTopics: boolean; readonly keeping?: Keeping | null }
 
 export type MirrorStep =
   | { readonly kind: 'create'; readonly mirror: Mirror; readonly secrets: string }
@@ -87,7 +87,7 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
   if (step.kind === 'create') return create(image, step.mirror, step.secrets, rules)
   const mirror = mirrorOf(image, step.name)
   if (mirror?.id !== step.id) return step.kind === 'delete' ? accept([]) : refuse(`there is no mirror ${step.name}`)
-  if (step.kind === 'delete') return remove(image, mirror, step.deletesTopics, rules)
+  if (step.kind === 'delete') return remove(image, mirror, step, rules)
   if (isPromoted(mirror)) return step.kind === 'promote' ? accept([]) : refuse(`mirror ${mirror.name} is promoted`)
   const secrets = (sealed: string) => secretsRecords(image, mirror.name, sealed)
   switch (step.kind) {
@@ -211,7 +211,12 @@ function acceptedStops(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
   })
 }
 
-function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, rules: Rules): Taken {
+function remove(
+  image: MetadataImage,
+  mirror: Mirror,
+  { deletesTopics, keeping = null }: MirrorChange & { kind: 'delete' },
+  rules: Rules
+): Taken {
   const { name } = mirror
   const topicIds = topicsOf(image, mirror)
   if (deletesTopics && isPromoted(mirror))
@@ -226,8 +231,12 @@ function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, ru
   if (!deletesTopics && !isPromoted(mirror) && topicIds.length > 0)
     return refuse(`mirror ${name} has topics; promote it first to keep them, or add --with-topics to delete them`)
   const records: MetadataRecord[] = []
-  for (const topicId of topicIds) {
-    if (records.length > RECORDS_MAX) return accept(records)
+  const upTo = (count: number): Taken => {
+    const deleted = deletesTopics ? topicIds.slice(0, count).flatMap(each => image.topicsById.get(each) ?? []) : []
+    return accept(keepingRecords(image, deleted, keeping, rules.voters).concat(records))
+  }
+  for (const [count, topicId] of topicIds.entries()) {
+    if (records.length > RECORDS_MAX) return upTo(count)
     if (deletesTopics)
       records.push(
         recordFor(image)('RemoveTopicRecord', { topicId }),
@@ -236,7 +245,7 @@ function remove(image: MetadataImage, mirror: Mirror, deletesTopics: boolean, ru
     for (const each of mirrorEntryRemovals(image, topicId)) records.push(each)
   }
   records.push(...secretsRecords(image, name, ''), entryRecord(image, OF_MIRRORS, name, null))
-  return accept(records)
+  return upTo(topicIds.length)
 }
 
 function topicsOf(image: MetadataImage, { name }: Mirror): Uuid[] {

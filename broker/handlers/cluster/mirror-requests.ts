@@ -8,7 +8,7 @@ import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
 
-type MirrorNeeds = Pick<Services, 'mirrors'>
+type MirrorNeeds = Pick<Services, 'mirrors' | 'keptTopics'>
 type MirrorResponse = ResponseOf<typeof describeCluster>['mirrorResponse'][number]
 
 const STATUS_BYTES_MAX = 1024
@@ -30,11 +30,11 @@ function isStatus(json: Buffer): boolean {
 export async function mirrorResponseTo(
   json: Buffer,
   context: RequestContext,
-  { mirrors }: MirrorNeeds
+  { mirrors, keptTopics }: MirrorNeeds
 ): Promise<MirrorResponse> {
   try {
     if (context.listener !== 'broker') throw new MoldauError('ERR_USAGE', 'this is a controller; connect to a broker')
-    const report = await carryOut(mirrors, parseMirrorRequest(json))
+    const report = await carryOut(mirrors, parseMirrorRequest(json), keptTopics.keepingFor(context))
     return { failure: null, message: '', report: Buffer.from(JSON.stringify(report)) }
   } catch (error) {
     if (!isFailure(error)) throw error
