@@ -61,6 +61,9 @@ export class DeletedTopics {
   readonly #history: History
   /** How often this broker has swept for each state of a record. */
   #sweeps = new Map<string, number>()
+  #sweptLate = new Set<string>()
+  /** The packs that an unfinished sweep has done. One damaged pack must not cause all to be fetched in every round. */
+  #progress = { topics: '', packs: new Set<string>() }
 
   constructor(o: BackupParts, history: History) {
     this.#o = o
@@ -75,8 +78,11 @@ export class DeletedTopics {
     const erased = this.#deletions().filter(([, each]) => each.erasedMs !== undefined)
     const keyOf = ([topicId, { sequence }]: [Uuid, StoreDeletion]): string => `${topicId} ${sequence}`
     const sweepsOf = (each: [Uuid, StoreDeletion]): number => this.#sweeps.get(keyOf(each)) ?? 0
-    const finished = erased.filter(each => sweepsOf(each) > 0 && this.#isFinished(each[1]))
-    const due = new Map([...finished, ...erased.filter(each => sweepsOf(each) < FIRST_SWEEPS)])
+    const settled = erased.filter(each => sweepsOf(each) > 0 && this.#isSettled(each[1]))
+    const finished = settled.filter(([, { lastCut = 0 }]) => !this.#history.reachesBackTo(lastCut))
+    // What a late write has brought back of a purged topic must not stay for the length of the history.
+    const late = settled.filter(each => !this.#sweptLate.has(keyOf(each)))
+    const due = new Map([...finished, ...late, ...erased.filter(each => sweepsOf(each) < FIRST_SWEEPS)])
     if (due.size === 0) return
     const store = await tiering.access.openForWriting()
     const purged = [...due].filter(([, each]) => each.isPurged && lastCutNumber(metadata.image) > 0).map(([id]) => id)
@@ -86,6 +92,7 @@ export class DeletedTopics {
     await this.#removeEntries(due)
     if (purged.length > 0) await this.#eraseInPacks(store, new Set(purged))
     this.#sweeps = new Map(erased.map(each => [keyOf(each), sweepsOf(each) + 1]))
+    this.#sweptLate = new Set(settled.map(keyOf))
     const marks = finished.filter(([, each]) => each.isPurged).map(([topicId]) => PURGED_FOLDER + topicId)
     await deleteFromStore(store, marks, { kind: 'obsolete', access: tiering.access })
     await Promise.all(finished.map(([topicId, deletion]) => changeDeletion(this.#o, topicId, deletion, null)))
@@ -116,12 +123,10 @@ export class DeletedTopics {
     else if (deletion.lastCut === undefined) await changeDeletion(this.#o, topicId, deletion, { lastCut })
   }
 
-  #isFinished({ erasedMs = 0, lastCut = 0 }: StoreDeletion): boolean {
+  /** No write from before the deletion can still arrive. */
+  #isSettled({ erasedMs = 0 }: StoreDeletion): boolean {
     const { clock, config } = this.#o
-    return (
-      expiryMs(clock) - erasedMs >= config.get('moldau.remote.sweep.interval.ms') &&
-      !this.#history.reachesBackTo(lastCut)
-    )
+    return expiryMs(clock) - erasedMs >= config.get('moldau.remote.sweep.interval.ms')
   }
 
   async #emptyFolders(store: ObjectStore, topicId: Uuid): Promise<void> {
@@ -159,12 +164,18 @@ export class DeletedTopics {
   /** A damaged pack does not keep the others from their turn. */
   async #eraseInPacks(store: ObjectStore, topicIds: ReadonlySet<Uuid>): Promise<void> {
     const damages: unknown[] = []
+    const topics = [...topicIds].join()
+    if (this.#progress.topics !== topics) this.#progress = { topics, packs: new Set() }
+    const { packs } = this.#progress
     for (const folder of (await listSeries(store)).map(packsFolder)) {
-      const names = (await namesIn(store, folder)).objects.filter(name => cutOfPack(name) !== null)
+      const names = (await namesIn(store, folder)).objects.filter(
+        name => cutOfPack(name) !== null && !packs.has(folder + name)
+      )
       await severalAtOnce(PACKS_AT_ONCE, names, async name => {
         try {
           const erased = await packWithout(store, folder + name, topicIds)
           if (erased !== null) await store.put(folder + name, [erased])
+          packs.add(folder + name)
         } catch (error) {
           if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
           damages.push(error)
@@ -172,6 +183,7 @@ export class DeletedTopics {
       })
     }
     if (damages.length > 0) throw damages[0]
+    this.#progress = { topics: '', packs: new Set() }
   }
 }
 
