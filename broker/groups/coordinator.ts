@@ -212,6 +212,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     if (typeof shard !== 'number') shard.kafkajs.storeStartOffsets(groupId, starts)
   }
 
+  hasKeptOffsets(groupId: string): boolean {
+    const shard = this.#shardOf(groupId, true)
+    return typeof shard !== 'number' && shard.hasKeptOffsets(groupId)
+  }
+
   hasUnstableOffsets(groupId: string, topics: readonly { name: string; partitionIndexes: number[] }[]): boolean {
     const shard = this.#shardOf(groupId)
     if (typeof shard === 'number') return false

@@ -19,7 +19,7 @@ import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
 import { KafkajsGroups } from './kafkajs-groups.ts'
-import { offsetMoves } from './kept-offsets.ts'
+import { isKeptName, offsetMoves } from './kept-offsets.ts'
 import {
   checkCommit,
   checkTransactionalCommit,
@@ -221,6 +221,10 @@ export class GroupShard extends Shard<GroupChange> {
 
   offsetOf(groupId: string, topic: string, partition: number): CommittedOffset | undefined {
     return this.#state.offset(groupId, topic, partition)
+  }
+
+  hasKeptOffsets(groupId: string): boolean {
+    return [...(this.#state.offsets.get(groupId)?.keys() ?? [])].some(isKeptName)
   }
 
   offsetCountOf(groupId: string): number {

@@ -1,9 +1,15 @@
 // Closes and keeps this broker's logs of deleted topics, and erases them when the metadata has given the topic up. The
 // catalog brings a kept log back by itself when a partition with its topic id is opened.
-import { isFailure } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
-import { existsOrIsKept, isKept, keptDetailsOf } from '../../replication/metadata/kept-topics.ts'
+import {
+  existsOrIsKept,
+  isKept,
+  KEPT_RESOURCE,
+  keptDetailsOf,
+  OF_PURGED
+} from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
@@ -139,6 +145,14 @@ export class KeptReplicas {
   eraseUnneeded(): void {
     for (const topicId of new Set(this.#o.catalog.online.flatMap(each => each.parts.kept.topicIds)))
       this.#eraseIfUnneeded(topicId)
+  }
+
+  /** After a failure of the disk, the next start tries again. */
+  async erasePurged(): Promise<void> {
+    const { catalog, metadata } = this.#o
+    const purged = metadata.image.configs(KEPT_RESOURCE, OF_PURGED)
+    if (purged.size === 0) return
+    for (const { parts } of catalog.online) await parts.kept.eraseStrays(purged).catch(ignoreFailure)
   }
 
   /** A log is kept only after a recorded deletion, so a topic that the metadata lacks has been given up. */

@@ -7,7 +7,12 @@ import { isFailedAssertion, MoldauError } from '../../protocol/failure.ts'
 import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { existsOrIsKept, haveKeptTopicsChanged, noLongerKept } from '../../replication/metadata/kept-topics.ts'
+import {
+  existsOrIsKept,
+  haveKeptTopicsChanged,
+  havePurgesChanged,
+  noLongerKept
+} from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
@@ -208,6 +213,7 @@ export class Partitions {
     this.#enqueue(() => this.#placeAll(undecided))
     await this.#applied()
     await this.directories.setAsideStrays(topic => this.#kept.awaitsDeletion(topic, null))
+    await this.#kept.erasePurged()
     this.#placeUnblocked()
     await this.#applied()
   }
@@ -389,6 +395,8 @@ export class Partitions {
   async #follow(image: MetadataImage, delta: MetadataDelta): Promise<void> {
     if (this.#stopped) return
     if (delta.deletedTopics.size > 0 || haveKeptTopicsChanged(delta)) await this.#followDeletions(delta)
+    if (havePurgesChanged(delta) && this.#kept.isCaughtUp)
+      this.#awaitRemovals([this.#removals.then(() => this.#kept.erasePurged())])
     await this.#placeAll(
       (function* () {
         for (const [topicId, indexes] of delta.partitions) {

@@ -11,10 +11,11 @@ import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { isFirstBroker } from '../controller/first-broker.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { Rounds } from '../runtime/rounds.ts'
-import { type KeptParts, takeStep } from './parts.ts'
+import { catchUp, type KeptParts, takeStep } from './parts.ts'
 import { expired, missingBytes, tooMany } from './surplus.ts'
 
 const ROUND_MS = 1000
+const CATCH_UP_MS = 2000
 const TOPICS_PER_STEP = 500
 const TEXT_LENGTH_MAX = 256
 /** A transaction that began this long after a deletion may have reached a leader that did not know of it yet. */
@@ -26,6 +27,9 @@ export class KeptTopics {
   #all: readonly KeptTopic[] = []
   #byName: ReadonlyMap<string, readonly KeptTopic[]> = new Map()
   #isRunning = false
+  /** Those who wait for the next question to the controller. */
+  readonly #unsure = new Set<(isCurrent: boolean) => void>()
+  #isCatchingUp = false
 
   constructor(parts: KeptParts) {
     const { clock, logger, metadata } = parts
@@ -56,7 +60,7 @@ export class KeptTopics {
     this.#rounds.cancel()
   }
 
-  /** For the active controller: how to keep the topics that this request deletes. Null if none are to be kept. */
+  /** How to keep the topics that this request deletes. Null if none are to be kept. */
   keepingFor({ principal, clientHost, clientId }: RequestContext): Keeping | null {
     const { config, dataClock } = this.parts
     if (config.get('moldau.deleted.topics.retention.ms') === 0) return null
@@ -93,6 +97,34 @@ export class KeptTopics {
         return error.code === 'ERR_UNSUPPORTED_VERSION'
       }
     )
+  }
+
+  /** Resolves with true when this broker knows all earlier undeletes, or with false if it cannot find out soon. */
+  knowsUndeletes(): Promise<boolean> {
+    return new Promise(resolve => {
+      const tell = (isCurrent: boolean): void => {
+        limit.cancel()
+        this.#unsure.delete(tell)
+        resolve(isCurrent)
+      }
+      const limit = this.parts.clock.after(CATCH_UP_MS, () => tell(false))
+      this.#unsure.add(tell)
+      if (!this.#isCatchingUp) void this.#catchUpForAll()
+    })
+  }
+
+  /** One question at a time, so that clients cannot flood the controller. */
+  async #catchUpForAll(): Promise<void> {
+    this.#isCatchingUp = true
+    while (this.#unsure.size > 0) {
+      const waiting = [...this.#unsure]
+      const isCurrent = await catchUp(this.parts).then(
+        () => true,
+        () => false
+      )
+      for (const tell of waiting) tell(isCurrent)
+    }
+    this.#isCatchingUp = false
   }
 
   #schedule(delayMs: number): void {

@@ -3,6 +3,7 @@
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { keepingRefusal } from '../../replication/controller/kept-entries.ts'
 import type { KeptStep } from '../../replication/controller/kept-steps.ts'
 import type { KeptOutcome } from '../../replication/controller/undelete.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -46,4 +47,9 @@ export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcom
   if (outcome.refusal !== null) throw new MoldauError('ERR_REQUEST_FAILED', outcome.refusal)
   await whenShown(o, outcome.metadataEnd)
   return outcome.notes
+}
+
+/** Another broker may have answered a deletion or an undelete a moment ago. */
+export async function catchUp(o: KeptParts): Promise<void> {
+  if (keepingRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
 }

@@ -9,7 +9,7 @@ import { aclsOfTopic, type KeptTopic, keptDetailsOf, keptTopics } from '../../re
 import type { RequestContext } from '../net/request-context.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 import { newReader } from './new-readers.ts'
-import { type KeptParts, takeStep } from './parts.ts'
+import { catchUp, type KeptParts, takeStep } from './parts.ts'
 import { allCopies, allSizes, ownCopies, ownSizes } from './survey.ts'
 
 export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]
@@ -24,13 +24,13 @@ export function carryOut(
     case 'list':
       return list(o, name => authorizer.wouldAllow(context, 'DESCRIBE', 'TOPIC', name))
     case 'undelete':
-      return undelete(o, request, context, authorizer.isEnabled && !request.allowsNewReaders)
+      return undelete(o, request, authorizer.isEnabled && !request.allowsNewReaders)
     case 'purge':
-      return purge(o, request, context)
+      return purge(o, request)
     case 'sizes':
       return ownSizes(o)
     case 'copies':
-      return ownCopies(o, request.topicId ?? '', request.metadataEnd)
+      return ownCopies(o, request.topicId ?? '', request.metadataEnd, request.acceptsLoss)
     default:
       throw new MoldauError('ERR_USAGE', 'this broker does not know the action')
   }
@@ -50,17 +50,7 @@ async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise
   }))
 }
 
-/** Another broker may have answered the deletion a moment ago. */
-async function catchUp(o: KeptParts): Promise<void> {
-  if (keepingRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
-}
-
-async function undelete(
-  o: KeptParts,
-  request: KeptRequest,
-  context: RequestContext,
-  checksReaders: boolean
-): Promise<KeptAnswers['undelete']> {
+async function undelete(o: KeptParts, request: KeptRequest, checksReaders: boolean): Promise<KeptAnswers['undelete']> {
   await catchUp(o)
   const name = request.newName ?? request.name
   // A client repeats a request whose answer was lost.
@@ -74,11 +64,10 @@ async function undelete(
   }
   const { topicId, leaderEpoch } = kept
   if (checksReaders) checkReaders(o, kept, name)
-  const reports = await allCopies(o, topicId)
+  const reports = await allCopies(o, topicId, request.acceptsLoss)
   const notes = [
     ...(await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss: request.acceptsLoss, reports }))
   ]
-  o.logger.info({ topic: name, topicId, deletedAs: kept.name, notes, ...callerOf(context) }, 'topic-undeleted')
   await o.partitions.settled()
   if (request.topicId === null && named.length > 1)
     notes.push(
@@ -98,20 +87,11 @@ function checkReaders({ metadata: { image }, config }: KeptParts, kept: KeptTopi
   )
 }
 
-async function purge(
-  o: KeptParts,
-  { name, topicId }: KeptRequest,
-  context: RequestContext
-): Promise<KeptAnswers['purge']> {
+async function purge(o: KeptParts, { name, topicId }: KeptRequest): Promise<KeptAnswers['purge']> {
   await catchUp(o)
   const topicIds = purgeableIds(o.metadata.image, name).filter(each => topicId === null || each === topicId)
   if (topicIds.length === 0) return { count: 0 }
   await takeStep(o, { kind: 'purge', name, topicIds })
-  o.logger.info({ topic: name, topicIds, ...callerOf(context) }, 'topic-purged')
   await o.partitions.keptLogsClosed()
   return { count: topicIds.length }
-}
-
-function callerOf({ principal, clientHost, clientId }: RequestContext) {
-  return { principal, clientHost, clientId }
 }

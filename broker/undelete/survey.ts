@@ -5,6 +5,7 @@ import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { isActive } from '../../replication/controller/decision.ts'
 import { isKept } from '../../replication/metadata/kept-topics.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
 import { linkTo } from '../controller/links.ts'
 import { whenShown } from '../controller/shown.ts'
@@ -24,37 +25,57 @@ export async function ownSizes({ catalog, partitions }: KeptParts): Promise<Kept
 }
 
 /** Answers only when this broker has applied the deletion, which is below `metadataEnd`. Its logs cannot change then. */
-export async function ownCopies(o: KeptParts, topicId: Uuid, metadataEnd: Offset): Promise<CopiesReport> {
+export async function ownCopies(
+  o: KeptParts,
+  topicId: Uuid,
+  metadataEnd: Offset,
+  acceptsLoss: boolean
+): Promise<CopiesReport> {
   const brokerEpoch = o.brokerEpoch()
   await whenShown(o, metadataEnd)
   await o.partitions.keptLogsClosed()
   const copies: KeptCopy[] = []
-  for (const { parts, directoryId } of o.catalog.online) {
+  const damaged: number[] = []
+  for (const member of o.catalog.online) {
+    const { parts, directoryId } = member
     if (parts.kept.withoutRoom.has(topicId)) throw new MoldauError('ERR_NO_SPACE', 'the disk had no room to keep it')
     await severalAtOnce(READ_AT_ONCE, parts.kept.partitionsOf(topicId), async partition => {
       const facts = await parts.kept.factsOf(topicId, partition)
-      if (facts === null) return
+      if (facts === null) {
+        damaged.push(partition)
+        // A leader would refuse these files, and the partition would stay offline.
+        if (acceptsLoss && isKept(o.metadata.image, topicId)) await setAside(member, topicId, partition)
+        return
+      }
       const { lastEpoch, endOffset, transactions } = facts
       copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
     })
   }
   if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is not kept any more')
-  return { brokerId: o.nodeId, brokerEpoch, copies }
+  return { brokerId: o.nodeId, brokerEpoch, copies, damaged }
+}
+
+async function setAside(member: Catalog, topicId: Uuid, partition: number): Promise<void> {
+  const renamed = await member.parts.kept.setAside(topicId, partition, place => member.pathFor(place, 'stray'))
+  if (renamed !== null) member.parts.reports.setAside(renamed)
 }
 
 export function allSizes(o: KeptParts): Promise<KeptAnswers['sizes'][]> {
   return askAll(o, { action: 'sizes' }, () => ownSizes(o))
 }
 
-export function allCopies(o: KeptParts, topicId: Uuid): Promise<CopiesReport[]> {
+export function allCopies(o: KeptParts, topicId: Uuid, acceptsLoss: boolean): Promise<CopiesReport[]> {
   const metadataEnd = o.metadata.endOffset
-  return askAll(o, { action: 'copies', topicId, metadataEnd }, () => ownCopies(o, topicId, metadataEnd))
+  return askAll(o, { action: 'copies', topicId, metadataEnd, acceptsLoss }, () =>
+    ownCopies(o, topicId, metadataEnd, acceptsLoss)
+  )
 }
 
 interface Question {
   readonly action: keyof typeof TIMEOUTS_MS
   readonly topicId?: Uuid
   readonly metadataEnd?: Offset
+  readonly acceptsLoss?: boolean
 }
 
 /** Leaves out the brokers that do not answer. */

@@ -38,6 +38,8 @@ export interface CopiesReport {
   readonly brokerId: BrokerId
   readonly brokerEpoch: number
   readonly copies: readonly KeptCopy[]
+  /** The partitions whose kept files cannot be used. */
+  readonly damaged?: readonly number[]
 }
 
 /** The report for each action. Only brokers ask for `sizes` and `copies`. */

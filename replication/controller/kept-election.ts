@@ -11,6 +11,8 @@ export interface KeptReplica {
   /** Its broker has since returned from a crash that may have cost records. */
   readonly isUnclean: boolean
   readonly hasAnswered: boolean
+  /** It has files, which cannot be used. */
+  readonly isDamaged: boolean
   readonly copy: KeptCopy | null
 }
 
@@ -50,6 +52,9 @@ function elect(replicas: readonly KeptReplica[]): KeptElection {
   const silent = complete.filter(each => !each.hasAnswered).map(each => each.brokerId)
   if (silent.length > 0)
     return { isr, isClean: false, risk: `its records are on broker ${silent.join(' and ')}, which did not answer` }
+  const damaged = complete.filter(each => each.isDamaged).map(each => each.brokerId)
+  if (damaged.length > 0 && complete.every(each => each.copy === null))
+    return { isr, isClean: false, risk: `its kept files on broker ${damaged.join(' and ')} are damaged` }
   // The only replica of a partition has no files until its first use.
   const isAllThatIsLeft = complete.some(each => each.copy !== null || replicas.length === 1)
   return { isr, isClean: false, risk: isAllThatIsLeft ? null : 'no replica that was in sync still has its files' }

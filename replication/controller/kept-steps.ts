@@ -8,6 +8,7 @@ import {
   type KeptTopic,
   keptTopicOf,
   keptTopics,
+  OF_PURGED,
   OF_TOPICS,
   outcomeName,
   outcomeOf
@@ -15,7 +16,7 @@ import {
 import type { MetadataRecord } from '../metadata/records.ts'
 import { storeDeletions } from '../metadata/store-deletions.ts'
 import type { Decision, Rules } from './decision.ts'
-import { droppingRecords, keptRecord } from './kept-entries.ts'
+import { droppingRecords, keepingRefusal, keptRecord } from './kept-entries.ts'
 import { storeDeletionRecords } from './store-deletions.ts'
 import { decideUndelete, type KeptOutcome, refusedStep, type Undelete } from './undelete.ts'
 
@@ -36,6 +37,7 @@ export type KeptStep =
 
 /** Beyond this, the outcomes of a topic's transactions stay unknown. */
 const ENTRIES_MAX = 5000
+const PURGED_MAX = 1000
 
 export function parseKeptStep(json: Buffer): KeptStep {
   try {
@@ -60,7 +62,7 @@ export function decideKeptStep(image: MetadataImage, step: KeptStep, rules: Rule
     case 'undelete':
       return decideUndelete(image, step, rules)
     case 'purge':
-      return decidePurge(image, step.name, step.topicIds)
+      return decidePurge(image, step.name, step.topicIds, rules)
     case 'drop':
       return forEach(image, step.topics, each => droppingRecords(image, each.topicId))
     case 'set-time':
@@ -82,15 +84,30 @@ export function decideKeptStep(image: MetadataImage, step: KeptStep, rules: Rule
   }
 }
 
-function decidePurge(image: MetadataImage, name: string, topicIds: readonly Uuid[]): Decision<KeptOutcome> {
+function decidePurge(
+  image: MetadataImage,
+  name: string,
+  topicIds: readonly Uuid[],
+  rules: Rules
+): Decision<KeptOutcome> {
   if (topicIds.some(each => image.topicsById.has(each))) return refusedStep('it has just been undeleted')
-  const records = purgeableIds(image, name)
-    .filter(topicId => topicIds.includes(topicId))
-    .flatMap(topicId => [
-      ...droppingRecords(image, topicId),
-      ...storeDeletionRecords(image, { topicId, name }, { isPurged: true })
-    ])
+  const purged = purgeableIds(image, name).filter(topicId => topicIds.includes(topicId))
+  const records = purged.flatMap(topicId => [
+    ...droppingRecords(image, topicId),
+    ...storeDeletionRecords(image, { topicId, name }, { isPurged: true })
+  ])
+  if (keepingRefusal(image, rules.voters) === null) records.push(...purgeMarks(image, purged))
   return { records, response: { refusal: null, notes: [] } }
+}
+
+function purgeMarks(image: MetadataImage, topicIds: readonly Uuid[]): MetadataRecord[] {
+  const known = image.configs(KEPT_RESOURCE, OF_PURGED)
+  const added = topicIds.filter(each => !known.has(each)).slice(-PURGED_MAX)
+  const forgotten = [...known.keys(), ...added].slice(0, -PURGED_MAX)
+  return [
+    ...forgotten.map(each => keptRecord(image, OF_PURGED, each, null)),
+    ...added.map(each => keptRecord(image, OF_PURGED, each, 'true'))
+  ]
 }
 
 function forEach(

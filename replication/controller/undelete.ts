@@ -51,8 +51,12 @@ export interface KeptOutcome {
   readonly notes: readonly string[]
 }
 
-/** The copies of each broker that has answered, by partition. */
-type Answers = ReadonlyMap<BrokerId, ReadonlyMap<number, readonly KeptCopy[]>>
+/** A broker's report, by partition. */
+interface Answer {
+  readonly copies: ReadonlyMap<number, readonly KeptCopy[]>
+  readonly damaged: ReadonlySet<number>
+}
+type Answers = ReadonlyMap<BrokerId, Answer>
 
 interface Remark {
   readonly index: number
@@ -107,7 +111,12 @@ function answersIn({ brokers }: MetadataImage, reports: readonly CopiesReport[])
   const current = reports.filter(
     ({ brokerId, brokerEpoch }) => isActive(brokers.get(brokerId)) && brokers.get(brokerId)?.brokerEpoch === brokerEpoch
   )
-  return new Map(current.map(each => [each.brokerId, groupedBy(each.copies, copy => copy.partition)]))
+  return new Map(
+    current.map(each => [
+      each.brokerId,
+      { copies: groupedBy(each.copies, copy => copy.partition), damaged: new Set(each.damaged) }
+    ])
+  )
 }
 
 function undeletePartition(
@@ -120,9 +129,7 @@ function undeletePartition(
   const [position, leaderEpoch, partitionEpoch, uncleanEpoch] = details.partitions[index]!
   const { complete, ...layout } = details.layouts[position]!
   const before = { ...newPartition(layout.replicas, complete, layout.directories), ...layout }
-  const replicas = layout.replicas.map(id =>
-    replicaOf(image, topicId, before, id, answers.has(id) ? (answers.get(id)?.get(index) ?? []) : null)
-  )
+  const replicas = layout.replicas.map(id => replicaOf(image, topicId, before, id, index, answers.get(id)))
   const { isr, isClean, risk } = electAmongKept(replicas)
   const [leader] = isr
   const isUnclean = !isClean && leader !== undefined && (risk !== null || leader.copy !== null)
@@ -151,14 +158,15 @@ function undeletePartition(
   return { records, remarks }
 }
 
-/** `copies` is null if the broker has not answered. */
 function replicaOf(
   image: MetadataImage,
   topicId: Uuid,
   before: Partition,
   brokerId: BrokerId,
-  copies: readonly KeptCopy[] | null
+  index: number,
+  answer: Answer | undefined
 ): KeptReplica {
+  const copies = answer?.copies.get(index)
   const assigned = directoryOf(before, brokerId)
   const copy = copies?.find(each => each.directoryId === assigned) ?? copies?.[0] ?? null
   const isInPlace = copy
@@ -168,7 +176,8 @@ function replicaOf(
     brokerId,
     wasComplete: before.isr.includes(brokerId) && isInPlace,
     isUnclean: image.configs(KEPT_RESOURCE, detailsResource(topicId)).has(uncleanName(brokerId)),
-    hasAnswered: copies !== null,
+    hasAnswered: answer !== undefined,
+    isDamaged: answer?.damaged.has(index) === true,
     copy
   }
 }

@@ -12,6 +12,8 @@ import type { Partition } from './partition.ts'
 export const KEPT_RESOURCE = 99
 /** This resource has a KeptTopic under each topic id, in the order of the deletions. */
 export const OF_TOPICS = 'topics'
+/** Has an entry under the id of each of the last purged topics, for the brokers that were away. */
+export const OF_PURGED = 'purged'
 /** Bounds the memory of the entries, which the limit on the metadata does not count. */
 export const KEPT_PARTITIONS_MAX = 50_000
 
@@ -99,6 +101,10 @@ export function endingOf(
 
 export function haveKeptTopicsChanged({ configs }: MetadataDelta): boolean {
   return configs.some(each => each.resourceType === KEPT_RESOURCE && each.resourceName === OF_TOPICS)
+}
+
+export function havePurgesChanged({ configs }: MetadataDelta): boolean {
+  return configs.some(each => each.resourceType === KEPT_RESOURCE && each.resourceName === OF_PURGED)
 }
 
 /** The topics that were kept, and are now undeleted or gone for good. */

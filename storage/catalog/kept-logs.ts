@@ -1,10 +1,11 @@
 // The closed logs of deleted topics in one log directory. The name of each has the topic id and ends with `-stray`, so
 // that Kafka and older releases leave it alone. The checkpoint files know logs only by name, and that name is free again.
 // So a file in the log's directory has its offsets, and is durable before the directory is renamed.
+
 import path from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { KeptCopy } from '../../protocol/cluster/kept-topics.ts'
-import { MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import { type Files, isOutOfSpace } from '../files/files.ts'
@@ -15,7 +16,8 @@ import type { Log } from '../log/log.ts'
 import { fileName } from '../log/segments/file-names.ts'
 import type { Deletions } from './deletions.ts'
 import type { CatalogFiles, LogOffsets } from './directory/catalog-files.ts'
-import { fateName, partitionName } from './directory/partition-names.ts'
+import { readTopicId } from './directory/checkpoints.ts'
+import { fateName, parseDirectoryName, partitionName } from './directory/partition-names.ts'
 import type { LogOpener } from './log-opener.ts'
 
 const NAME = /-(\d+)\.kept([0-9a-f]{32})-stray$/
@@ -44,6 +46,12 @@ interface Kept {
   bytes: number | null
 }
 
+function keptIn(name: string): { topicId: Uuid; partition: number } | null {
+  const [, partition, hex] = NAME.exec(name) ?? []
+  if (hex === undefined) return null
+  return { topicId: Buffer.from(hex, 'hex').toString('base64url'), partition: Number(partition) }
+}
+
 export class KeptLogs {
   /** The topics with a log that was deleted, because the disk had no room for the file with its offsets. */
   readonly withoutRoom = new Set<Uuid>()
@@ -55,9 +63,8 @@ export class KeptLogs {
   constructor(o: KeptLogsParts, names: readonly string[]) {
     this.#o = o
     for (const name of names) {
-      const [, partition, hex] = NAME.exec(name) ?? []
-      if (hex === undefined) continue
-      this.#add(Buffer.from(hex, 'hex').toString('base64url'), Number(partition), path.join(o.directory, name))
+      const kept = keptIn(name)
+      if (kept !== null) this.#add(kept.topicId, kept.partition, path.join(o.directory, name))
     }
   }
 
@@ -177,6 +184,27 @@ export class KeptLogs {
   erase(topicId: Uuid, partition: number): void {
     const directory = this.#forget(topicId, partition)
     if (directory !== null) this.#o.deletions.schedule(directory, 0)
+  }
+
+  /** Makes an ordinary stray directory of a log that cannot be used, so that an empty log can take its place. */
+  async setAside(topicId: Uuid, partition: number, pathFor: (place: TopicPartition) => string): Promise<string | null> {
+    const kept = this.#forget(topicId, partition)
+    if (kept === null || (await this.#o.files.stat(kept)) === null) return null
+    const renamed = pathFor(parseDirectoryName(path.basename(kept)) as TopicPartition)
+    this.#o.files.rename(kept, renamed)
+    await this.#o.checkpoints.syncDirectory()
+    return renamed
+  }
+
+  /** Erases the logs of these topics that were set aside, after damage or because the broker had missed the deletion. */
+  async eraseStrays(topicIds: Pick<ReadonlySet<Uuid>, 'has'>): Promise<void> {
+    const { files, directory, deletions } = this.#o
+    for (const name of await files.readdir(directory)) {
+      if (parseDirectoryName(name)?.fate !== 'stray') continue
+      const stray = path.join(directory, name)
+      const topicId = keptIn(name)?.topicId ?? (await readTopicId(files, stray).catch(ignoreFailure))
+      if (topicId && topicIds.has(topicId)) deletions.schedule(stray, 0)
+    }
   }
 
   #add(topicId: Uuid, partition: number, directory: string, bytes: number | null = null): void {

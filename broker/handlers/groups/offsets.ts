@@ -13,7 +13,7 @@ import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'metadata' | 'groups' | 'limits'>
+type Needs = Pick<Services, 'metadata' | 'groups' | 'limits' | 'keptTopics'>
 
 /** The same version in OffsetCommit and OffsetFetch. */
 const TOPIC_IDS_SINCE = 10
@@ -95,8 +95,12 @@ async function fetchGroup(
   apiVersion: number,
   services: Needs
 ): Promise<FetchedGroup> {
-  const { topicsById, topicsByName } = services.metadata.image
   const hasIds = apiVersion >= TOPIC_IDS_SINCE
+  // The client may have heard of an undelete before this broker. Without its offsets, it would apply its reset policy.
+  const lacksTopic = !hasIds && topics?.some(each => !services.metadata.image.topicsByName.has(each.name))
+  if (lacksTopic && services.groups.hasKeptOffsets(groupId) && !(await services.keptTopics.knowsUndeletes()))
+    return { groupId, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, topics: [] }
+  const { topicsById, topicsByName } = services.metadata.image
   const isKnown = (topic: AskedTopic): boolean => !hasIds || topicsById.has(topic.topicId)
   const asked = topics?.filter(isKnown).map(({ name, topicId, partitionIndexes }) => ({
     name: hasIds ? (topicsById.get(topicId)?.name ?? '') : name,

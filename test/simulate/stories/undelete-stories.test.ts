@@ -14,6 +14,20 @@ test('a replica without its kept files does not lead, and fetches the records ag
   t.strictSame(rest, ['done', 3, 3])
 })
 
+test('damaged files of the only replica are given up only on request, and stay until a purge', async t => {
+  const [refusal, ...rest] = await stories.onlyCopyIsDamaged()
+  t.match(refusal, /^partition 0: its kept files on broker 1 are damaged; .* --accept-loss$/)
+  t.strictSame(rest, ['done', 0, 1, 0])
+})
+
+test('a broker that has missed a deletion and its purge erases the logs', async t => {
+  t.strictSame(await stories.missedPurge(), [])
+})
+
+test('a coordinator that hears late of an undelete does not deny the position', async t => {
+  t.equal(await stories.lateCoordinator(), 7)
+})
+
 test('a kept topic expires by the time of most brokers', async t => {
   t.strictSame(await stories.expiry(), [['orders'], [], 0])
 })
@@ -40,6 +54,10 @@ test('records, transactions and positions come back during faults', async t => {
 test('the scenes find planted bugs', longOnly, async t => {
   const hasty = await withBug(t, 'replication/controller/undelete.js', 'risks.length > 0 && !step.acceptsLoss', 'false')
   t.equal((await hasty.leaderLosesItsCopy())[0], 'done')
+  const unaware = await withBug(t, 'broker/handlers/groups/offsets.js', 'lacksTopic &&', 'false &&')
+  t.equal(await unaware.lateCoordinator(), -1)
+  const untidy = await withBug(t, 'broker/partitions/kept-replicas.js', 'purged.size === 0', 'true')
+  t.match(await untidy.missedPurge(), [/-stray/])
   const forgetful = await withBug(t, 'storage/catalog/directory/catalog-files.js', 'at(offsets.startOffset)', 'at(0)')
   await t.rejects(forgetful.underFaults(4), /deleted records stay deleted/)
   const contrary = await withBug(t, 'replication/controller/kept-steps.js', 'step.commits === true', '!step.commits')

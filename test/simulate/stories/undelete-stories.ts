@@ -1,5 +1,8 @@
 // Scenes in which a topic is deleted and undeleted. undelete-stories.test.ts plays them.
+
 import assert from 'node:assert/strict'
+import { WorldArena } from '../../../clients/simulate/faults/world-arena.ts'
+import { CoordinatorLink } from '../../../clients/simulate/models/coordinator-link.ts'
 import { askUntil, createOwnTopic, deliver } from '../../../clients/simulate/models/delivery.ts'
 import { TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
 import { Courier } from '../../../clients/simulate/world/courier.ts'
@@ -77,6 +80,77 @@ export function leaderLosesItsCopy(): Promise<unknown[]> {
     const withIt = await undelete(courier, 3, { name: 'orders' })
     await pause(clock, 8000)
     return [without, withIt, ...[leader, follower].map(each => logOf(each, 'orders')?.logEndOffset)]
+  })
+}
+
+const logFiles = (node: SimNode): string[] =>
+  node.disk.filesUnder(DATA_DIRECTORY).filter(each => /orders.*\.log$/.test(each))
+
+/** Returns the answers to an undelete without and with --accept-loss, the next offset, and the number of stray logs
+ *  before and after a purge. */
+export function onlyCopyIsDamaged(): Promise<unknown[]> {
+  return play({ brokers: 1 }, async (world, courier) => {
+    const node = world.node(1)
+    const strays = (): number => logFiles(node).filter(each => each.includes('-stray')).length
+    await create(courier, 'orders')
+    await write(courier, 'orders')
+    await remove(courier, 'orders')
+    await pause(courier.room.clock, 1000)
+    assert(node.disk.flipBitAt(keptFiles(node).find(each => each.endsWith('moldau-kept'))!, 15))
+    const seen: unknown[] = []
+    for (const acceptsLoss of [false, true]) seen.push(await undelete(courier, 1, { name: 'orders', acceptsLoss }))
+    seen.push(await write(courier, 'orders'), strays())
+    await remove(courier, 'orders')
+    await undelete(courier, 1, { action: 'purge', name: 'orders' })
+    await pause(courier.room.clock, 1000)
+    return [...seen, strays()]
+  })
+}
+
+/** A broker is down during a deletion and a purge. Returns its logs of the topic after its return. */
+export function missedPurge(): Promise<string[]> {
+  const settings = {
+    'metadata.log.max.record.bytes.between.snapshots': 200,
+    'internal.metadata.log.segment.bytes': 1000
+  }
+  return play({ brokers: 3, settings }, async (world, courier) => {
+    const node = world.node(3)
+    await create(courier, 'orders', [1, 2, 3])
+    await write(courier, 'orders')
+    node.kill()
+    await remove(courier, 'orders')
+    assert.equal(await undelete(courier, 1, { action: 'purge', name: 'orders' }), 'done')
+    await pause(courier.room.clock, 10_000)
+    for (let count = 0; count < 20; count++) await create(courier, `later-${count}`)
+    await node.start()
+    await pause(courier.room.clock, 2000)
+    return logFiles(node)
+  })
+}
+
+/** The coordinator hears late of an undelete. Returns the first position that it tells afterwards. */
+export function lateCoordinator(): Promise<number | undefined> {
+  return play({ brokers: 3, settings: { 'offsets.topic.num.partitions': 3 } }, async (world, courier) => {
+    const controller = world.nodes.find(each => each.services!.controller.isActive)!
+    await create(courier, 'orders', [controller.id])
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 7 }], partitionIndexes: [0] }]
+    let link: CoordinatorLink
+    for (let number = 0; ; await pause(courier.room.clock, 200)) {
+      link = new CoordinatorLink(courier, `group-${number++}`)
+      const response = await link.ask(offsetCommit, 8, { groupId: link.groupId, topics })
+      if (response?.topics[0]?.partitions[0]?.errorCode === ErrorCode.NONE && link.nodeId !== controller.id) break
+    }
+    await remove(courier, 'orders')
+    await pause(courier.room.clock, 1000)
+    // It appends no metadata, and so applies none.
+    new WorldArena(world, [], new Map()).hangDisk(link.nodeId - 1, 3000)
+    void undelete(courier, controller.id, { name: 'orders' })
+    while (keptNames(controller).length > 0) await pause(courier.room.clock, 1)
+    assert.deepEqual(keptNames(world.node(link.nodeId)), ['orders'])
+    for (; ; link.nodeId = -1) {
+      const response = await link.ask(offsetFetch, 4, { groupId: link.groupId, topics })
+      if (response?.errorCode === ErrorCode.NONE) return response.topics[0]?.partitions[0]?.committedOffset
+    }
   })
 }
 
