@@ -14,6 +14,7 @@ import { lackOf } from './checkers/whole.ts'
 import { BackupRun } from './disasters/run.ts'
 import { scheduleFault } from './faults/at-commit.ts'
 import { Injector } from './faults/injector.ts'
+import { endKeeping, MISTAKE_PREFIX, TopicDeleter } from './faults/topic-deleter.ts'
 import { WorldArena } from './faults/world-arena.ts'
 import { Frame, TICK_MS } from './frame.ts'
 import { PAIRS_TOPIC } from './models/admin/replica-adder.ts'
@@ -91,7 +92,9 @@ class Run {
       nodeIds: this.#world.nodes.map(each => each.id),
       history: this.#history,
       topics: new Set([TOPIC]),
-      unwatched: { has: topic => UNWATCHED.has(topic) || topic.startsWith(ARCHIVE_PREFIX) },
+      unwatched: {
+        has: topic => UNWATCHED.has(topic) || topic.startsWith(ARCHIVE_PREFIX) || topic.startsWith(MISTAKE_PREFIX)
+      },
       copies
     })
     this.#watched = this.#world.nodes.map(each => new WatchedNode(each))
@@ -141,6 +144,7 @@ class Run {
       for (const ledger of this.#watch.ledgers.values()) ledger.mirrors.get(node + 1)?.damaged(ledger.end)
     })
     this.#injector = injector
+    this.#arena.deleter = this.#newDeleter(injector)
     this.#workload.beginChanges(
       { isDiskDamaged: () => injector.damaged >= 0, restart: node => injector.restart(node.id - 1) },
       this.#frame.fail
@@ -167,6 +171,20 @@ class Run {
       })
     })
     return injector
+  }
+
+  #newDeleter({ struck }: Injector): TopicDeleter {
+    const store = this.#store
+    return new TopicDeleter({
+      nodes: this.#world.nodes,
+      newRoom: () => this.#workload.newRoom('deleter'),
+      objects: store && (() => store.bucket.objects),
+      wasDiskFull: () => struck.some(each => each.kind === 'disk-full'),
+      onPurge: ({ name, topicId }) => {
+        if (this.#tiers !== null) this.#tiers.partition(name, topicId, 0).isDeleted = true
+      },
+      onFailed: this.#frame.fail
+    })
   }
 
   #beginKafkajs(injector: Injector): void {
@@ -245,6 +263,7 @@ class Run {
   }
 
   async #settleStore(tiers: Tiers): Promise<void> {
+    await this.#frame.finish('no deleted topic is kept', endKeeping(this.#workload.newRoom('deleter')))
     for (let waitedMs = 0; tiers.lack() !== null; waitedMs += TICK_MS) {
       demand(
         waitedMs < HEAL_LIMIT_MS,
@@ -256,7 +275,7 @@ class Run {
   }
 
   #lack(): string | null {
-    return lackOf(this.#world.nodes, this.#watch.ledgers.values())
+    return lackOf(this.#world.nodes, this.#watch.ledgers.values()) ?? this.#arena.deleter?.lack ?? null
   }
 
   #look(): void {

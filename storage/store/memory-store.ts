@@ -64,6 +64,13 @@ interface Hold {
   readonly onRequest: (key: string) => void
 }
 
+/** A purge puts zeros into packs. Of two purges that overlap, each may lack the zeros of the other. */
+function mayReplace(key: string, old: Buffer | undefined, bytes: Buffer): boolean {
+  if (old === undefined || old.equals(bytes)) return true
+  if (!key.endsWith('.pack') || old.length !== bytes.length) return false
+  return bytes.every((byte, at) => byte === old[at] || byte === 0 || old[at] === 0)
+}
+
 export class MemoryStore implements ObjectStore {
   readonly url: string
   readonly #o: MemoryStoreOptions
@@ -140,7 +147,7 @@ export class MemoryStore implements ObjectStore {
   async put(key: string, pieces: readonly Buffer[]): Promise<void> {
     assert.match(key, /^[\w.-]+(\/[\w.-]+)*$/)
     const bytes = Buffer.concat(pieces)
-    assert(this.objects.get(key)?.equals(bytes) ?? true, `${key} is overwritten with other bytes`)
+    assert(mayReplace(key, this.objects.get(key), bytes), `${key} is overwritten with other bytes`)
     await this.#request('put', key, () => {
       this.#bucket.bytes.put += bytes.length
       this.objects.set(key, bytes)

@@ -22,6 +22,7 @@ function story(arena: Partial<Arena> = {}): Story {
   const note = (what: string): void => void notes.push(what)
   const parts: Arena = {
     nodeCount: 3,
+    deleteTopic: async () => true,
     isUp: node => !down.has(node),
     machineOf: node => [node],
     failDirectory: () => () => {},

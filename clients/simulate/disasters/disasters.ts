@@ -47,6 +47,8 @@ export class Disasters {
         return this.#clone()
       case 'lost-partition':
         return this.#losePartition()
+      case 'deleted-topic':
+        return this.#deleteTopic()
     }
   }
 
@@ -143,6 +145,22 @@ export class Disasters {
     void clone.start()
     await this.#frame.advance(2 * MISTAKE_MS)
     clone.end()
+  }
+
+  /** The topic stays deleted until no cut has it. */
+  async #deleteTopic(): Promise<void> {
+    const { deleter, cuts } = this.current
+    const victim = (await this.#frame.finish('the topic is undeleted', deleter.deleteFor(HISTORY_MS + MISTAKE_MS)))!
+    await this.nextCut()
+    const last = cuts.at(-1)!
+    const saved = new Map(last.recordsOf(victim.name).map(each => [each.offset, each.value]))
+    for (const [offset, value] of victim.acked)
+      demand(
+        saved.get(offset) === value,
+        'cut-complete',
+        () => `${last.cut.key} lacks offset ${offset} of the undeleted ${victim.name}`
+      )
+    await this.#frame.finish('the topic is purged', deleter.purge(victim))
   }
 
   async #losePartition(): Promise<void> {

@@ -1,5 +1,6 @@
 // Does what `moldau restore` and `moldau store claim` do, and repeats it after failures. It calls the brokers' code
 // directly, because their request handler loads it with `import()`, which takes real time.
+
 import type { BackupParts } from '../../../broker/backup/parts.ts'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
 import { runRestore } from '../../../broker/backup/restore/restore.ts'
@@ -9,6 +10,7 @@ import { restoreOf } from '../../../replication/metadata/store-state.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { STORE_URL } from '../workloads/run-settings.ts'
 import type { Site } from './site.ts'
+import { GROUPS, type Group } from './topics.ts'
 
 const RETRY_MS = 500
 const JOB = { check() {}, reached() {} }
@@ -25,7 +27,8 @@ export class Operator {
       key: restoreOf(parts.metadata.image)?.cut ?? 'no cut'
     }))
     await check(key)
-    for (const { groupId, offsets } of groups) await site.clients.commit(groupId, offsets[0]!.offset)
+    for (const { groupId, offsets } of groups.filter(each => GROUPS.includes(each.groupId as Group)))
+      await site.clients.commit(groupId, offsets[0]!.offset)
     await this.#persist(site, parts => runRestore(parts, 'finish', options, JOB))
   }
 

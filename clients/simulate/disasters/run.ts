@@ -93,7 +93,7 @@ export class BackupRun {
   get #obstacle(): string {
     const { operator, current } = this.#disasters
     const failures = current.cluster.nodes.map(each => each.services?.backup.status?.failure)
-    return operator.failure ?? failures.find(Boolean) ?? 'no broker reports a failure'
+    return operator.failure ?? failures.find(Boolean) ?? current.deleter.lack ?? 'no broker reports a failure'
   }
 
   #count(): Statistics {

@@ -1,4 +1,5 @@
 // One of the clusters that use the store in the course of a run, with its own network, clients and faults.
+
 import type { Backup } from '../../../broker/backup/backup.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { pause } from '../../../storage/files/pause.ts'
@@ -6,6 +7,7 @@ import { Contents } from '../checkers/cuts/contents.ts'
 import type { KeptCuts } from '../checkers/cuts/kept-cuts.ts'
 import type { StoredCut } from '../checkers/cuts/stored-cut.ts'
 import { Injector } from '../faults/injector.ts'
+import { TopicDeleter } from '../faults/topic-deleter.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { ArchiveAdmin } from '../models/archives/archive-admin.ts'
 import { Courier, type Room } from '../world/courier.ts'
@@ -39,6 +41,7 @@ export class Site {
   readonly acknowledged: Acknowledged
   readonly clients: Clients
   readonly injector: Injector
+  readonly deleter: TopicDeleter
   /** Those that it has written, oldest first. */
   readonly cuts: Contents[] = []
   /** The store has a cut that this cluster knows nothing of, so it must change nothing there. */
@@ -63,6 +66,15 @@ export class Site {
     this.clients = new Clients(this.room, this.acknowledged, o.statistics)
     this.#admin = new ArchiveAdmin(new Courier(this.room, 'admin'))
     const arena = new WorldArena(cluster, [CLIENT_HOST], new Map(), o.store)
+    this.deleter = new TopicDeleter({
+      nodes: cluster.nodes,
+      newRoom: () => this.room,
+      // A rival may have the topic too, or keep this cluster from writing.
+      objects: () => (this.hadRival ? [] : o.store.bucket.objects),
+      wasDiskFull: () => false,
+      onFailed: o.fail
+    })
+    arena.deleter = this.deleter
     this.injector = new Injector(arena, this.room.clock, () => {})
     cluster.onEnded = ({ failure }) => {
       if (failure !== null) o.fail(failure)

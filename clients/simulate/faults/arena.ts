@@ -1,6 +1,6 @@
 // What faults can do to the simulated nodes, disks and links. Nodes are numbered from 0. The index `nodeCount` stands
 // for all clients.
-import type { StoreFault } from '../world/fault-kinds.ts'
+import type { Fault, StoreFault } from '../world/fault-kinds.ts'
 
 /** How a node dies. kill: the disk keeps all written data. power-loss: the node's connections become silent, and the
  *  disk keeps only synced data. crash: the node's connections are reset, and the disk keeps synced data and some random
@@ -53,6 +53,8 @@ export interface Arena {
   setClockError(node: number, ms: number): void
   /** The nodes of a partition with two replicas that allows unclean elections. Null if none has a leader. */
   uncleanPair(): { readonly leader: number; readonly follower: number } | null
+  /** Resolves with true when the topic is back or erased, and with false if the fault had no effect. */
+  deleteTopic(fault: Fault): Promise<boolean>
   /** The returned function ends this fault. */
   failStore(kind: StoreFault, dice: number): () => void
 }

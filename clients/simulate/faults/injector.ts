@@ -4,7 +4,7 @@
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { type Fault, type FaultKind, isOfStore, LOSES_A_COPY } from '../world/fault-kinds.ts'
+import { type Fault, type FaultKind, isOfStore, isOfTopic, LOSES_A_COPY } from '../world/fault-kinds.ts'
 import { OF_DISKS } from '../world/log-lines.ts'
 import type { Struck } from '../world/statistics.ts'
 import { Violation } from '../world/violation.ts'
@@ -144,7 +144,7 @@ export class Injector {
 
   /** Returns the index of the node to affect, or -1 if no node can be affected. */
   #target(kind: FaultKind, wanted: number): number {
-    if (isOfStore(kind)) return wanted
+    if (isOfStore(kind) || isOfTopic(kind)) return wanted
     const count = this.#arena.nodeCount
     if (DAMAGING.has(kind) && this.#damaged >= 0) return this.#canStrike(kind, this.#damaged) ? this.#damaged : -1
     for (let step = 0; step < count; step++) {
@@ -186,6 +186,7 @@ export class Injector {
   async #perform(fault: Fault, node: number): Promise<boolean> {
     const { kind, ms, other, dice } = fault
     if (isOfStore(kind)) return this.#during(ms, { begin: () => {}, end: this.#arena.failStore(kind, dice) })
+    if (isOfTopic(kind)) return this.#arena.deleteTopic(fault)
     const machine = this.#arena.machineOf(node)
     switch (kind) {
       case 'kill':

@@ -3,7 +3,7 @@ import type { Fault as DiskFault } from '../../../storage/files/disk-faults.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { checkFailedAlone } from '../checkers/replicas/directories.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
-import { LEAST_FOR_LOSS, type StoreFault } from '../world/fault-kinds.ts'
+import { type Fault, LEAST_FOR_LOSS, type StoreFault } from '../world/fault-kinds.ts'
 import { BROKER_PORT, DATA_DIRECTORY } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
@@ -11,6 +11,7 @@ import type { SimStore } from '../world/store.ts'
 import type { SimulatedCluster } from '../world/world.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 import { damageRecords } from './damaged-records.ts'
+import type { TopicDeleter } from './topic-deleter.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
 export const DISK_RESERVE_BYTES = 20_000_000
@@ -22,6 +23,8 @@ const OF_REMOTE_RECORDS = /\/(leader-epoch|log-start-offset)-checkpoint$/
 const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
 
 export class WorldArena implements Arena {
+  /** Null in a run that deletes no topics. */
+  deleter: TopicDeleter | null = null
   readonly #world: SimulatedCluster
   readonly #clientHosts: readonly string[]
   readonly #dice: Dice
@@ -51,6 +54,10 @@ export class WorldArena implements Arena {
 
   get nodeCount(): number {
     return this.#world.nodes.length
+  }
+
+  async deleteTopic(fault: Fault): Promise<boolean> {
+    return (await this.deleter?.strike(fault)) ?? false
   }
 
   isUp(index: number): boolean {

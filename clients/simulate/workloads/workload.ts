@@ -455,12 +455,15 @@ export class Workload {
   }
 
   #courier(name: string): Courier {
+    return new Courier(this.newRoom(name), name)
+  }
+
+  newRoom(name: string): Room {
     const host = `${name}-${this.#names++}`
     this.hosts.push(host)
     const client = this.#world.client(host)
     const bootstrap = new Map(this.#world.brokers.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
     const { clock, random, network } = client
-    const room: Room = { clock, random, network, bootstrap, tiering: this.#tiering }
-    return new Courier(room, name)
+    return { clock, random, network, bootstrap, tiering: this.#tiering }
   }
 }

@@ -29,6 +29,8 @@ export const FAULTS = {
   'flipped-bit': 'a node dies, and one bit of its log has changed when it returns',
   'damaged-records': 'bits flip for good in old records of a running broker',
   'clock-jump': 'the wall clock of a node jumps by minutes and back; that of one node also by days, and for good',
+  undelete: 'a topic is deleted during a write, and is undeleted later, in half of the cases under another name',
+  purge: 'a topic is deleted and purged; its logs must leave all disks, and its records the object store',
   'failed-directory': 'one of several log directories fails; it is repaired or replaced, and its broker is restarted',
   'unclean-election': 'the follower of a partition with two replicas is killed, and returns when its leader is killed',
   'store-slow': 'requests to the object store take seconds, and overtake each other',
@@ -46,6 +48,10 @@ export function isOfStore(kind: FaultKind): kind is StoreFault {
   return kind.startsWith('store-')
 }
 
+export function isOfTopic(kind: FaultKind): kind is 'undelete' | 'purge' {
+  return kind === 'undelete' || kind === 'purge'
+}
+
 /** The feature without which this fault cannot occur. */
 export function featureOf(kind: FaultKind): Feature | null {
   if (isOfStore(kind) || kind === 'unclean-election') return 'tiering'
@@ -55,7 +61,10 @@ export function featureOf(kind: FaultKind): Feature | null {
 export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
   const possible = FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
   return hasMirror
-    ? [...possible.filter(kind => kind !== 'flipped-bit' && kind !== 'damaged-records'), 'unclean-election']
+    ? [
+        ...possible.filter(kind => kind !== 'flipped-bit' && kind !== 'damaged-records' && !isOfTopic(kind)),
+        'unclean-election'
+      ]
     : possible
 }
 
@@ -117,7 +126,15 @@ export const BACKUP_KINDS: readonly FaultKind[] = kindsWith(['tiering']).filter(
   kind => !LOSES_A_COPY.has(kind) && !['disk-full', 'clock-jump', 'unclean-election'].includes(kind)
 )
 
-export const DISASTERS = ['restore', 'restore-earlier', 'take-over', 'old-disks', 'clone', 'lost-partition'] as const
+export const DISASTERS = [
+  'restore',
+  'restore-earlier',
+  'take-over',
+  'old-disks',
+  'clone',
+  'lost-partition',
+  'deleted-topic'
+] as const
 export type Disaster = (typeof DISASTERS)[number]
 
 /** Faults that affect a single node. The other nodes have to continue their work. */
@@ -189,6 +206,7 @@ function drawDuration(random: Random, kind: FaultKind): number {
     case 'restart':
     case 'restart-all':
       return random.below(2000)
+    case 'purge':
     case 'reset':
     case 'damaged-records':
       return 0
@@ -225,7 +243,7 @@ export function parseKinds(text: string): { kinds: FaultKind[]; unknown: string[
 
 /** Describes a fault using broker ids, which begin at 1, instead of node indexes. */
 export function shownFault({ atMs, kind, node, other, ms }: Fault, brokers: number): string {
-  const where = kind.endsWith('-all') || featureOf(kind) === 'tiering' ? '' : ` broker ${node + 1}`
+  const where = kind.endsWith('-all') || isOfTopic(kind) || featureOf(kind) === 'tiering' ? '' : ` broker ${node + 1}`
   const end = other === brokers ? 'the clients' : `broker ${other + 1}`
   const link = ['cut', 'cut-one-way', 'slow-link'].includes(kind) ? ` - ${end}` : ''
   return `${(atMs / 1000).toFixed(3)} s: ${kind}${where}${link}${ms > 0 ? ` for ${ms} ms` : ''}`

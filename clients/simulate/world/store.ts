@@ -1,5 +1,6 @@
 // The object store of a simulated cluster, and its faults. A request takes effect even if its process has been paused or
 // has ended meanwhile, but the response reaches only a process that runs.
+import { PURGED_FOLDER } from '../../../broker/backup/stored/cuts.ts'
 import type { BrokerOptions } from '../../../broker/broker.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { MemoryStore, type StoreFaults } from '../../../storage/store/memory-store.ts'
@@ -36,6 +37,7 @@ export class SimStore {
   readonly #active = new Set<Partial<StoreFaults>>()
   /** The checksum of everything that was ever sent under a key. */
   readonly #sent = new Map<string, number>()
+  readonly #purged = new Set<string>()
   #isUnreliable = false
 
   /** `process` must live as long as the run. */
@@ -100,8 +102,25 @@ export class SimStore {
   }
 
   #checkUnchanged(key: string, pieces: readonly Buffer[]): void {
-    const checksum = crc32c(Buffer.concat(pieces))
-    if ((this.#sent.get(key) ?? checksum) === checksum) this.#sent.set(key, checksum)
-    else this.#onViolation(new Violation('objects-unchanged', `${key} is written again with other bytes`))
+    if (key.startsWith(PURGED_FOLDER)) this.#purged.add(key.slice(PURGED_FOLDER.length))
+    const bytes = Buffer.concat(pieces)
+    for (const [topicId, position, length] of key.endsWith('.pack') ? recordsInPack(bytes) : []) {
+      const records = bytes.subarray(position, position + length)
+      const isErased = this.#purged.has(topicId) && records.every(each => each === 0)
+      if (!isErased) this.#checkSame(`${key} from byte ${position}`, records)
+      records.fill(0)
+    }
+    this.#checkSame(key, bytes)
   }
+
+  #checkSame(name: string, bytes: Buffer): void {
+    const checksum = crc32c(bytes)
+    if ((this.#sent.get(name) ?? checksum) === checksum) this.#sent.set(name, checksum)
+    else this.#onViolation(new Violation('objects-unchanged', `${name} is written again with other bytes`))
+  }
+}
+
+function recordsInPack(pack: Buffer): [topicId: string, position: number, length: number][] {
+  const end = pack.length - Uint32Array.BYTES_PER_ELEMENT
+  return JSON.parse(pack.toString('utf8', pack.indexOf('\n', end - pack.readUInt32BE(end)), end))
 }

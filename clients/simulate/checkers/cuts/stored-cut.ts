@@ -5,6 +5,7 @@ import {
   type CutDocument,
   type CutName,
   cutKey,
+  PURGED_FOLDER,
   packsFolder,
   type SavedPartition,
   savedEntry
@@ -43,12 +44,17 @@ export class StoredCut {
     this.groups = document.groups.flatMap(each => this.#section<SavedGroup[]>(each))
     for (const saved of document.partitions.flatMap(each => this.#section<SavedPartition[]>(each))) {
       const topic = topics.find(each => each.topicId === saved.topicId)
-      if (topic !== undefined) this.#addLog(`${topic.name}-${saved.partition}`, saved)
+      if (topic !== undefined && !this.#isPurged(topic.topicId)) this.#addLog(`${topic.name}-${saved.partition}`, saved)
     }
   }
 
   checkWhole(): void {
-    for (const key of this.needs) this.#bytes(key)
+    for (const key of this.needs)
+      if (!this.#objects.has(key) && !key.split('/').some(each => this.#isPurged(each))) this.#bytes(key)
+  }
+
+  #isPurged(topicId: string): boolean {
+    return this.#objects.has(PURGED_FOLDER + topicId)
   }
 
   #addLog(name: string, saved: SavedPartition): void {
