@@ -3,9 +3,17 @@
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
-import type { TimestampMs } from '../../protocol/types.ts'
+import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { Keeping } from '../../replication/controller/kept-entries.ts'
-import { haveKeptTopicsChanged, type KeptTopic, keptTopics, outcomeOf } from '../../replication/metadata/kept-topics.ts'
+import {
+  haveKeptTopicsChanged,
+  KEPT_RESOURCE,
+  type KeptTopic,
+  keptTopicOf,
+  keptTopics,
+  OF_PURGED,
+  outcomeOf
+} from '../../replication/metadata/kept-topics.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { isFirstBroker } from '../controller/first-broker.ts'
@@ -58,6 +66,15 @@ export class KeptTopics {
   stop(): void {
     this.#isRunning = false
     this.#rounds.cancel()
+  }
+
+  find(topicId: Uuid): KeptTopic | null {
+    return keptTopicOf(this.parts.metadata.image, topicId)
+  }
+
+  /** Only the last purges are remembered. */
+  wasPurged(topicId: Uuid): boolean {
+    return this.parts.metadata.image.configs(KEPT_RESOURCE, OF_PURGED).has(topicId)
   }
 
   /** How to keep the topics that this request deletes. Null if none are to be kept. */

@@ -11,7 +11,6 @@ import type { SimStore } from '../world/store.ts'
 import type { SimulatedCluster } from '../world/world.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 import { damageRecords } from './damaged-records.ts'
-import type { TopicDeleter } from './topic-deleter.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
 export const DISK_RESERVE_BYTES = 20_000_000
@@ -24,7 +23,7 @@ const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
 
 export class WorldArena implements Arena {
   /** Null in a run that deletes no topics. */
-  deleter: TopicDeleter | null = null
+  deleter: { readonly lack: string | null; strike(fault: Fault): Promise<boolean> } | null = null
   readonly #world: SimulatedCluster
   readonly #clientHosts: readonly string[]
   readonly #dice: Dice

@@ -2,6 +2,7 @@
 // A request without an answer may arrive at any later time, so names are used once, and topics are deleted by id.
 
 import { partitionFor } from '../../../broker/coordination/placement.ts'
+import type { KeptTopics } from '../../../broker/undelete/kept-topics.ts'
 import { CONSUMER_OFFSETS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
@@ -13,17 +14,14 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
-import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { isKept, KEPT_RESOURCE, keptTopicOf, OF_PURGED } from '../../../replication/metadata/kept-topics.ts'
-import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { committedBatchesOf } from '../models/committed-reader.ts'
-import { CoordinatorLink } from '../models/coordinator-link.ts'
-import { askUntil, deliver } from '../models/delivery.ts'
 import { Courier, type Room } from '../world/courier.ts'
 import type { Fault } from '../world/fault-kinds.ts'
 import type { SimNode } from '../world/node.ts'
 import { demand } from '../world/violation.ts'
+import { committedBatchesOf } from './committed-reader.ts'
+import { CoordinatorLink } from './coordinator-link.ts'
+import { askUntil, deliver } from './delivery.ts'
 
 export const MISTAKE_PREFIX = 'mistake-'
 const GROUP = 'mistaken'
@@ -60,7 +58,7 @@ export class TopicDeleter {
   /** For the courier of each unfinished fault: what it waits for. */
   readonly #waiting = new Map<Courier, string>()
   readonly #undeleted: Victim[] = []
-  #newest: MetadataCache | null = null
+  #newest: KeptTopics | null = null
 
   constructor(o: TopicDeleterOptions) {
     this.#o = o
@@ -103,20 +101,24 @@ export class TopicDeleter {
       this.#o.onPurge?.(victim)
       await this.#repeat(courier, () => {
         if (this.#image.topicsById.has(victim.topicId)) return remove(courier, victim)
-        return isKept(this.#image, victim.topicId) ? this.#ask(courier, 'purge', victim) : null
+        return this.#kept.find(victim.topicId) ? this.#ask(courier, 'purge', victim) : null
       })
-      if (!this.#image.configs(KEPT_RESOURCE, OF_PURGED).has(victim.topicId)) return false
+      if (!this.#kept.wasPurged(victim.topicId)) return false
       await this.#repeat(courier, () => this.#remainsOf(victim))
       return true
     })
   }
 
-  /** The newest metadata that any node has had. */
-  get #image(): MetadataImage {
+  /** Of the process with the newest metadata so far, also if it has ended. */
+  get #kept(): KeptTopics {
     for (const { services } of this.#o.nodes)
-      if (services !== null && services.metadata.endOffset > (this.#newest?.endOffset ?? -1))
-        this.#newest = services.metadata
-    return this.#newest!.image
+      if (services !== null && services.metadata.endOffset > (this.#newest?.parts.metadata.endOffset ?? -1))
+        this.#newest = services.keptTopics
+    return this.#newest!
+  }
+
+  get #image() {
+    return this.#kept.parts.metadata.image
   }
 
   async #withCourier<T>(work: (courier: Courier) => Promise<T>): Promise<T> {
@@ -175,8 +177,8 @@ export class TopicDeleter {
     let hasPosition = false
     // A late request may delete it again.
     await this.#repeat(courier, async () => {
-      const refusal = isKept(this.#image, topicId) ? await this.#ask(courier, 'undelete', victim) : null
-      if (!this.#image.topicsById.has(topicId)) return isKept(this.#image, topicId) ? `${refusal}` : null
+      const refusal = this.#kept.find(topicId) ? await this.#ask(courier, 'undelete', victim) : null
+      if (!this.#image.topicsById.has(topicId)) return this.#kept.find(topicId) ? `${refusal}` : null
       hasPosition ||= await this.#checkPosition(courier, victim)
       if (unread.size > 0) await checkRecords(courier, name, unread)
       if (unread.size > 0) return `the undeleted ${name} lacks the offsets ${[...unread.keys()]}`
@@ -206,7 +208,7 @@ export class TopicDeleter {
   }
 
   async #ask(courier: Courier, action: 'undelete' | 'purge', { name, topicId }: Victim): Promise<string> {
-    const keptRequest = [{ action, name: keptTopicOf(this.#image, topicId)!.name, topicId, newName: name }]
+    const keptRequest = [{ action, name: this.#kept.find(topicId)!.name, topicId, newName: name }]
     const answer = await courier.ask(courier.anyNode(), describeCluster, 2, { keptRequest }, RESPONSE_TIMEOUT_MS)
     return `${action} of ${name}: ${answer.kind === 'answered' ? answer.response.keptResponse[0]?.message : 'no answer'}`
   }
