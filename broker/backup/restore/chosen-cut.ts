@@ -1,8 +1,21 @@
 // Finds the cut that a restore goes back to.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
+import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import { HISTORY, OF_CLUSTER, restoreOf, storeEntry } from '../../../replication/metadata/store-state.ts'
+import type { PackExtent } from '../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
-import { type Cut, type CutName, listCuts, listSeries, packsFolder, readCut, type Series } from '../stored/cuts.ts'
+import {
+  type Cut,
+  type CutName,
+  cutKey,
+  extentsOfCut,
+  listCuts,
+  listSeries,
+  packsFolder,
+  readCut,
+  type Series
+} from '../stored/cuts.ts'
 import { entriesIn } from '../stored/folders.ts'
 
 export interface ChosenCut extends Cut {
@@ -21,6 +34,23 @@ export async function cutsUpTo(
   if (atMs === undefined || found.length > 0) return found
   const reach = all[0] ? `its history begins at ${new Date(all[0].takenMs).toISOString()}` : 'it has no history'
   throw new MoldauError('ERR_REQUEST_FAILED', `${store.url} has no cut from that time or earlier; ${reach}`)
+}
+
+/** Its document may not have been written. */
+export function lastOwnCut(image: MetadataImage): CutName | undefined {
+  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').cut
+}
+
+/** The series of this cluster's last cut, oldest first. Later cuts in it are of a clone, or of a time that old disks lack. */
+export async function ownCuts(store: ObjectStore, image: MetadataImage): Promise<CutName[]> {
+  const last = lastOwnCut(image)
+  if (last === undefined) return []
+  return (await listCuts(store, last)).filter(each => each.number < last.number || cutKey(each) === cutKey(last))
+}
+
+/** The key of the cut that the running restore has chosen. Null if it has none; undefined before its choice. */
+export function cutOfRestore(image: MetadataImage): string | null | undefined {
+  return restoreOf(image)?.cut
 }
 
 export async function openCut(store: ObjectStore, name: CutName): Promise<ChosenCut> {
@@ -48,4 +78,19 @@ export async function firstReadable(
     }
   }
   return { cut: null, damages }
+}
+
+/** Whether the cut can be read, and all its packs exist with their sizes. */
+export async function isWhole(store: ObjectStore, name: CutName): Promise<boolean> {
+  const { cut } = await firstReadable(store, [name])
+  return cut !== null && [...extentsOfCut(cut)].every(each => hasExtent(cut, each))
+}
+
+export function hasExtent({ packs }: ChosenCut, { pack, position, length }: PackExtent): boolean {
+  return (packs.get(pack) ?? 0) >= position + length
+}
+
+/** The series from which a cluster with this claim can restore a topic. */
+export function isInHistory(series: Series, own: Series): boolean {
+  return series.generation < own.generation || series.writer === own.writer
 }
