@@ -3,6 +3,7 @@
 import { ResourceType } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import { havePurgesChanged } from '../../replication/metadata/kept-topics.ts'
 import { KNOWS_CUTS, nodeWithout } from '../../replication/metadata/programs.ts'
 import { isRestoring, restoredOf, restoreOf } from '../../replication/metadata/store-state.ts'
 import { firstBroker, isFirstBroker } from '../controller/first-broker.ts'
@@ -202,7 +203,7 @@ export class Backup {
       this.#schedule()
     }
     if (this.#sinceMs < 0) return
-    if (delta.deletedTopics.size > 0) this.#rounds.history.hurry()
+    if (delta.deletedTopics.size > 0 || havePurgesChanged(delta)) this.#rounds.history.hurry()
     const { claim } = ownerOf(image)
     if (changesTopics(delta) || (this.#claim !== null && claim !== this.#claim)) this.#rounds.cuts.hurry()
     this.#claim = claim

@@ -139,8 +139,9 @@ export class DirectoryStore implements ObjectStore {
         await this.#makeFolders(parts.slice(0, -1))
         return await fs.rename(temporary, file)
       } catch (error) {
-        // Windows cannot replace a file that is being read. The object is there with the same bytes then.
-        if (codeOf(error) === 'EPERM' && (await unlessMissing(fs.stat(file)))?.isFile()) return fs.unlink(temporary)
+        // Windows cannot replace a file that is being read. Only a purge writes other bytes, and it tries again.
+        if (codeOf(error) === 'EPERM' && (await unlessMissing(fs.readFile(file)))?.equals(await fs.readFile(temporary)))
+          return fs.unlink(temporary)
         if (codeOf(error) !== 'ENOENT' || attempt === RENAME_ATTEMPTS) throw error
       }
     }

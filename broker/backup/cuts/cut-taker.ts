@@ -3,6 +3,7 @@
 import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
+import { keptTopics } from '../../../replication/metadata/kept-topics.ts'
 import { NO_LEADER, type Partition } from '../../../replication/metadata/partition.ts'
 import {
   HISTORY,
@@ -111,6 +112,7 @@ export class CutTaker {
     await this.#checkPartitions(({ leader }) => (leader === NO_LEADER ? 'has no leader' : null))
     const brokers = [...metadata.image.brokers.values()].filter(each => !each.fenced).map(each => each.brokerId)
     const cutId = random.uuid()
+    const kept = keptTopics(metadata.image)
     let hasEnded = false
     const check = (): void => {
       if (hasEnded || this.#isStopped) throw notNow('the cut was given up')
@@ -135,6 +137,9 @@ export class CutTaker {
       const takenMs = Math.floor(clock.nowMs())
       const leaderships = await this.#noteEnds(askAll)
       const cluster = await this.#confirmedCluster(leaderships, brokers)
+      // Its groups may have been read without their positions in it.
+      const undeleted = kept.find(each => metadata.image.topicsById.has(each.topicId))
+      if (undeleted) throw notNow(`topic ${undeleted.name} was undeleted meanwhile`)
       const saved = await askAll<SavedSections>({ kind: 'save', number, claim: claim.name, isFull })
       check()
       await this.#write({ store, claim, number, takenMs, isFull }, cluster, saved)

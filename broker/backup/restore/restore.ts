@@ -123,7 +123,10 @@ class Restore {
     if (restoreOf(metadata.image)?.from !== from) refuse([`no restore from ${from} is in progress`])
     const { cluster, newest } = await this.#read()
     // The objects of the old cluster's other topics go when no cut has them any more.
-    const left = [...newest.deletedTopicIds.map(topicId => ({ topicId, name: '' })), ...newest.topics]
+    const left = [
+      ...newest.deletedTopicIds.map(topicId => ({ topicId, name: newest.deletedNames?.[topicId] ?? '' })),
+      ...newest.topics
+    ]
     const deleted = this.#isOwn ? left.filter(each => !metadata.image.topicsById.has(each.topicId)) : []
     await Promise.all(
       deleted.map(({ topicId, name }) =>

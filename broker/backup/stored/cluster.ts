@@ -53,6 +53,8 @@ export interface SavedCluster {
   readonly topics: readonly SavedTopic[]
   /** Deleted topics whose objects may still exist. */
   readonly deletedTopicIds: readonly Uuid[]
+  /** Their names, by which a restored cluster can purge them. */
+  readonly deletedNames?: Readonly<Record<Uuid, string>>
   /** The settings of all brokers together, of groups, and of client metrics. */
   readonly resources: readonly SavedResource[]
   readonly users: readonly RestoredUser[]
@@ -86,6 +88,7 @@ export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 
     defaults: Object.fromEntries(DECIDING_SETTINGS.map(key => [key, inheritedText(key, broker) ?? ''])),
     topics,
     deletedTopicIds: [...withEntries].filter(topicId => !image.topicsById.has(topicId)),
+    deletedNames: Object.fromEntries(Array.from(storeDeletions(image), ([topicId, { name }]) => [topicId, name])),
     resources: savedResources(image),
     users: Array.from(image.scramCredentials.values(), ({ name, mechanism, iterations, ...keys }) => ({
       name,
