@@ -82,6 +82,8 @@ export function settingsFor(
   return {
     'offsets.topic.replication.factor': replicationFactor,
     'offsets.topic.num.partitions': offsetsPartitionsFor(clients),
+    // The checkers compare the internal topics batch by batch. A wrong clock would roll them, and have them compacted.
+    'log.roll.ms': Number.MAX_SAFE_INTEGER,
     ...GROUP_SETTINGS,
     ...QUEUE_SETTINGS,
     'share.coordinator.state.topic.replication.factor': replicationFactor,
