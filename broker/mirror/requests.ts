@@ -3,6 +3,7 @@ import type { Mirror, MirrorSettings, TopicEnds } from '../../protocol/cluster/m
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
+import type { Keeping } from '../../replication/controller/kept-entries.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../replication/controller/mirrors.ts'
 import { isPromoted, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
 import type { JobState } from '../backup/jobs.ts'
@@ -22,8 +23,12 @@ type Request<Action> = Extract<MirrorRequest, { action: Action }>
 
 const TOPICS_PER_STEP = 100
 
-/** Throws a MoldauError. */
-export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promise<Preview | BrokerMirrors | JobState> {
+/** Throws a MoldauError. `keeping` is for the topics that the request deletes. */
+export async function carryOut(
+  mirrors: Mirrors,
+  request: MirrorRequest,
+  keeping: Keeping | null = null
+): Promise<Preview | BrokerMirrors | JobState> {
   const { parts } = mirrors
   if (request.action === 'create') return await create(mirrors, request)
   const { name } = request
@@ -38,7 +43,7 @@ export async function carryOut(mirrors: Mirrors, request: MirrorRequest): Promis
     if (request.action === 'accept-losses') await take(parts, mirror, { kind: 'accept-losses' })
     if (request.action === 'promote') await promote(parts, mirror, request.ends ?? [])
     if (request.action === 'promote-topics') await promoteTopics(parts, mirror, request.ends)
-    if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics)
+    if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics, keeping)
   }
   return {
     nodeId: parts.nodeId,
@@ -125,11 +130,9 @@ async function moveSource(
 ): Promise<void> {
   if (sourceClusterId === mirror.sourceClusterId) return
   const own = mirrors.topicsOf(mirror.name)
-  for (const {
-    topic: { name, topicId, partitions },
-    settings
-  } of names.flatMap(each => own.get(each) ?? [])) {
-    const topic = { name, settings, partitionCount: partitions.length, sourceTopicId: ZERO_UUID }
+  for (const copy of names.flatMap(each => own.get(each) ?? [])) {
+    const { name, topicId, partitions } = copy.topic
+    const topic = { name, settings: copy.settings, partitionCount: partitions.length, sourceTopicId: ZERO_UUID }
     await take(mirrors.parts, mirror, { kind: 'follow-topic', topicId, topic })
   }
   await take(mirrors.parts, mirror, { kind: 'new-source', sourceClusterId })
@@ -168,9 +171,14 @@ function* inSteps(ends: TopicEnds): Generator<TopicEnds> {
   for (let at = 0; at < ends.length; at += TOPICS_PER_STEP) yield ends.slice(at, at + TOPICS_PER_STEP)
 }
 
-async function remove(parts: MirrorParts, mirror: Mirror, deletesTopics: boolean): Promise<void> {
+async function remove(
+  parts: MirrorParts,
+  mirror: Mirror,
+  deletesTopics: boolean,
+  keeping: Keeping | null
+): Promise<void> {
   while (mirrorOf(parts.metadata.image, mirror.name)?.id === mirror.id)
-    await take(parts, mirror, { kind: 'delete', deletesTopics })
+    await take(parts, mirror, { kind: 'delete', deletesTopics, keeping })
   parts.logger.info({ mirror: mirror.name }, 'mirror-deleted')
 }
 

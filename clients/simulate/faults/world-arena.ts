@@ -3,7 +3,7 @@ import type { Fault as DiskFault } from '../../../storage/files/disk-faults.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { checkFailedAlone } from '../checkers/replicas/directories.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
-import { LEAST_FOR_LOSS, type StoreFault } from '../world/fault-kinds.ts'
+import { type Fault, LEAST_FOR_LOSS, type StoreFault } from '../world/fault-kinds.ts'
 import { BROKER_PORT, DATA_DIRECTORY } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
@@ -22,6 +22,8 @@ const OF_REMOTE_RECORDS = /\/(leader-epoch|log-start-offset)-checkpoint$/
 const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
 
 export class WorldArena implements Arena {
+  /** Null in a run that deletes no topics. */
+  deleter: { readonly lack: string | null; strike(fault: Fault): Promise<boolean> } | null = null
   readonly #world: SimulatedCluster
   readonly #clientHosts: readonly string[]
   readonly #dice: Dice
@@ -51,6 +53,10 @@ export class WorldArena implements Arena {
 
   get nodeCount(): number {
     return this.#world.nodes.length
+  }
+
+  async deleteTopic(fault: Fault): Promise<boolean> {
+    return (await this.deleter?.strike(fault)) ?? false
   }
 
   isUp(index: number): boolean {

@@ -12,6 +12,7 @@ import { TestClock } from '../../harness/clock.ts'
 
 const COPY = {
   partition: { topicPartition: { topic: 'orders', partition: 0 } },
+  fetchOffset: 0,
   uncommittedBytes: 0,
   waitMs: () => 0
 } as unknown as PartitionCopy

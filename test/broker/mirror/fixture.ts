@@ -3,6 +3,7 @@ import type { Test } from 'tap'
 import type { MirrorReport, PartitionReport } from '../../../broker/mirror/reports.ts'
 import { promote } from '../../../clients/admin/mirror/promotion.ts'
 import { askAny, mirrorCluster } from '../../../clients/admin/mirror/requests.ts'
+import { differenceText, verifyMirror } from '../../../clients/admin/mirror/verify.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
@@ -15,6 +16,11 @@ export { Site }
 type Settings = Readonly<Record<string, string | number | boolean>>
 
 const QUICK = { 'moldau.mirror.refresh.interval.ms': 20 }
+
+export const WITH_ACLS = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS'
+}
 
 export class Pair {
   readonly source: Site
@@ -40,8 +46,13 @@ export class Pair {
     await askAny(this.target.remote, { action: 'update', name: 'm', settings, properties: null })
   }
 
-  promote(isForced = false) {
-    return promote(mirrorCluster(this.target.remote), 'm', { isForced, quietForMs: 1, timeoutMs: 60_000 })
+  promote(isForced = false, topics?: string[]) {
+    return promote(mirrorCluster(this.target.remote), 'm', { isForced, topics, quietForMs: 1, timeoutMs: 60_000 })
+  }
+
+  async differences(isQuick = false): Promise<string[]> {
+    const { differences, unchecked } = await verifyMirror(this.target.remote, 'm', { isQuick })
+    return [...differences.map(differenceText), ...unchecked]
   }
 
   /** Of a target with one broker, after it has asked the source again. */

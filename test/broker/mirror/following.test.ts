@@ -11,12 +11,8 @@ import { createPartitions } from '../../../protocol/messages/create-partitions.t
 import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { MIRROR_RESOURCE, secretsOf } from '../../../replication/metadata/mirror-state.ts'
 import { until } from '../../harness/waiting.ts'
-import { Pair, type Site } from './fixture.ts'
+import { Pair, type Site, WITH_ACLS } from './fixture.ts'
 
-const WITH_ACLS = {
-  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-  'super.users': 'User:ANONYMOUS'
-}
 const topicNamed = (name: string) => ({ type: 'topic', name }) as const
 const settingsOf = (site: Site, name: string) => Object.fromEntries(site.services.metadata.topicConfigs(name))
 const namesIn = (site: Site) =>

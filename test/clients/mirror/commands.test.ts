@@ -38,6 +38,28 @@ test('a mirror is created, shown and promoted', async t => {
   )
 })
 
+test('verify and promote name a difference, and a promoted topic is reversed', longOnly, async t => {
+  const { source, target, create, moldau } = await twoBrokers(t)
+  await moldau(create)
+  await until(target.remote, has(3))
+  shows(t, await moldau('mirror verify old'), {
+    code: 0,
+    out: /^compared 1 topic with 3 records, .*\nno differences\n$/
+  })
+  await moldau('config set topic:orders max.message.bytes=5000')
+  shows(t, await moldau('mirror verify old --quick'), {
+    code: 1,
+    out: /\nsettings: topic orders: max.message.bytes is 5000 here/
+  })
+  shows(t, await moldau('mirror promote old --topics order'), { code: 1, err: /has no topic 'order'/ })
+  shows(t, await moldau('mirror promote old --topics orders --quiet-for 0'), {
+    code: 0,
+    out: /^difference in settings: .*\npromoted orders of mirror old: 1 topic is open/
+  })
+  const back = `mirror create back --reverse --topics orders --from ${target.broker.bootstrap} -b ${source.broker.bootstrap}`
+  shows(t, await moldau(back), { code: 0, out: /1 topic with 2 partitions \(orders\)\n$/ })
+})
+
 test('mirror delete refuses the topics of a promoted mirror without asking', async t => {
   const { target, create, moldau } = await twoBrokers(t)
   await moldau(create)

@@ -1,0 +1,95 @@
+// Topics that move one by one, the way back, and another source.
+import { test } from 'tap'
+import { askAny } from '../../../clients/admin/mirror/requests.ts'
+import { parseAddresses } from '../../../clients/remote/addresses.ts'
+import { until } from '../../harness/waiting.ts'
+import { deleteTopic, leaderOf, Pair, Site } from './fixture.ts'
+
+test('one topic is promoted while another still grows, and its name is never copied again', async t => {
+  const pair = await Pair.start(t, { brokers: 3 })
+  const { source, target } = pair
+  for (const name of ['moved', 'busy', 'taken']) await source.create(name)
+  await target.create('taken')
+  await source.write('moved', 'a=1')
+  await source.commit('billing', 'moved', 1)
+  await pair.create()
+  await pair.copied('moved', 1)
+  let count = 0
+  let isPromoted = false
+  const promoted = pair.promote(false, ['moved']).finally(() => (isPromoted = true))
+  while (!isPromoted) {
+    await source.write('busy', 'a=1')
+    await source.commit('other', 'busy', ++count)
+  }
+  await promoted
+  await source.write('moved', 'b=late')
+  await target.write('moved', 'b=2')
+  await t.rejects(target.write('busy', 'b=2'), /read-only/)
+  await pair.copied('busy', count)
+  t.strictSame([await target.read('moved'), await target.offsets('billing')], [['0 a=1', '1 b=2'], ['moved 1']])
+  for (const name of ['moved', 'taken']) await deleteTopic(target, name)
+  await pair.copied('taken', 0)
+  t.strictSame(
+    (await pair.promote()).status.topics.map(each => each.name),
+    ['busy', 'taken']
+  )
+})
+
+test('a planned promotion is reversed twice without copying, except for a topic that has got records since', async t => {
+  const pair = await Pair.start(t)
+  const { source: first, target: second } = pair
+  const back = new Pair(second, first)
+  for (const name of ['orders', 'late']) await first.create(name, { 'retention.ms': '86400000' })
+  const { write, producer } = await first.transactional(t, 'one')
+  await write('orders', `a=${'x'.repeat(10_000)}`)
+  await producer.finish(true)
+  await pair.create()
+  await pair.copied('orders', 2)
+  await pair.promote()
+  await first.write('late', 'a=only in the first')
+  await second.write('orders', 'b=2')
+  await second.commit('billing', 'orders', 3)
+  await second.set({ type: 'topic', name: 'orders' }, { 'retention.ms': '-1' })
+  const { notes } = await back.create({ isReverse: true })
+  t.match(notes.join(), /^topic late cannot be reversed: partition 0 was promoted at offset 0, and ends at 1 here/)
+  await back.copied('orders', 3)
+  await t.rejects(first.write('orders', 'c=3'), /read-only/)
+  t.ok((await back.refreshed()).copiedBytes < 1000)
+  await back.update({ excludedTopics: 'late' })
+  t.strictSame([await back.differences(), await first.offsets('billing')], [[], ['orders 3']])
+  await back.promote()
+  await first.write('orders', 'c=3')
+  await pair.create({ isReverse: true, topics: 'orders' }, {}, 'again')
+  await until(() => leaderOf(second, 'orders').highWatermark === 4, 'the second reversal')
+  t.strictSame(await second.read('orders'), await first.read('orders'))
+})
+
+test('a forced promotion is not reversed', async t => {
+  const pair = await Pair.start(t)
+  await pair.source.create('orders')
+  await pair.create()
+  await pair.copied('orders', 0)
+  await pair.promote(true)
+  const { topics, notes } = await new Pair(pair.target, pair.source).create({ isReverse: true })
+  t.strictSame(topics, [])
+  t.match(notes.join(), /its promotion was forced/)
+})
+
+test('the end of a chain goes on with its beginning', async t => {
+  const pair = await Pair.start(t)
+  const end = new Pair(pair.target, await Site.start(t, null, { 'moldau.mirror.refresh.interval.ms': 20 }))
+  await pair.source.create('orders')
+  const { write, producer } = await pair.source.transactional(t, 'one')
+  await write('orders', 'a=1')
+  await producer.finish(true)
+  await pair.create()
+  await end.create()
+  await end.copied('orders', 2)
+  await pair.target.lose()
+  await pair.source.write('orders', 'b=2')
+  const settings = { from: parseAddresses(pair.source.cluster.bootstrap, 'test') }
+  await t.rejects(end.update(settings), /--new-source/)
+  await askAny(end.target.remote, { action: 'update', name: 'm', settings, properties: null, movedTopics: ['orders'] })
+  await end.copied('orders', 3)
+  t.strictSame(await end.target.read('orders'), ['0 a=1', '2 b=2'])
+})
