@@ -37,7 +37,7 @@ export class Copy {
   /** The next offset to read, by partition. */
   readonly #next: Map<number, Offset>
   /** Copies that are not acknowledged yet, keyed by a running number. */
-  readonly #open = new Map<number, { readonly partition: number; readonly offset: Offset }>()
+  readonly #open = new Map<number, { readonly partition: number; readonly offset: Offset; readonly bytes: number }>()
   written = 0
 
   constructor(remote: Remote, ranges: readonly (Span & { readonly to: Offset })[], options: CopyOptions) {
@@ -51,14 +51,17 @@ export class Copy {
    *  acknowledged. */
   async run(): Promise<void> {
     const { into, rate, signal, keepPartition, keepTimestamps, compression = 'none' } = this.#o
+    const limit = new RateLimit(rate)
     const writer = await RecordWriter.open(this.#remote, {
       compression,
       onAcknowledged: (total, _topic, numbers) => {
         this.written = total
-        for (const number of numbers) this.#open.delete(number as number)
+        for (const number of numbers as readonly number[]) {
+          limit.acknowledge(this.#open.get(number)?.bytes ?? 0)
+          this.#open.delete(number)
+        }
       }
     })
-    const limit = new RateLimit(rate)
     let number = 0
     try {
       for await (const read of readSpans(this.#remote, this.#ranges, { signal })) {
@@ -66,9 +69,11 @@ export class Copy {
         const matches = await matcherFor(this.#o, read)
         for (const record of records) {
           if (matches(record)) {
-            await limit.pass(sizeOf(record), signal)
+            const bytes = sizeOf(record)
+            if (!limit.hasRoom) await writer.until(() => limit.hasRoom)
+            await limit.pass(bytes, signal)
             if (signal.aborted) return
-            this.#open.set(++number, { partition, offset: record.offset })
+            this.#open.set(++number, { partition, offset: record.offset, bytes })
             const copy: OutgoingRecord = {
               topic: into,
               partition: keepPartition ? partition : null,

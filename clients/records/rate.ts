@@ -9,6 +9,10 @@ export interface Rate {
 const UNITS: Readonly<Record<string, number>> = { B: 1, KB: 1e3, MB: 1e6, GB: 1e9 }
 /** A wait is skipped if it is shorter than this. The skipped time is added to the wait of a later record. */
 const SHORTEST_WAIT_MS = 5
+/** The most lost time that is made up. It covers late timers and the wait for the next fetch. */
+const MADE_UP_MS = 100
+/** The records of this much time may be unacknowledged. They arrive at once when a broker returns from a hang. */
+const IN_FLIGHT_MS = 500
 
 /** Parses 1000/s or 5MB/s. Throws ERR_USAGE for everything else. */
 export function parseRate(text: string): Rate {
@@ -20,8 +24,9 @@ export function parseRate(text: string): Rate {
 
 export class RateLimit {
   readonly #rate: Rate | null
-  readonly #startMs = performance.now()
-  #used = 0
+  /** When the next record may be written. */
+  #dueMs: number | null = null
+  #inFlightMs = 0
 
   constructor(rate: Rate | null) {
     this.#rate = rate
@@ -30,10 +35,25 @@ export class RateLimit {
   /** Resolves when the next record may be written, or when the signal is aborted. */
   async pass(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.#rate === null) return
-    const { perSecond, unit } = this.#rate
-    const waitMs = this.#startMs + (1000 * this.#used) / perSecond - performance.now()
-    this.#used += unit === 'records' ? 1 : bytes
+    const nowMs = performance.now()
+    const waitMs = Math.max((this.#dueMs ?? nowMs) - nowMs, -MADE_UP_MS)
+    this.#dueMs = nowMs + waitMs + this.#msFor(bytes)
+    this.#inFlightMs += this.#msFor(bytes)
     if (waitMs >= SHORTEST_WAIT_MS) await pause(waitMs, signal)
+  }
+
+  /** False while too many of the records that have passed are not acknowledged. */
+  get hasRoom(): boolean {
+    return this.#inFlightMs < IN_FLIGHT_MS
+  }
+
+  acknowledge(bytes: number): void {
+    this.#inFlightMs -= this.#msFor(bytes)
+  }
+
+  #msFor(bytes: number): number {
+    if (this.#rate === null) return 0
+    return (1000 * (this.#rate.unit === 'records' ? 1 : bytes)) / this.#rate.perSecond
   }
 }
 

@@ -129,6 +129,11 @@ export class RecordWriter {
     if (this.#failure !== null) throw this.#failure
   }
 
+  /** Resolves when acknowledgements have made `holds` true, when none is left to wait for, or when a record has failed. */
+  async until(holds: () => boolean): Promise<void> {
+    while (!holds() && this.#failure === null && this.#queuedBytes > 0) await this.#progress()
+  }
+
   #progress(): Promise<void> {
     return new Promise(resolve => this.#wake.push(resolve))
   }

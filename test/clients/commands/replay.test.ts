@@ -8,6 +8,7 @@ import { ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { startBroker } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
@@ -137,4 +138,28 @@ test('the rate limit of replay is parsed as records or bytes per second', t => {
   t.strictSame(parseRate('1.5mb/s'), { perSecond: 1_500_000, unit: 'bytes' })
   for (const text of ['', '0/s', '5/m', 'fast']) t.throws(() => parseRate(text), { code: 'ERR_USAGE' }, text)
   t.end()
+})
+
+test('the rate holds after the broker has hung', async t => {
+  const broker = await startBroker({ topics: ['old:1', 'again:1:delete:message.timestamp.type=LogAppendTime'] })
+  t.teardown(() => broker.stop())
+  await broker.produce(
+    'old',
+    Array.from({ length: 150 }, () => ({ value: 'x' }))
+  )
+  broker.faults.delay('Produce', 2000)
+  const { code } = await run(broker, [
+    'replay',
+    'old',
+    '--from',
+    'start',
+    '--into',
+    'again',
+    '--rate',
+    '100/s',
+    '--yes'
+  ])
+  const times = (await broker.records('again')).map(each => Number(each.timestamp))
+  t.strictSame([code, times.length], [0, 150])
+  t.ok(Math.max(...times) - Math.min(...times) > 700, 'only the first 50 arrive at once')
 })
