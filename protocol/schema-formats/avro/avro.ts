@@ -72,6 +72,10 @@ class AvroSchema implements Schema {
     return this.#imports.length === 0 ? text : avro.parse({ text, imports: this.#imports }, false).text
   }
 
+  meaning(): string {
+    return print(this.#root, [], 'normalized')
+  }
+
   formatted(format: string): string | null {
     return format.toLowerCase() === 'resolved' ? print(this.#root, [], 'plain') : null
   }

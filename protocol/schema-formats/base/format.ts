@@ -54,6 +54,8 @@ export interface Schema {
   readonly text: string
   /** The text that is stored with `normalize`. */
   normalized(): string
+  /** A text that is the same for all spellings of this schema. For Avro, it has the referenced types written out. */
+  meaning(): string
   /** The text for the query parameter `format`. An unknown format gives null. */
   formatted(format: string): string | null
   /** The full names of the records that this schema describes, for subjects that are named after records. */

@@ -21,7 +21,7 @@ export interface Located {
 const DEFAULT_DRAFT = 7
 /** The base of a schema without `$id`. */
 const DEFAULT_URL = 'schema://registry/'
-const WITH_SCHEMAS = new Set([
+export const WITH_SCHEMAS = new Set([
   'items',
   'prefixItems',
   'additionalItems',
@@ -38,7 +38,7 @@ const WITH_SCHEMAS = new Set([
   'then',
   'else'
 ])
-const WITH_NAMED_SCHEMAS = new Set([
+export const WITH_NAMED_SCHEMAS = new Set([
   'properties',
   'patternProperties',
   'dependencies',

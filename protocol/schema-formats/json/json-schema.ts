@@ -14,6 +14,7 @@ import { differences } from './compare/compare.ts'
 import { explained } from './compare/wording.ts'
 import { Documents, missingMessage } from './documents.ts'
 import { draftRefusal } from './drafts.ts'
+import { effectivePart } from './effective.ts'
 import { modelOf, type Subschema } from './model.ts'
 import { Steps } from './steps.ts'
 import { plainOf } from './values.ts'
@@ -37,15 +38,22 @@ class JsonSchema implements Schema {
     const root = rootOf(text)
     const steps = readingSteps()
     const documents = new Documents(root, imports, steps)
-    if (isNew) checkNew(documents)
+    const [missing] = isNew ? documents.missing() : []
+    if (missing !== undefined) throw new SchemaError(missingMessage(missing))
+    const model = modelOf(documents, isNew, steps)
+    if (isNew) checkDraft(documents, model.used)
     const title = isObject(root) ? root.get('title') : undefined
-    this.#model = modelOf(documents, isNew, steps)
+    this.#model = model.root
     this.text = printJson(root)
     this.recordNames = typeof title === 'string' && title !== '' ? [title] : []
   }
 
   normalized(): string {
     return printJson(sorted(parseJson(this.text)))
+  }
+
+  meaning(): string {
+    return this.normalized()
   }
 
   formatted(): null {
@@ -72,12 +80,9 @@ function rootOf(text: string): Json {
   return root
 }
 
-function checkNew(documents: Documents): void {
-  const { schema, resource } = documents.root
-  const refusal = draftRefusal(plainOf(schema, nearestDouble), resource.draft)
+function checkDraft({ root: { schema, resource } }: Documents, used: ReadonlySet<Json>): void {
+  const refusal = draftRefusal(plainOf(effectivePart(schema, resource.draft, used), nearestDouble), resource.draft)
   if (refusal !== null) throw new SchemaError(refusal)
-  const [missing] = documents.missing()
-  if (missing !== undefined) throw new SchemaError(missingMessage(missing))
 }
 
 const nearestDouble = (text: string): number => Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, Number(text)))

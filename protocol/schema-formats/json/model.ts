@@ -70,8 +70,14 @@ export interface Subschema {
 export const ANYTHING: Subschema = Object.freeze({})
 export const NOTHING: Subschema = Object.freeze({ types: [] })
 
+interface Model {
+  readonly root: Subschema
+  /** The parts of the documents that the root reaches. */
+  readonly used: ReadonlySet<Json>
+}
+
 /** Keywords with values of the wrong type are skipped, because a stored schema may not have been checked. */
-export function modelOf(documents: Documents, isNew: boolean, steps: Steps): Subschema {
+export function modelOf(documents: Documents, isNew: boolean, steps: Steps): Model {
   return new Reader(documents, isNew, steps).all()
 }
 
@@ -104,7 +110,7 @@ class Reader {
     this.#steps = steps
   }
 
-  all(): Subschema {
+  all(): Model {
     const root = this.#subschema(this.#documents.root)
     for (const [made, source, resource] of this.#unread) {
       const isOnlyRef = resource.draft <= 7 && typeof source.get('$ref') === 'string'
@@ -115,7 +121,7 @@ class Reader {
         this.#readApplicator(made, keyword, value, source, resource)
       }
     }
-    return root
+    return { root, used: new Set(this.#made.keys()) }
   }
 
   #subschema({ schema, resource }: Located): Subschema {

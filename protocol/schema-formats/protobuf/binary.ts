@@ -55,6 +55,7 @@ export interface Reading {
   readonly path: readonly (string | number)[]
   /** How many messages may be kept, and how many are. Null to keep no items of lists, for a check. */
   readonly budget: { readonly max: number; used: number } | null
+  readonly onUnknownField?: () => void
 }
 
 export function readMessage(type: MessageType, bytes: Buffer, reading: Reading): Values {
@@ -106,6 +107,7 @@ class Reader {
       }
       const field = byNumber.get(number) ?? types.extensions.get(type.scope.fullName)?.get(number)
       this.#path.push(field?.name ?? `(field ${number})`)
+      if (field === undefined) this.#reading.onUnknownField?.()
       if (field !== undefined) this.#field(field, wireType, values, end)
       else if (wireType === WireType.LengthDelimited) this.#reader.pos = this.#endOfValue(end)
       else this.#reader.skip(wireType, number, DEPTH_MAX - this.#depth)

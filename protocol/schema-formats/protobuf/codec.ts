@@ -1,12 +1,12 @@
 // Converts between JSON and the payload of a record: the message indexes, which choose a message of the file, and that
 // message.
-import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
 import { type Codec, SchemaError } from '../base/format.ts'
 import { parseJson } from '../base/json-tree.ts'
 import { MESSAGES_MAX, type Reading, readMessage, writeMessage } from './binary.ts'
 import { fromJsonTree } from './from-json.ts'
 import { allMessages, type Container, type MessageType, messageNamed, type Types } from './link.ts'
-import { NESTING_MAX, shortened } from './model.ts'
+import { bestFitting, indexesOf, messagesAt, readIndexes } from './message-indexes.ts'
+import { shortened } from './model.ts'
 import { toJsonText } from './to-json.ts'
 
 /** No message begins with a smaller byte, because no field has the number 0. */
@@ -20,20 +20,20 @@ export function codecOf(root: Container, types: Types): Codec {
   })
   return {
     decode: (payload, indexes) =>
-      withMessage(root, payload, indexes, (type, bytes) => {
+      withMessage(root, types, payload, indexes, (type, bytes) => {
         const shared = reading(type, true)
         return toJsonText(type, readMessage(type, bytes, shared), shared)
       }),
     check(payload, indexes) {
-      withMessage(root, payload, indexes, (type, bytes) => readMessage(type, bytes, reading(type, false)))
+      withMessage(root, types, payload, indexes, (type, bytes) => readMessage(type, bytes, reading(type, false)))
     },
     messageOf: (payload, indexes) =>
-      withMessage(root, payload, indexes, (type, bytes) => {
+      withMessage(root, types, payload, indexes, (type, bytes) => {
         readMessage(type, bytes, reading(type, false))
         return type.scope.fullName
       }),
     encode(json, name) {
-      const type = name === undefined ? messageAt(root, [0]) : chosen(root, name)
+      const type = name === undefined ? firstMessage(root) : chosen(root, name)
       return Buffer.concat([indexesOf(root, type), writeMessage(fromJsonTree(type, parseJson(json), types))])
     }
   }
@@ -41,18 +41,22 @@ export function codecOf(root: Container, types: Types): Codec {
 
 function withMessage<T>(
   root: Container,
+  types: Types,
   payload: Buffer,
   header: Buffer | undefined,
   read: (type: MessageType, bytes: Buffer) => T
 ): T {
-  const bare = (): T => read(messageAt(root, [0]), payload)
+  const bare = (): T => read(firstMessage(root), payload)
   if (header?.length === 0 || (header === undefined && payload.length === 0)) return bare()
   const indexes = readIndexes(header ?? payload)
   const isCertain = header !== undefined || (payload[0] as number) < LOWEST_TAG
   if (indexes === null && isCertain) throw new SchemaError('the message indexes are malformed')
-  if (indexes === null || (!isCertain && findMessage(root, indexes.path) === undefined)) return bare()
+  if (indexes === null) return bare()
+  const candidates = messagesAt(root, indexes.path)
+  if (!isCertain && candidates.length === 0) return bare()
+  const bytes = header === undefined ? payload.subarray(indexes.length) : payload
   try {
-    return read(messageAt(root, indexes.path), header === undefined ? payload.subarray(indexes.length) : payload)
+    return read(bestFitting(candidates, bytes, types) ?? noMessage(root, indexes.path), bytes)
   } catch (cause) {
     // Four indexes or more begin like a field, and the client of kafkajs writes no indexes.
     if (isCertain || !(cause instanceof SchemaError)) throw cause
@@ -60,32 +64,9 @@ function withMessage<T>(
   }
 }
 
-function readIndexes(bytes: Buffer): { path: number[]; length: number } | null {
-  if (bytes[0] === 0) return { path: [0], length: 1 }
-  const reader = new BinaryReader(bytes)
-  try {
-    const count = reader.sint32()
-    if (count < 1 || count > NESTING_MAX || count >= bytes.length) return null
-    return { path: Array.from({ length: count }, () => reader.sint32()), length: reader.pos }
-  } catch {
-    return null
-  }
-}
+const firstMessage = (root: Container): MessageType => messagesAt(root, [0])[0] ?? noMessage(root, [0])
 
-function findMessage(root: Container, path: readonly number[]): MessageType | undefined {
-  let found: MessageType | undefined
-  for (const index of path) {
-    const { messages } = found ?? root
-    // Confluent's Java client does not count the entry types that `map<,>` declares, and no record is such an entry.
-    found = messages[index]?.isMapEntry ? messages.filter(each => !each.isMapEntry)[index] : messages[index]
-    if (found === undefined) return undefined
-  }
-  return found
-}
-
-function messageAt(root: Container, path: readonly number[]): MessageType {
-  const found = findMessage(root, path)
-  if (found !== undefined) return found
+function noMessage(root: Container, path: readonly number[]): never {
   throw new SchemaError(
     root.messages.length === 0
       ? 'the schema has no message'
@@ -103,17 +84,4 @@ function chosen(root: Container, name: string): MessageType {
   throw new SchemaError(
     `${JSON.stringify(shortened(name))} does not name one message of the schema: choose from ${names.join(', ') || 'none'}`
   )
-}
-
-function indexesOf(root: Container, type: MessageType): Uint8Array {
-  const path: number[] = []
-  for (let inner: MessageType | undefined = type; inner !== undefined; ) {
-    const outer: MessageType | undefined =
-      inner.scope.parent === root.scope ? undefined : (inner.scope.parent?.type as MessageType)
-    path.unshift((outer ?? root).messages.indexOf(inner))
-    inner = outer
-  }
-  const writer = new BinaryWriter()
-  for (const number of path.length === 1 && path[0] === 0 ? [0] : [path.length, ...path]) writer.sint32(number)
-  return writer.finish()
 }

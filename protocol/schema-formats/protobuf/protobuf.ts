@@ -138,6 +138,10 @@ class ProtobufSchema implements Schema {
     return printText(normalize(this.#root)) || this.text
   }
 
+  meaning(): string {
+    return this.normalized()
+  }
+
   formatted(format: string): string | null {
     if (format.toLowerCase() === 'serialized') return toDescriptor(this.#root).toString('base64')
     return format.toLowerCase() === 'ignore_extensions' ? printText(this.#root.file, { hasExtensions: false }) : null

@@ -4,7 +4,7 @@ import { SchemaError } from '../../base/format.ts'
 import type { Subschema } from '../model.ts'
 import { compilingCost, linearProgram } from '../patterns.ts'
 import { Steps } from '../steps.ts'
-import { type Comparer, changed, type Difference, type Differences, NONE, summed } from './difference.ts'
+import { type Comparer, changed, type Difference, type Differences, NONE, stricter, summed } from './difference.ts'
 import { comparePlain, typeText } from './plain.ts'
 import { ANY, type Combined, isImpossible, isIntersection, isUnion, type Term, Terms } from './terms.ts'
 import { compareUnions, compareWithUnion } from './unions.ts'
@@ -92,6 +92,12 @@ class Comparison implements Comparer {
     }
     if (isUnion(reader))
       return isUnion(writer) ? compareUnions(writer as Combined, reader, this) : compareWithUnion(writer, reader, this)
+    const found = this.#withTest(writer, reader)
+    return reader.kind === 'if' ? stricter(found) : found
+  }
+
+  /** The reader is a `not` or an `if`. */
+  #withTest(writer: Term, reader: Combined): Differences {
     if (writer.kind !== reader.kind) return [{ kind: 'PRODUCT_TYPE_EXTENDED', path: '', subject: reader.kind }]
     const [test, passed, failed] = reader.parts
     const wider = this.compare(test, writer.parts[0])
@@ -117,6 +123,17 @@ class Comparison implements Comparer {
     return summed(isLonger ? 'PRODUCT_TYPE_EXTENDED' : 'COMBINED_TYPE_SUBSCHEMAS_CHANGED', 'allOf', found)
   }
 
+  /** The keywords beside a `oneOf` may be what keeps its branches apart. */
+  #readsOneOfIn(writer: Combined, reader: Combined): boolean {
+    const all = this.terms.conditionsOf([writer])
+    return all.some(term => {
+      if (term.kind !== 'oneOf') return false
+      this.steps.take(all.length)
+      const beside = all.filter(each => each !== term)
+      return compareUnions(term, reader, this, beside).length === 0
+    })
+  }
+
   #withSomePart(writer: Combined, reader: Term): Differences {
     let closest: Differences | undefined
     for (const part of writer.parts) {
@@ -125,6 +142,7 @@ class Comparison implements Comparer {
       if (found.length === 0) return NONE
       if (term.kind === reader.kind) closest ??= found
     }
+    if (reader.kind === 'oneOf' && this.#readsOneOfIn(writer, reader)) return NONE
     if (isUnion(reader)) {
       const found = compareWithUnion(writer, reader as Combined, this)
       return found.length === 0 ? NONE : (closest ?? found)

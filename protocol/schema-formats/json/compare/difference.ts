@@ -13,6 +13,8 @@ export interface Difference {
   /** The keyword's value on each side. */
   readonly inWriter?: string | undefined
   readonly inReader?: string | undefined
+  /** In a keyword that Confluent's registry does not compare. */
+  readonly isStricter?: true
 }
 
 export type Differences = readonly Difference[]
@@ -37,6 +39,8 @@ export function changed(kind: string, subject: string, inWriter?: string, inRead
 export function below(step: string, found: Differences): Differences {
   return found.length === 0 ? NONE : found.map(each => ({ ...each, path: step + each.path }))
 }
+
+export const stricter = (found: Differences): Differences => found.map(each => ({ ...each, isStricter: true }))
 
 /** `inner` with a difference before it that sums it up. Nothing if `inner` is empty. */
 export function summed(kind: string, subject: string, inner: Differences): Differences {

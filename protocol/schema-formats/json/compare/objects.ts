@@ -3,7 +3,7 @@
 import type { Subschema } from '../model.ts'
 import { propertyStep, quoted } from '../paths.ts'
 import { excludeEachOther } from '../patterns.ts'
-import { below, type Comparer, type Difference, type Differences, NONE, summed } from './difference.ts'
+import { below, type Comparer, type Difference, type Differences, NONE, stricter, summed } from './difference.ts'
 import { ANY, isImpossible } from './terms.ts'
 
 /** Undefined allows everything. */
@@ -33,7 +33,7 @@ export function compareObjects(writer: Subschema, reader: Subschema, comparer: C
   return found.concat(
     compareUndeclared(writer, reader, comparer),
     compareDependencies(writer, reader, comparer),
-    reader.propertyNames ? below('.(names)', compareNames(writer, reader, comparer)) : NONE
+    reader.propertyNames ? below('.(names)', stricter(compareNames(writer, reader, comparer))) : NONE
   )
 }
 
@@ -70,7 +70,7 @@ function compareProperty(writer: Subschema, reader: Subschema, name: string, com
   return comparer.isLenient ? NONE : [{ kind: 'PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL', path: '' }]
 }
 
-function rulesFor(schema: Subschema, name: string, comparer: Comparer): Rules {
+export function rulesFor(schema: Subschema, name: string, comparer: Comparer): Rules {
   const declared = schema.properties?.get(name)
   const { certain, possible }: Rules = { certain: declared ? [declared] : [], possible: [] }
   for (const [pattern, rule] of schema.patternProperties ?? []) {
@@ -95,13 +95,13 @@ function compareRequired(writer: Subschema, reader: Subschema, name: string, com
   return [{ kind: `REQUIRED_PROPERTY_ADDED_TO_${isOpen ? 'OPEN' : 'UNOPEN'}_CONTENT_MODEL`, path: '' }]
 }
 
-const hasDefault = (schema: Subschema): boolean => (schema.hasDefault ?? schema.refs?.[0]?.hasDefault) === true
+export const hasDefault = (schema: Subschema): boolean => (schema.hasDefault ?? schema.refs?.[0]?.hasDefault) === true
 
 /** The properties that neither side declares. */
 function compareUndeclared(writer: Subschema, reader: Subschema, comparer: Comparer): Differences {
   const found = [...compareAdditional(writer.additionalProperties, reader.additionalProperties, comparer)]
   const add = (pattern: string, inner: Differences): void => {
-    if (inner.length > 0) found.push(...below(`[${quoted(pattern)}]`, inner))
+    if (inner.length > 0) found.push(...below(`[${quoted(pattern)}]`, stricter(inner)))
   }
   for (const [pattern, read] of reader.patternProperties ?? []) {
     const written = writer.patternProperties?.get(pattern)

@@ -22,6 +22,7 @@ export type Term = Plain | Combined
 export const ANY: Plain = { kind: 'plain', types: TYPES, keywords: ANYTHING }
 const COMBINING = ['refs', 'allOf', 'anyOf', 'oneOf', 'not', 'condition'] as const
 
+export const isPlain = (term: Term): term is Plain => term.kind === 'plain'
 export const isUnion = (term: Term): boolean => term.kind === 'anyOf' || term.kind === 'oneOf'
 export const isIntersection = (term: Term): boolean => term.kind === 'allOf' || term.kind === 'keywords'
 export const isImpossible = (term: Term): boolean => term.kind === 'plain' && term.types.length === 0
@@ -56,6 +57,18 @@ export class Terms {
     }
     for (const each of chain) this.#made.set(each, term)
     return term
+  }
+
+  /** The terms that a value of all of `terms` fits, with each intersection replaced by its parts. */
+  conditionsOf(terms: readonly Term[]): Term[] {
+    const all = new Set(terms)
+    for (const term of all) {
+      if (!isIntersection(term)) continue
+      const { parts } = term as Combined
+      this.#steps.take(parts.length)
+      for (const part of parts) all.add(this.of(part))
+    }
+    return [...all].filter(each => each !== ANY && !isIntersection(each))
   }
 
   #make(schema: Subschema): Term {

@@ -1,9 +1,9 @@
 // Compares `anyOf` and `oneOf`.
 import { SchemaError } from '../../base/format.ts'
 import { type Comparer, changed, type Differences, NONE, summed } from './difference.ts'
-import { areDisjoint } from './disjoint.ts'
+import { overlap } from './overlap.ts'
 import { typeText } from './plain.ts'
-import { type Combined, isImpossible, type Plain, type Term } from './terms.ts'
+import type { Combined, Term } from './terms.ts'
 
 /** Of branches that give up their partner for each other. */
 const EXCHANGES_MAX = 200
@@ -12,19 +12,24 @@ const EXCHANGES_MAX = 200
 export function compareWithUnion(writer: Term, reader: Combined, comparer: Comparer): Differences {
   const branches = branchesOf(reader, comparer)
   const partner = branches.findIndex(branch => comparer.compareTerms(writer, branch).length === 0)
-  if (partner >= 0) return overlap([writer], [partner], reader, comparer)
+  if (partner >= 0) return overlap({ branches: [writer], partners: [partner], beside: [] }, reader, comparer)
   const inner = closest(writer, branches, comparer)
   if (inner.length > 0) return summed('COMBINED_TYPE_SUBSCHEMAS_CHANGED', reader.kind, inner)
   return [changed('TYPE_CHANGED', 'type', typeText(writer, comparer), typeText(reader, comparer))]
 }
 
-/** Each branch of the writer needs a branch of the reader for itself. */
-export function compareUnions(writer: Combined, reader: Combined, comparer: Comparer): Differences {
-  const found = compareBranches(writer, reader, comparer)
+/** Each branch of the writer needs a branch of the reader for itself. The writer's values also fit `beside`. */
+export function compareUnions(
+  writer: Combined,
+  reader: Combined,
+  comparer: Comparer,
+  beside: readonly Term[] = []
+): Differences {
+  const found = compareBranches(writer, reader, comparer, beside)
   return found.length === 0 || compareWithUnion(writer, reader, comparer).length === 0 ? NONE : found
 }
 
-function compareBranches(writer: Combined, reader: Combined, comparer: Comparer): Differences {
+function compareBranches(writer: Combined, reader: Combined, comparer: Comparer, beside: readonly Term[]): Differences {
   if (writer.kind === 'anyOf' && reader.kind === 'oneOf') return [{ kind: 'COMBINED_TYPE_CHANGED', path: '' }]
   const written = branchesOf(writer, comparer)
   const read = branchesOf(reader, comparer)
@@ -32,7 +37,7 @@ function compareBranches(writer: Combined, reader: Combined, comparer: Comparer)
     return [changed('SUM_TYPE_NARROWED', 'the choices', typeText(writer, comparer), typeText(reader, comparer))]
   const partners = matching(written, read, comparer)
   const single = written[partners.indexOf(-1)]
-  if (single === undefined) return overlap(written, partners, reader, comparer)
+  if (single === undefined) return overlap({ branches: written, partners, beside }, reader, comparer)
   const taken = new Set(partners)
   const free = read.filter((_, index) => !taken.has(index))
   const inner = closest(single, free, comparer)
@@ -72,34 +77,6 @@ function matching(written: readonly Term[], read: readonly Term[], comparer: Com
   }
   for (const branch of written.keys()) if (place(branch, new Set(), 0)) start = (partners[branch] as number) + 1
   return partners
-}
-
-/** `oneOf` refuses a value that two branches accept. `written` is one term, or the branches of a `oneOf`. */
-function overlap(written: readonly Term[], partners: number[], reader: Combined, comparer: Comparer): Differences {
-  if (reader.kind !== 'oneOf' || comparer.isLenient) return NONE
-  const owners = new Map(partners.map((partner, index) => [partner, written[index] as Term]))
-  for (const [index, branch] of branchesOf(reader, comparer).entries()) {
-    const owner = owners.get(index)
-    // A branch that accepts no more than its partner accepts no value of the writer's other branches.
-    if (owner !== undefined && (written.length === 1 || comparer.compareTerms(branch, owner).length === 0)) continue
-    if (written.some((each, at) => partners[at] !== index && mayOverlap(each, branch, comparer)))
-      return [{ kind: 'ONE_OF_BRANCHES_OVERLAP', path: '', subject: String(index + 1) }]
-  }
-  return NONE
-}
-
-/** A topic with several types of event has a `oneOf` of objects, and Confluent's registry lets it grow. They count as
- *  different if the other type refuses an object that has just the written type's properties. */
-function mayOverlap(written: Term, branch: Term, comparer: Comparer): boolean {
-  if (areDisjoint(written, branch, comparer)) return false
-  const isObject = (term: Term): term is Plain => term.kind === 'plain' && term.types.join() === 'object'
-  if (!isObject(written) || !isObject(branch) || !written.keywords.properties?.size) return true
-  const names = written.keywords.properties
-  const { required = [], properties, patternProperties, additionalProperties } = branch.keywords
-  comparer.steps.take(names.size + [...required].length)
-  if ([...required].some(name => !names.has(name))) return false
-  const isClosed = !patternProperties?.size && isImpossible(comparer.terms.of(additionalProperties))
-  return !isClosed || [...names.keys()].every(name => properties?.has(name))
 }
 
 /** The differences from the branch that is most like `writer`. Empty if all have another type. */

@@ -8,6 +8,7 @@ type Sentences = readonly [change: string, cure: string]
 
 const LENIENT = 'set compatibilityPolicy to LENIENT'
 const CLOSE = `${LENIENT}, or begin a subject whose objects have "additionalProperties": false`
+const UNCHECKED = "Confluent's registry does not compare this keyword, and the level NONE accepts the change here"
 const SEE_NEXT = 'undo the changes that follow'
 
 /** By kind: the sentences if the reader is new, and if the writer is new. */
@@ -113,7 +114,8 @@ const WORDING: readonly (readonly [RegExp, Sentences, Sentences])[] = [
 
 export function explained(found: Difference, newIs: Comparison['newIs'], title: string | undefined): Incompatibility {
   const [change, cure] = sentencesOf(found, newIs === 'reader')
-  return { kind: found.kind, path: pathText(title, found.path, 'the root'), change, cure }
+  const wayOut = found.isStricter ? `; ${UNCHECKED}` : ''
+  return { kind: found.kind, path: pathText(title, found.path, 'the root'), change, cure: cure + wayOut }
 }
 
 function sentencesOf({ kind, subject = 'if', inWriter, inReader }: Difference, isReaderNew: boolean): Sentences {

@@ -110,6 +110,47 @@ test('each branch needs a partner of its own, and the branches of oneOf must not
   )
 })
 
+test('a oneOf may grow wherever the keywords are that keep its branches apart', async t => {
+  const envelope = { type: 'object', properties: { type: text }, required: ['type'] }
+  const tagged = (name: string): object => ({ properties: { type: { const: name } } })
+  const oneOf =
+    (branch: (name: string) => object, beside = {}) =>
+    (names: string[]) => ({ ...beside, oneOf: names.map(branch) })
+  const grown = (of: (names: string[]) => object): string => kinds(of(['a', 'b']), of(['a', 'b', 'c']))
+  const safe = [
+    oneOf(name => ({ allOf: [{ $ref: '#/definitions/envelope' }, tagged(name)] }), { definitions: { envelope } }),
+    oneOf(tagged, envelope),
+    (names: string[]) => ({ allOf: [envelope, oneOf(tagged)(names)] }),
+    oneOf(name => ({ ...tagged(name), required: ['type'] })),
+    oneOf(name => ({ properties: { head: tagged(name) } }), { properties: { head: envelope }, required: ['head'] }),
+    oneOf(name => ({ type: 'object', properties: { type: { const: name, default: name } } })),
+    oneOf(name => ({ pattern: `^${name}-` }), text),
+    oneOf(name => ({ items: [{ const: name }] }), { type: 'array', minItems: 1 }),
+    oneOf(name => (name === 'c' ? { properties: { type: { not: { enum: ['a', 'b'] } } } } : tagged(name)), envelope)
+  ]
+  for (const of of safe) t.equal(grown(of), '', JSON.stringify(of(['c'])))
+  const unsafe = [
+    oneOf(name => tagged(name === 'c' ? 'a' : name), envelope),
+    oneOf(name => ({ allOf: [envelope, name === 'c' ? {} : tagged(name)] })),
+    oneOf(name => ({ pattern: name }), text)
+  ]
+  for (const of of unsafe) t.equal(grown(of), 'ONE_OF_BRANCHES_OVERLAP', JSON.stringify(of(['c'])))
+  const closed = (more: object): object =>
+    oneOf(name => ({ properties: { [name]: text, ...more }, required: [name], additionalProperties: false }), {
+      type: 'object'
+    })(['a', 'b'])
+  t.equal(kinds(closed({}), closed({ note: text })), '', 'an optional property in closed branches')
+})
+
+test("a refusal that Confluent's registry does not make names the way out", async t => {
+  for (const reader of [
+    { if: text, else: count },
+    { propertyNames: { maxLength: 3 } },
+    { patternProperties: { a: text } }
+  ])
+    t.match(reasons({}, reader)[0]?.cure, 'the level NONE accepts')
+})
+
 test('a pattern that RE2 cannot express is not run, and may or may not cover a property', async t => {
   const name = `${'a'.repeat(50)}!`
   const patternProperties = { '^(?=(a+)+$)': count }

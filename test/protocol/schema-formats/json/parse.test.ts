@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { test } from 'tap'
 import { jsonSchema } from '../../../../protocol/schema-formats/json/json-schema.ts'
 import { byForm } from '../../../form.ts'
-import { DRAFT_4, DRAFT_6, DRAFT_2019, DRAFT_2020, parsed, refusal } from './fixture.ts'
+import { checked, DRAFT_4, DRAFT_6, DRAFT_2019, DRAFT_2020, parsed, refusal } from './fixture.ts'
 
 test('the stored text is compact, and keeps the order of keys and the digits of numbers', async t => {
   const schema = parsed(
@@ -23,7 +23,7 @@ test('a schema is checked against its draft, which is 7 unless it names another'
     [{ $schema: DRAFT_4, minimum: 1, exclusiveMinimum: true }, null],
     [{ if: 1 }, /draft 7$/],
     [{ $schema: DRAFT_6, properties: { a: { if: 1 } } }, null],
-    [{ $schema: DRAFT_6, properties: { a: { const: 1, minLength: -1 } } }, /minLength must be >= 0 .* draft 6$/],
+    [{ $schema: DRAFT_6, properties: { a: { const: 1, maxLength: -1 } } }, /maxLength must be >= 0 .* draft 6$/],
     [{ $schema: DRAFT_2019, items: [{}] }, null],
     [{ $schema: DRAFT_2020, items: [{}] }, /^#\/items must be object,boolean in JSON Schema draft 2020-12$/],
     [{ $schema: 'https://example.com/own', required: ['a', 'a'], own: 1 }, null],
@@ -35,6 +35,26 @@ test('a schema is checked against its draft, which is 7 unless it names another'
     if (expected === null) t.equal(message, null)
     else t.match(message, expected)
   }
+})
+
+test('a mistake that changes nothing for a record is accepted', async t => {
+  const harmless: [object, unknown][] = [
+    [{ $schema: DRAFT_4, required: [], dependencies: { a: [] }, properties: { a: true } }, { a: 1 }],
+    [{ $schema: DRAFT_4, exclusiveMinimum: true }, 1],
+    [{ type: 'array', items: [], allOf: [], minItems: -1, maxItems: null }, [1]],
+    [{ items: { examples: 'a', description: null, $comment: 1, readOnly: 'yes' } }, [1]],
+    [{ properties: { a: { type: 'integer', required: true, maxLength: '5' } } }, { a: 1 }],
+    [{ $ref: '#/definitions/a', required: true, definitions: { a: {}, unused: { type: 'text' }, note: 'a' } }, 1],
+    [{ $schema: DRAFT_2020, properties: { a: { $id: '#/properties/a', deprecated: 'soon' } } }, { a: 1 }]
+  ]
+  for (const [schema, value] of harmless) t.equal(checked(schema, value), null, JSON.stringify(schema))
+  const harmful = [
+    { $ref: '#/definitions/a', definitions: { a: { type: 'text' } } },
+    { properties: { examples: { type: 'integer', maximum: '5' } } },
+    { required: 'a' },
+    { not: null }
+  ]
+  for (const schema of harmful) t.throws(() => parsed(schema), /draft 7$/)
 })
 
 test('a $ref finds pointers, anchors, ids and references', async t => {

@@ -45,6 +45,19 @@ test('message indexes choose the message, from the payload or from a header', as
   for (const indexes of ['04 00 00', '04 00 02']) t.equal(withMap.decode(hex(`${indexes} 0801`)), '{"n":1}')
 })
 
+test('a nested message beside maps is found however its writer has counted', async t => {
+  const codec = codecOf(`map<bool, bool> m = 1; map<bool, bool> n = 2;
+    message A { int32 a = 1; } message B { int32 b = 2; } message C { string c = 1; } message D { int32 d = 2; }`)
+  const decoded = (index: number, bytes: string): string => codec.decode(hex(bytes), Buffer.of(4, 0, 2 * index))
+  for (const mapsBefore of [0, 1, 2]) {
+    t.equal(decoded(mapsBefore, '0801'), '{"a":1}')
+    t.equal(decoded(mapsBefore + 2, '0a0178'), '{"c":"x"}')
+    t.equal(decoded(mapsBefore + 3, '1001'), '{"d":1}', "if two fit, Java's count decides")
+  }
+  t.equal(decoded(2, '1001'), '{"b":1}')
+  t.strictSame(codec.encode('{"b":1}', 'B'), hex('04 00 02 1001'))
+})
+
 test('values come back as they were written', async t => {
   const cases = {
     int64: ['-9223372036854775808', '9007199254740993'],
