@@ -133,6 +133,7 @@ async function compile() {
       cli: join(aside, 'clients/cli.js'),
       // These programs have files of their own, because the code that starts their threads looks in its own directory.
       'registry-worker': join(aside, 'broker/schemas/registry-worker.js'),
+      'comparison-worker': join(aside, 'broker/schemas/comparison-worker.js'),
       'check-worker': join(aside, 'broker/schemas/checks/check-worker.js'),
       'decoding-worker': join(aside, 'clients/launch/in-process/decoding-worker.js'),
       'validation-worker': join(aside, 'broker/partitions/validation-worker.js'),

@@ -67,6 +67,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/rights/nodes',
     'broker/schemas/checks/checks',
     'broker/schemas/registry/broker',
+    'broker/schemas/registry/outages',
     'broker/security/certificates/chains',
     'broker/security/replacement',
     'broker/startup/secured-directory',

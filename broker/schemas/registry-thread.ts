@@ -15,8 +15,8 @@ import { resultOfWrite } from './logged-changes.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
 import type { Level } from './registry/config.ts'
 import { CANNOT_LOG_IN, RegistryError, storeFailed } from './registry/errors.ts'
-import type { FromRegistry, ToRegistry } from './registry-worker.ts'
-import type { RegistrySettings } from './topic/registry.ts'
+import type { Skipped } from './registry/reading.ts'
+import type { FromRegistry, ToRegistry, WorkerSettings } from './registry-worker.ts'
 
 export interface RegistryThreadOptions {
   readonly config: BrokerConfig
@@ -41,6 +41,7 @@ const WAITING_CHARACTERS_MAX = 8 * REQUEST_BYTES_MAX
 const STATE_SHARE = 0.25
 /** How often the thread is told of renewed certificates and passwords, of the size of the cluster, and of its time. */
 const REFRESH_MS = 1000
+const SKIPPED_LINES_MAX = 1000
 
 /** With `auto`, the registry is served if it has a listener of its own, or if only this machine can reach it. */
 export function isRegistryOn(config: BrokerConfig): boolean {
@@ -67,8 +68,9 @@ export class RegistryThread {
   #lastId = 0
   #isClosed = false
   #hasCurrentAcls = false
+  #hasCurrentTopics = false
   #toldMs = 0
-  #hasLoggedUnreadable = false
+  #skippedLines = 0
 
   constructor(options: RegistryThreadOptions) {
     this.#o = options
@@ -84,7 +86,8 @@ export class RegistryThread {
       onExit: () => this.#ended()
     })
     if (!options.authorizer.isEnabled) return
-    options.metadata.onChange((_image, { acls }) => {
+    options.metadata.onChange((_image, { acls, createdTopics, deletedTopics }) => {
+      if (createdTopics.size + deletedTopics.size > 0) this.#hasCurrentTopics = false
       if (acls.size > 0) this.#hasCurrentAcls = false
     })
   }
@@ -144,7 +147,10 @@ export class RegistryThread {
       this.#thread.post({ kind: 'cluster', properties, replicationFactor: replicationFactor(), clockOffsetMs })
       this.#toldMs = performance.now()
     }
-    if (this.#hasCurrentAcls || !authorizer.isEnabled) return
+    if (!authorizer.isEnabled) return
+    if (!this.#hasCurrentTopics) this.#thread.post({ kind: 'topics', names: [...metadata.image.topicsByName.keys()] })
+    this.#hasCurrentTopics = true
+    if (this.#hasCurrentAcls) return
     this.#hasCurrentAcls = true
     this.#thread.post({
       kind: 'acls',
@@ -154,7 +160,7 @@ export class RegistryThread {
     })
   }
 
-  #settings(bytesMax: number): RegistrySettings {
+  #settings(bytesMax: number): WorkerSettings {
     const { config, address, clusterId } = this.#o
     return {
       nodeId: config.nodeId,
@@ -163,6 +169,7 @@ export class RegistryThread {
       topic: config.get('moldau.schema.registry.topic') as string,
       defaultLevel: config.get('moldau.schema.registry.compatibility').toUpperCase() as Level,
       ignoredGroups: config.get('moldau.schema.registry.ignored.groups'),
+      comparisonHeapMb: threadHeapMb(config.memory.heapBytes),
       bytesMax
     }
   }
@@ -174,15 +181,22 @@ export class RegistryThread {
     else if (message.kind === 'writing') {
       const waiting = this.#waiting.get(message.id)
       if (waiting) waiting.changes = message.changes
-    } else if (message.kind === 'unreadable') {
-      if (!this.#hasLoggedUnreadable) logger.warn({ offset: message.offset }, 'schema-record-skipped')
-      this.#hasLoggedUnreadable = true
-    } else {
+    } else if (message.kind === 'skipped') this.#logSkipped(message.records)
+    else {
       const { id, response, denied } = message
       const caller = this.#waiting.get(id)?.caller
       // Logs and counts the denial as any other.
       if (denied && caller) authorizer.allows(caller, denied.operation, denied.kind, denied.name, 'SchemaRegistry')
       this.#answer(id, response)
+    }
+  }
+
+  /** A topic of something else than schemas must not fill the log, so later records get one line for each fetch. */
+  #logSkipped(records: readonly Skipped[]): void {
+    for (const [index, each] of records.entries()) {
+      const further = ++this.#skippedLines > SKIPPED_LINES_MAX ? records.length - index - 1 : undefined
+      this.#o.logger.warn({ ...each, further }, 'schema-record-skipped')
+      if (further !== undefined) return
     }
   }
 
@@ -199,6 +213,7 @@ export class RegistryThread {
   }
 
   #ended(): void {
+    this.#hasCurrentTopics = false
     this.#hasCurrentAcls = false
     const { response } = this.#isClosed
       ? new RegistryError(503, 'The broker is stopping')

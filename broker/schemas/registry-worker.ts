@@ -8,19 +8,27 @@ import type { Change } from '../audit/audit-log.ts'
 import type { Network } from '../net/network.ts'
 import type { Caller } from '../net/request-context.ts'
 import { systemClock, systemRandom } from '../runtime/clock.ts'
+import { JobThread, NoResult } from '../runtime/job-thread.ts'
 import { DecisionCache } from '../security/acls/decision-cache.ts'
 import { bitOf, policyOf } from '../security/acls/rules.ts'
 import { clientNetwork } from '../security/client-network.ts'
 import { loggedChangeOf } from './logged-changes.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
+import type { Pair, Verdict } from './registry/comparisons.ts'
 import { CANNOT_LOG_IN, storeFailed } from './registry/errors.ts'
+import type { Skipped } from './registry/reading.ts'
 import { type Need, Rights } from './registry/rights.ts'
 import { Registry, type RegistrySettings } from './topic/registry.ts'
+
+export interface WorkerSettings extends RegistrySettings {
+  readonly comparisonHeapMb: number
+}
 
 export type ToRegistry =
   /** A null caller has all rights. */
   | { readonly kind: 'request'; readonly id: number; readonly request: RegistryRequest; readonly caller: Caller | null }
   | { readonly kind: 'acls'; readonly acls: Acl[]; readonly superUsers: string; readonly allowsIfNoAcl: boolean }
+  | { readonly kind: 'topics'; readonly names: readonly string[] }
   /** `properties` are those of a client that logs in as this broker. */
   | {
       readonly kind: 'cluster'
@@ -39,7 +47,7 @@ export type FromRegistry =
   /** Sent before the write, so that the changes are logged even if the thread ends during it. */
   | { readonly kind: 'writing'; readonly id: number; readonly changes: readonly Change[] }
   | { readonly kind: 'changed'; readonly mayHaveRemoved: boolean }
-  | { readonly kind: 'unreadable'; readonly offset: number }
+  | { readonly kind: 'skipped'; readonly records: readonly Skipped[] }
   | { readonly kind: 'bug'; readonly error: unknown }
 
 const ACL_CACHE_BYTES = 8 * 1024 * 1024
@@ -55,9 +63,28 @@ let loggedInWith = ''
 let replicationFactor = 1
 let clockOffsetMs = 0
 let acls = new DecisionCache(policyOf([], '', false))
+let topics = new Set<string>()
+
+const settings = workerData as WorkerSettings
+const comparing = new JobThread<Pair, Verdict>({
+  program: new URL('./comparison-worker.js', import.meta.url),
+  inheritsFlags: false,
+  heapMb: settings.comparisonHeapMb,
+  clock: systemClock,
+  idleMs: 30_000,
+  stuckMs: 60_000,
+  onFailure: error => post({ kind: 'bug', error })
+})
+
+async function compare(pair: Pair): Promise<Verdict> {
+  const verdict = await comparing.run(pair)
+  if (verdict instanceof NoResult) throw storeFailed("The comparison has failed; the broker's log has the reason")
+  return verdict
+}
 
 const registry = new Registry({
-  ...(workerData as RegistrySettings),
+  ...settings,
+  compare,
   network: () => network,
   // A leader refuses records whose timestamps lie far ahead.
   clock: { ...systemClock, nowMs: () => systemClock.nowMs() - clockOffsetMs },
@@ -65,7 +92,7 @@ const registry = new Registry({
   loadFormat,
   replicationFactor: () => replicationFactor,
   onChange: mayHaveRemoved => post({ kind: 'changed', mayHaveRemoved }),
-  onUnreadable: offset => post({ kind: 'unreadable', offset }),
+  onSkipped: records => post({ kind: 'skipped', records }),
   // Ends the thread. The next request starts another.
   onFailed: error => {
     throw error
@@ -76,7 +103,7 @@ function rightsOf(caller: Caller | null): Rights {
   if (caller === null) return Rights.all()
   const allows = ({ operation, kind, name }: Need): boolean =>
     (acls.allowedOperations(caller, kind, name) & bitOf(operation)) !== 0
-  return new Rights(caller.principal, allows)
+  return new Rights(caller.principal, allows, name => topics.has(name))
 }
 
 async function answer(id: number, request: RegistryRequest, rights: Rights): Promise<void> {
@@ -98,6 +125,7 @@ async function answer(id: number, request: RegistryRequest, rights: Rights): Pro
 
 port.on('message', (message: ToRegistry) => {
   if (message.kind === 'request') void answer(message.id, message.request, rightsOf(message.caller))
+  else if (message.kind === 'topics') topics = new Set(message.names)
   else if (message.kind === 'acls') {
     const policy = policyOf(message.acls, message.superUsers, message.allowsIfNoAcl)
     acls = new DecisionCache(policy, new MemoryLimit(() => ACL_CACHE_BYTES))

@@ -99,7 +99,13 @@ async function verdictFor(
     return { ...common, isCompatible: true, comparedWith: [], findings: [], messages: [] }
   const older = await olderOf(client, subject, level, options.version)
   const isLenient = options.isLenient ?? config.compatibilityPolicy === 'LENIENT'
-  const found = await findingsOf(file, await parseFile(client, file, true), older, level, isLenient)
+  const found = await findingsOf(
+    file,
+    await parseFile(client, file, config.validateNewSchemas !== false),
+    older,
+    level,
+    isLenient
+  )
   // The registry has the last word: it may have rules of its own, such as groups of versions.
   const isAsked = body !== null && isAsRegistration && older.length > 0
   const refusal = isAsked ? await client.refusalOf(subject, body) : found.length > 0 ? [] : null

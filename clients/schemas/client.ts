@@ -98,6 +98,17 @@ export class RegistryClient {
     return bodyOf(await this.request('GET', `/schemas/ids/${id}`, { subject }))
   }
 
+  /** The highest id that the context of a version has ever given. Null if the registry does not tell. */
+  async highestId({ id, subject }: Version): Promise<number | null> {
+    const answer = await this.request('GET', `/schemas/ids/${id}`, { subject, fetchMaxId: true })
+    return isRecord(answer) && isInteger(answer.maxId) ? answer.maxId : null
+  }
+
+  /** Only moldau has this route. */
+  async reserveIds(context: string, id: number): Promise<void> {
+    await this.request('PUT', `/contexts/${encodeURIComponent(`:${context}:`)}/schemas/highest-id`, {}, { id })
+  }
+
   async versionsWithId(id: number, subject?: string, { deleted = false } = {}): Promise<readonly SubjectVersion[]> {
     const isVersion = (each: unknown): each is SubjectVersion =>
       isRecord(each) && isText(each.subject) && isInteger(each.version)

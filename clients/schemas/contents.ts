@@ -1,6 +1,6 @@
 // All that a registry holds, as `moldau schema export` writes it and `import` reads it.
 
-import { DEFAULT_CONTEXT, GLOBAL_SCOPE, scopeOf } from '../../broker/schemas/registry/subjects.ts'
+import { contextOf, DEFAULT_CONTEXT, GLOBAL_SCOPE, scopeOf } from '../../broker/schemas/registry/subjects.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
 import {
@@ -25,9 +25,16 @@ export interface Settings {
   readonly mode: string | null
 }
 
+export interface HighestId {
+  readonly context: string
+  readonly id: number
+}
+
 export interface Contents {
   readonly versions: readonly StoredVersion[]
   readonly settings: readonly Settings[]
+  /** Of the contexts in which no version has that id, as after a permanent deletion. */
+  readonly highestIds: readonly HighestId[]
 }
 
 const FORMAT = 'moldau-schemas-1'
@@ -56,11 +63,24 @@ export async function contentsOf(client: RegistryClient, further: readonly Scope
   const settings = await readEach([...scopes], async scope => {
     return { scope, config: await unlessUnknown(client.config(scope)), mode: await unlessUnknown(client.mode(scope)) }
   })
-  return { versions: versions.flat(), settings: settings.filter(each => each.config !== null || each.mode !== null) }
+  return {
+    versions: versions.flat(),
+    settings: settings.filter(each => each.config !== null || each.mode !== null),
+    highestIds: await highestIdsOf(client, versions.flat())
+  }
+}
+
+async function highestIdsOf(client: RegistryClient, versions: readonly Version[]): Promise<HighestId[]> {
+  const newest = new Map(versions.toSorted((a, b) => a.id - b.id).map(each => [contextOf(each.subject), each]))
+  const found = await readEach([...newest], async ([context, version]) => {
+    const id = await unlessUnknown(client.highestId(version))
+    return id !== null && id > version.id ? [{ context, id }] : []
+  })
+  return found.flat()
 }
 
 /** Null if the registry lacks the route: some have no contexts or modes. */
-async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
+export async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
   try {
     return await answer
   } catch (error) {
@@ -70,10 +90,11 @@ async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
 }
 
 /** JSON with one line for each version, so that two exports can be compared. */
-export function contentsText({ versions, settings }: Contents): string {
+export function contentsText({ versions, settings, highestIds }: Contents): string {
   const list = (items: readonly object[]): string =>
     `[${items.map(each => `\n    ${JSON.stringify(each)}`).join(',')}\n  ]`
-  return `{\n  "format": "${FORMAT}",\n  "settings": ${list(settings)},\n  "versions": ${list(versions)}\n}`
+  const ids = highestIds.length > 0 ? `\n  "highestIds": ${list(highestIds)},` : ''
+  return `{\n  "format": "${FORMAT}",${ids}\n  "settings": ${list(settings)},\n  "versions": ${list(versions)}\n}`
 }
 
 /** Throws ERR_MALFORMED. */
@@ -108,5 +129,10 @@ export function parseContents(text: string, title: string): Contents {
       ? { scope, config, mode }
       : refuse(`entry ${index + 1} of "settings" needs a scope, a config and a mode`)
   })
-  return { versions, settings }
+  const highestIds = all.highestIds ?? []
+  if (Array.isArray(highestIds) && highestIds.every(isHighestId)) return { versions, settings, highestIds }
+  return refuse('each entry of "highestIds" needs a context and an id')
 }
+
+const isHighestId = (value: unknown): value is HighestId =>
+  isRecord(value) && typeof value.context === 'string' && Number.isInteger(value.id)

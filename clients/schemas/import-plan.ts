@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
 import type { Config, Scope, SubjectVersion } from './client.ts'
-import type { Contents, StoredVersion } from './contents.ts'
+import type { Contents, HighestId, StoredVersion } from './contents.ts'
 
 export interface ImportPlan {
   /** Each after those that it refers to, and after the earlier versions of its subject. */
@@ -14,6 +14,8 @@ export interface ImportPlan {
   readonly modes: readonly { readonly scope: Scope; readonly mode: string }[]
   /** Subjects that stay in the mode IMPORT although the contents do not ask for it, as after an import that was killed. */
   readonly leftInImport: readonly string[]
+  /** The ids up to these must not be given to new schemas. */
+  readonly reserved: readonly HighestId[]
   readonly conflicts: readonly string[]
   /** Pairs with one id and different texts. They are conflicts unless the registry has only printed the text anew. */
   readonly doubts: readonly (readonly [wanted: StoredVersion, present: StoredVersion])[]
@@ -57,9 +59,17 @@ export function planImport(wanted: Contents, present: Contents): ImportPlan {
     leftInImport: [...new Set(ordered.map(each => each.subject))].filter(
       each => settings.get(each)?.mode === 'IMPORT' && !withMode.has(each)
     ),
+    reserved: wanted.highestIds.filter(each => !hasReached(present, each)),
     conflicts,
     doubts
   }
+}
+
+function hasReached({ versions, highestIds }: Contents, { context, id }: HighestId): boolean {
+  return (
+    highestIds.some(each => each.context === context && each.id >= id) ||
+    versions.some(each => contextOf(each.subject) === context && each.id >= id)
+  )
 }
 
 /** The versions that the contents refer to and lack. A registry lists only the subjects that the user has a right for. */

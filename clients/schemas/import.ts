@@ -5,7 +5,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { firstLines } from '../../protocol/listing.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { type RegistryClient, RegistryError, type Scope } from './client.ts'
-import { type Contents, contentsOf, type StoredVersion } from './contents.ts'
+import { type Contents, contentsOf, type StoredVersion, unlessUnknown } from './contents.ts'
 import { conflictOfIds, type ImportPlan, planImport } from './import-plan.ts'
 import { parseStored } from './references.ts'
 
@@ -44,6 +44,7 @@ interface Options {
 export async function runImport(client: RegistryClient, plan: ImportPlan, { signal, onAdded }: Options): Promise<void> {
   const modes = new ChangedModes(client)
   const last = new Map(plan.added.map(each => [each.subject, each]))
+  for (const { context, id } of plan.reserved) await unlessUnknown(client.reserveIds(context, id))
   try {
     for (const each of plan.added) {
       if (signal.aborted) return

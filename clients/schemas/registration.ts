@@ -1,5 +1,6 @@
 // Connects schema files with a registry: finds their references, parses them, and registers them.
 
+import { parseNew } from '../../broker/schemas/registry/new-schemas.ts'
 import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Imported, Schema } from '../../protocol/schema-formats/base/format.ts'
@@ -106,5 +107,6 @@ export async function parseFile(client: RegistryClient | null, root: SchemaFile,
   }
   await add(root)
   const format = await loadFormat(root.type)
-  return inFile(root.title, () => format.parse({ text: root.text, imports: [...imports.values()] }, isNew))
+  const parse = (asNew: boolean): Schema => format.parse({ text: root.text, imports: [...imports.values()] }, asNew)
+  return inFile(root.title, () => (isNew && client !== null ? parseNew(parse) : parse(isNew)))
 }

@@ -29,7 +29,11 @@ function clone(): string {
     },
     broker: {
       partitions: { 'validation-worker.ts': 'export {}\n' },
-      schemas: { 'registry-worker.ts': 'export {}\n', checks: { 'check-worker.ts': 'export {}\n' } }
+      schemas: {
+        'registry-worker.ts': 'export {}\n',
+        'comparison-worker.ts': 'export {}\n',
+        checks: { 'check-worker.ts': 'export {}\n' }
+      }
     },
     scripts: {
       'code-cache.ts': "import { writeFileSync } from 'node:fs'\nwriteFileSync(process.argv[2]!, 'code')\n"

@@ -4,7 +4,8 @@
 import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { SchemaChecks } from '../../../storage/log/segments/config.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import type { Answer, TypedSource, Wanted } from './look-up.ts'
+import type { TypedSource } from '../registry/parser.ts'
+import type { Answer, Wanted } from './look-up.ts'
 import { Undecided } from './verdicts.ts'
 
 export interface Accepted {

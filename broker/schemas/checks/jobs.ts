@@ -7,8 +7,8 @@ import { framed, ID_HEADERS, type Side } from '../../../protocol/schema-formats/
 import { loadFormat } from '../../../protocol/schema-formats/formats.ts'
 import type { SchemaChecks } from '../../../storage/log/segments/config.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import type { TypedSource } from '../registry/parser.ts'
 import { charactersOf } from './accepted-schemas.ts'
-import type { TypedSource } from './look-up.ts'
 import { type Named, namedSchemas, REPORTED_MAX } from './named-schemas.ts'
 import { type Fault, schemaText } from './verdicts.ts'
 

@@ -2,10 +2,11 @@
 // of a look-up makes the registry catch up, so a schema that any node has acknowledged before is found.
 
 import { listed } from '../../../protocol/listing.ts'
-import type { Imported, SchemaSource, SchemaType } from '../../../protocol/schema-formats/base/format.ts'
+import type { Imported, SchemaType } from '../../../protocol/schema-formats/base/format.ts'
 import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { SubjectStrategy } from '../../../storage/log/segments/config.ts'
 import type { CallRegistry } from '../registry/calls.ts'
+import type { TypedSource } from '../registry/parser.ts'
 import { contextOf, qualify, scopeOf, split } from '../registry/subjects.ts'
 import { schemaText, Undecided } from './verdicts.ts'
 
@@ -15,10 +16,6 @@ export interface Wanted {
   readonly strategy: SubjectStrategy
   readonly schemaId: number | string
   readonly needsSource: boolean
-}
-
-export interface TypedSource extends SchemaSource {
-  readonly type: SchemaType
 }
 
 /** A problem continues "the key" or "the value". */

@@ -5,6 +5,7 @@ import {
   type Schema,
   SchemaError,
   type SchemaFormat,
+  type SchemaSource,
   type SchemaType
 } from '../../../protocol/schema-formats/base/format.ts'
 import type { Content, Reference } from './content.ts'
@@ -28,6 +29,17 @@ export class FormatMissing extends Error {
   }
 }
 
+export interface TypedSource extends SchemaSource {
+  readonly type: SchemaType
+}
+
+export const digestOf = (text: string): string => createHash('sha256').update(text).digest('base64')
+
+/** `subject` gives the context of the references. Throws a SchemaError. */
+export function sourceOf(state: RegistryState, subject: string, content: Content): TypedSource {
+  return { type: content.schemaType, text: content.schema, imports: importsOf(state, subject, content) }
+}
+
 export interface Prints {
   readonly text: string
   readonly normalized: string
@@ -39,14 +51,19 @@ export class Parser {
   readonly #cache = new Map<string, { readonly schema: Schema; readonly characters: number }>()
   #characters = 0
   readonly #prints = new WeakMap<Version, Prints | null>()
+  readonly #meanings = new WeakMap<Version, string | null>()
+  readonly #recordNames = new WeakMap<Version, readonly string[] | null>()
 
   /** `subject` gives the context of the references. Throws a SchemaError. */
   parse(state: RegistryState, subject: string, content: Content, isNew: boolean): Schema {
-    const format = this.formats.get(content.schemaType)
-    if (format === undefined) throw new FormatMissing(content.schemaType)
-    const source = { text: content.schema, imports: importsOf(state, subject, content) }
-    const whole = JSON.stringify([content.schemaType, isNew, source])
-    const key = createHash('sha256').update(whole).digest('base64')
+    return this.parseSource(sourceOf(state, subject, content), isNew)
+  }
+
+  parseSource(source: TypedSource, isNew: boolean): Schema {
+    const format = this.formats.get(source.type)
+    if (format === undefined) throw new FormatMissing(source.type)
+    const whole = JSON.stringify([isNew, source])
+    const key = digestOf(whole)
     const entry = this.#cache.get(key) ?? {
       schema: format.parse(source, isNew),
       characters: whole.length + ENTRY_CHARACTERS
@@ -63,16 +80,30 @@ export class Parser {
 
   /** How this registry prints a version that came from elsewhere. Null if it cannot be parsed. */
   printsOf(state: RegistryState, version: Version): Prints | null {
-    if (!this.#prints.has(version)) {
-      try {
-        const schema = this.parse(state, version.subject, version, false)
-        this.#prints.set(version, { text: schema.text, normalized: schema.normalized() })
-      } catch (error) {
-        if (!(error instanceof SchemaError)) throw error
-        this.#prints.set(version, null)
-      }
+    return this.#derived(this.#prints, state, version, each => ({ text: each.text, normalized: each.normalized() }))
+  }
+
+  /** The digest of `Schema.meaning`. Null if the version cannot be parsed. */
+  meaningOf(state: RegistryState, version: Version): string | null {
+    return this.#derived(this.#meanings, state, version, each => digestOf(each.meaning()))
+  }
+
+  recordNamesOf(state: RegistryState, version: Version): readonly string[] {
+    return this.#derived(this.#recordNames, state, version, each => each.recordNames) ?? []
+  }
+
+  #derived<T>(known: WeakMap<Version, T | null>, state: RegistryState, version: Version, of: (schema: Schema) => T) {
+    if (known.has(version)) return known.get(version) ?? null
+    let source: TypedSource | undefined
+    try {
+      source = sourceOf(state, version.subject, version)
+      known.set(version, of(this.parseSource(source, false)))
+    } catch (error) {
+      if (!(error instanceof SchemaError)) throw error
+      // A missing reference may still be read or imported.
+      if (source !== undefined) known.set(version, null)
     }
-    return this.#prints.get(version) ?? null
+    return known.get(version) ?? null
   }
 }
 

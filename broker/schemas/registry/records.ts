@@ -6,7 +6,7 @@ import { SCHEMA_TYPES } from '../../../protocol/schema-formats/base/format.ts'
 import { type Config, configIn, type Mode, modeIn } from './config.ts'
 import { type Content, type Fields, INT32_MAX, isFields, metadataIn, referencesIn, ruleSetIn } from './content.ts'
 import { RegistryError } from './errors.ts'
-import { contextOf, qualify } from './subjects.ts'
+import { qualify } from './subjects.ts'
 
 export interface Version extends Content {
   readonly subject: string
@@ -121,18 +121,32 @@ export function writerOf({ headers }: LogRecord): string | null {
   return headers.find(each => each.key === WRITER_HEADER)?.value?.toString() ?? null
 }
 
-/** Null for a record that changes nothing. */
-export function changeIn(record: LogRecord): Change | 'unreadable' | null {
+/** What a record says. */
+export interface Stored {
+  /** Null for a record that changes nothing. */
+  readonly change: Change | 'unreadable' | null
+  readonly subject?: string | undefined
+  /** Of a version, even an unreadable one. */
+  readonly id?: number | undefined
+  /** In Redpanda's keys: the offset that the writer has expected. */
+  readonly seq?: number | undefined
+}
+
+export function storedIn(record: LogRecord): Stored {
+  let known: Omit<Stored, 'change'> = {}
   try {
     const key: unknown = JSON.parse(record.key?.toString() ?? '')
-    if (!isFields(key)) return 'unreadable'
     const value: unknown = record.value?.length ? JSON.parse(record.value.toString()) : null
-    // Redpanda's keys name the offset that the writer expected, and a record at a later offset has lost a race. Its
-    // tombstones repeat old keys. In a copy of a compacted topic, the offsets are lower.
-    if (value !== null && typeof key.seq === 'number' && key.seq < record.offset) return null
-    return value === null || isFields(value) ? changeOf(key, value, record) : 'unreadable'
+    if (!isFields(key) || !(value === null || isFields(value))) return { change: 'unreadable' }
+    const id = typeof value?.id === 'string' ? Number(value.id) : value?.id
+    known = {
+      subject: typeof key.subject === 'string' ? qualify(key.subject) : undefined,
+      id: key.keytype === 'SCHEMA' && isNumber(id) ? id : undefined,
+      seq: typeof key.seq === 'number' ? key.seq : undefined
+    }
+    return { ...known, change: changeOf(key, value, record) }
   } catch (error) {
-    if (error instanceof SyntaxError || error instanceof RegistryError) return 'unreadable'
+    if (error instanceof SyntaxError || error instanceof RegistryError) return { ...known, change: 'unreadable' }
     throw error
   }
 }
@@ -148,7 +162,9 @@ function changeOf(key: Fields, value: Fields | null, record: LogRecord): Change 
       if (value === null) return { kind: 'remove-version', subject: scope, version: key.version }
       return versionIn(scope, key.version, value, record)
     case 'DELETE_SUBJECT':
-      return isNumber(value?.version) ? { kind: 'delete-subject', subject: scope, version: value.version } : null
+      return isNumber(value?.version)
+        ? { kind: 'delete-subject', subject: scope, version: value.version }
+        : value && 'unreadable'
     case 'CLEAR_SUBJECT':
       return value && { kind: 'clear', scope }
     case 'CONFIG':
@@ -156,23 +172,21 @@ function changeOf(key: Fields, value: Fields | null, record: LogRecord): Change 
     case 'MODE':
       return { kind: 'mode', scope, mode: value && modeIn(value.mode) }
     case 'CONTEXT':
-      return typeof key.context === 'string' ? { kind: 'context', context: key.context, exists: value !== null } : null
+      return typeof key.context === 'string'
+        ? { kind: 'context', context: key.context, exists: value !== null }
+        : 'unreadable'
     case 'NOOP':
       if (!scope.startsWith(HIGHEST_ID) || !isNumber(value?.id)) return null
       return { kind: 'highest-id', context: scope.slice(HIGHEST_ID.length), id: value.id }
     default:
-      return null
+      return value && 'unreadable'
   }
 }
 
 function versionIn(subject: string, number: number, value: Fields, record: LogRecord): Change | 'unreadable' {
   const { id, schema } = value
-  if (!isNumber(id)) return 'unreadable'
   const schemaType = SCHEMA_TYPES.find(each => each === (value.schemaType ?? 'AVRO'))
-  // A schema of a type that only a plug-in of another registry knows still holds its id.
-  if (schemaType === undefined || typeof schema !== 'string') {
-    return { kind: 'highest-id', context: contextOf(subject), id }
-  }
+  if (!isNumber(id) || schemaType === undefined || typeof schema !== 'string') return 'unreadable'
   const version = {
     subject,
     version: number,

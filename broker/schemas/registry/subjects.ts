@@ -36,10 +36,32 @@ export function isInScope(subject: string, scope: string): boolean {
   return isContextScope(scope) ? contextOf(subject) === contextOf(scope) : subject === scope
 }
 
-/** The topic whose ACLs a subject follows: that of `TOPIC-key`, `TOPIC-value` and `TOPIC-record.Name`. Any other subject
- *  counts as a topic of its own name. */
-export function topicOf(subject: string): string {
+/** The parts of a subject that has the form `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`. */
+export function topicAndSuffix(subject: string): { readonly topic: string; readonly suffix: string } | null {
   const { name } = split(subject)
   const dash = name.lastIndexOf('-')
-  return dash > 0 && /^[A-Za-z_][\w.]*$/.test(name.slice(dash + 1)) ? name.slice(0, dash) : name
+  const suffix = name.slice(dash + 1)
+  return dash > 0 && /^[A-Za-z_][\w.]*$/.test(suffix) ? { topic: name.slice(0, dash), suffix } : null
+}
+
+export const isForKeysOrValues = (subject: string): boolean => /.-(key|value)$/.test(split(subject).name)
+
+/** What tells `orders-Order`, which is named after a topic and a record, from `orders-archive`, which is not. */
+export interface Evidence {
+  readonly hasTopic: (name: string) => boolean
+  /** Whether the subject's schema has a record of this name. Null if no schema is known. */
+  readonly hasRecord: (name: string) => boolean | null
+}
+
+/** The topic whose ACLs a subject follows: that of `TOPIC-key`, `TOPIC-value` and `TOPIC-RECORD`. Any other subject
+ *  counts as a topic of its own name. */
+export function topicOf(subject: string, { hasTopic, hasRecord }: Evidence): string {
+  const { name } = split(subject)
+  const parts = topicAndSuffix(subject)
+  if (parts === null || isForKeysOrValues(subject)) return parts?.topic ?? name
+  const { topic, suffix } = parts
+  const isFullName = /\.[A-Z]\w*$/.test(suffix)
+  // Nobody gets the subject `orders-shop.Order` by creating a topic of that name.
+  if (hasTopic(name)) return isFullName && hasRecord(suffix) ? topic : name
+  return isFullName || (hasRecord(suffix) ?? /^[A-Z]/.test(suffix)) ? topic : name
 }

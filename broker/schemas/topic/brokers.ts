@@ -1,6 +1,8 @@
 // The registry's connections to the brokers, whose client it is, and the search for the leader of its topic.
+import { METADATA_TOPIC } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage, isRetriable } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { describeQuorum } from '../../../protocol/messages/describe-quorum.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
@@ -28,7 +30,7 @@ export interface Leader {
 }
 
 /** Each has a connection of its own, because a connection answers in order, and reads and writes may wait. */
-type Purpose = 'ask' | 'read' | 'write'
+type Purpose = 'ask' | 'read' | 'write' | 'read-replica' | 'ask-controller'
 type View = ResponseOf<typeof metadata>
 
 /** The time limit for a request that a broker answers at once. */
@@ -103,7 +105,8 @@ export class Brokers {
   /**
    * Null if the topic does not exist. A node that was paused or cut off may believe in a replaced leader, which lacks
    * the newest records. So a majority of the replicas is asked: one of them has each committed record, and knows its
-   * epoch. With fewer than three replicas, one answer has to do.
+   * epoch. With fewer than three replicas, one answer has to do. If the majority is not running, the controller confirms this
+   * node's metadata instead.
    */
   async leader(): Promise<Leader | null> {
     const own = await this.#view(this.own)
@@ -111,7 +114,11 @@ export class Brokers {
     const replicas = partitionIn(own)?.replicaNodes ?? this.live
     const needed = replicas.length < 3 ? 1 : Math.floor(replicas.length / 2) + 1
     const others = replicas.filter(each => each !== this.own)
-    const views = [own, ...(await this.#views(others, needed - (replicas.length - others.length)))]
+    const isMajorityDown = replicas.filter(each => this.live.includes(each)).length < needed
+    const views =
+      isMajorityDown && (await this.#hasNewestMetadata())
+        ? [await this.#view(this.own)]
+        : [own, ...(await this.#views(others, needed - (replicas.length - others.length)))]
     const epochOf = (view: View): number => partitionIn(view)?.leaderEpoch ?? -1
     const newest = views.reduce((best, each) => (epochOf(each) > epochOf(best) ? each : best))
     const topic = newest.topics[0]
@@ -123,6 +130,30 @@ export class Brokers {
     }
     const { topicId, partitions } = topic
     return { nodeId: partition.leaderId, epoch: partition.leaderEpoch, topicId, partitions: partitions.length }
+  }
+
+  /** The running replicas by this node's metadata, with its own first. Null if it does not know the topic. */
+  async replicas(): Promise<{ readonly topicId: Uuid; readonly nodeIds: readonly BrokerId[] } | null> {
+    const view = await this.#view(this.own)
+    const all = partitionIn(view)?.replicaNodes
+    const [topic] = view.topics
+    if (topic === undefined || all === undefined) return null
+    const others = view.brokers.map(each => each.nodeId).filter(each => each !== this.own)
+    return { topicId: topic.topicId, nodeIds: [this.own, ...others].filter(each => all.includes(each)) }
+  }
+
+  async #hasNewestMetadata(): Promise<boolean> {
+    const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
+    try {
+      const response = await this.link(this.own, 'ask-controller').send(describeQuorum, 1, { topics })
+      const quorum = response.topics[0]?.partitions[0]
+      if (quorum?.errorCode !== ErrorCode.NONE || quorum.highWatermark < 0) return false
+      const nodes = [...quorum.currentVoters, ...quorum.observers]
+      return nodes.some(each => each.replicaId === this.own && each.logEndOffset >= quorum.highWatermark)
+    } catch (error) {
+      if (isFailure(error)) return false
+      throw error
+    }
   }
 
   async #view(nodeId: BrokerId): Promise<View> {

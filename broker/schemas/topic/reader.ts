@@ -7,19 +7,22 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { batchesOf, checkBatch, isControl, lastOffset, partitionLeaderEpoch } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import type { Offset, Uuid } from '../../../protocol/types.ts'
+import type { BrokerId, Offset, Uuid } from '../../../protocol/types.ts'
+import { CONSUMER, DEBUGGING_CONSUMER } from '../../partitions/local-replica.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { Conditions, sharedRuns } from '../../runtime/waiting.ts'
 import { RegistryError } from '../registry/errors.ts'
-import { Reading } from '../registry/reading.ts'
+import { Reading, type Skipped } from '../registry/reading.ts'
 import { ASK_MS, type Brokers, checkCode, type Leader } from './brokers.ts'
+import type { LongWork } from './long-work.ts'
 
 export interface ReaderOptions {
   readonly brokers: Brokers
   readonly clock: Clock
+  readonly work: LongWork
   /** Called after versions were added or deleted. */
   readonly onChange: (mayHaveRemoved: boolean) => void
-  readonly onUnreadable: (offset: Offset) => void
+  readonly onSkipped: (records: readonly Skipped[]) => void
   /** Called with a bug. The reader has then stopped. */
   readonly onFailed: (error: unknown) => void
 }
@@ -38,6 +41,8 @@ export class TopicReader {
   /** Resolves when the state has all that was committed before the call. Rejects with a MoldauError if this attempt
    *  cannot tell. */
   readonly catchUp = sharedRuns(() => this.#catchUp())
+  /** For when `catchUp` fails: reads committed records from any replica that answers, until one has had new ones. */
+  readonly readReplicas = sharedRuns(() => this.#readReplicas())
   readonly #o: ReaderOptions
   readonly #conditions: Conditions
   #isFollowing = false
@@ -131,13 +136,54 @@ export class TopicReader {
     if (partition.divergingEpoch.endOffset >= 0 || clock.nowMs() - this.#heardMs > OUTDATED_MS)
       return this.#begin(topicId)
     this.#heardMs = clock.nowMs()
-    if (partition.records?.length) this.#apply(partition.records, reading)
+    if (partition.records?.length) await this.#read(partition.records, partition.highWatermark, reading)
   }
 
-  async #offsetAt(timestamp: number, { nodeId, epoch }: Leader): Promise<Offset> {
+  async #readReplicas(): Promise<void> {
+    const replicas = await this.#o.brokers.replicas()
+    if (replicas === null) return
+    if (this.reading.topicId === null) this.#begin(replicas.topicId)
+    const { reading } = this
+    const { offset } = reading
+    for (const nodeId of reading.topicId === replicas.topicId ? replicas.nodeIds : []) {
+      try {
+        await this.#readReplica(nodeId, replicas.topicId, reading)
+        if (reading.offset > offset) return
+      } catch (error) {
+        if (!isFailure(error) && !(error instanceof RegistryError)) throw error
+      }
+    }
+  }
+
+  /** Up to the high watermark that the replica knows. Only the leader can tell that the topic was truncated. */
+  async #readReplica(nodeId: BrokerId, topicId: Uuid, reading: Reading): Promise<void> {
+    const { brokers } = this.#o
+    if (reading.offset === 0) {
+      const start = await this.#offsetAt(EARLIEST, { nodeId, epoch: -1 }, DEBUGGING_CONSUMER)
+      reading.offset ||= start
+    }
+    for (let fetchOffset = -1; fetchOffset < reading.offset; ) {
+      fetchOffset = reading.offset
+      const partitions = [
+        { partition: 0, fetchOffset, lastFetchedEpoch: reading.epoch, partitionMaxBytes: FETCH_BYTES }
+      ]
+      const request = { replicaId: DEBUGGING_CONSUMER, maxBytes: FETCH_BYTES, topics: [{ topicId, partitions }] }
+      const { responses } = await brokers.link(nodeId, 'read-replica').send(fetch, 13, request)
+      const partition = responses[0]?.partitions[0]
+      if (partition?.errorCode !== ErrorCode.NONE || partition.divergingEpoch.endOffset >= 0) return
+      if (partition.records?.length) await this.#read(partition.records, partition.highWatermark, reading)
+      if (reading.offset >= partition.highWatermark && reading.epoch >= 0) reading.hasCaughtUp = true
+    }
+  }
+
+  async #offsetAt(
+    timestamp: number,
+    { nodeId, epoch }: Pick<Leader, 'nodeId' | 'epoch'>,
+    replicaId = CONSUMER
+  ): Promise<Offset> {
     const { brokers } = this.#o
     const partitions = [{ partitionIndex: 0, currentLeaderEpoch: epoch, timestamp }]
-    const request = { replicaId: -1, topics: [{ name: brokers.topic, partitions }] }
+    const request = { replicaId, topics: [{ name: brokers.topic, partitions }] }
     const { topics } = await brokers.link(nodeId, 'ask').send(listOffsets, 6, request)
     const { errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, offset = 0 } = topics[0]?.partitions[0] ?? {}
     checkCode(errorCode, `topic ${brokers.topic}`)
@@ -151,18 +197,34 @@ export class TopicReader {
     this.#conditions.changed()
   }
 
-  #apply(bytes: Buffer, reading: Reading): void {
+  async #read(bytes: Buffer, highWatermark: Offset, reading: Reading): Promise<void> {
+    const { work, onSkipped, onChange } = this.#o
     const { removals } = reading
+    const skipped: Skipped[] = []
+    try {
+      await work.finish(() => this.#apply(bytes, highWatermark, reading, skipped))
+    } finally {
+      if (skipped.length > 0) onSkipped(skipped)
+      this.#conditions.changed()
+      onChange(reading.removals > removals)
+    }
+  }
+
+  /** Goes on at the reading's offset, because a record may have had to wait for the code of its format. */
+  #apply(bytes: Buffer, highWatermark: Offset, reading: Reading, skipped: Skipped[]): void {
     for (const position of batchesOf(bytes)) {
       checkBatch(bytes, position)
+      const end = lastOffset(bytes, position) + 1
+      if (end <= reading.offset || end > highWatermark) continue
       const records = isControl(bytes, position)
         ? []
         : [...decodeRecords(bytes, position, { fromOffset: reading.offset })]
-      for (const record of records) if (!reading.apply(record)) this.#o.onUnreadable(record.offset)
-      reading.offset = Math.max(reading.offset, lastOffset(bytes, position) + 1)
       reading.epoch = partitionLeaderEpoch(bytes, position)
+      for (const record of records) {
+        skipped.push(...reading.apply(record, this.#o.work.parser))
+        reading.offset = record.offset + 1
+      }
+      reading.offset = end
     }
-    this.#conditions.changed()
-    this.#o.onChange(reading.removals > removals)
   }
 }

@@ -1,19 +1,19 @@
 // One node's registry: brings the state up to date for a request, runs its route, and commits what the route decides.
 import { backoffMs } from '../../../protocol/backoff.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import type { SchemaFormat, SchemaType } from '../../../protocol/schema-formats/base/format.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Random } from '../../runtime/clock.ts'
 import type { RegistryRequest, RegistryResponse } from '../registry/calls.ts'
 import type { Level } from '../registry/config.ts'
-import { invalidSchema, RegistryError, timedOut } from '../registry/errors.ts'
-import { FormatMissing, Parser } from '../registry/parser.ts'
+import { RegistryError, timedOut } from '../registry/errors.ts'
+import type { Reading } from '../registry/reading.ts'
 import { Request } from '../registry/request.ts'
 import type { Rights } from '../registry/rights.ts'
 import { type Route, routeOf } from '../registry/routes/routes.ts'
 import type { Decision } from '../registry/routes/situation.ts'
 import { Brokers, type BrokersOptions } from './brokers.ts'
 import { ChangeQueue } from './change-queue.ts'
+import { LongWork, type LongWorkOptions, Turns } from './long-work.ts'
 import { type ReaderOptions, TopicReader } from './reader.ts'
 import { TopicWriter } from './writer.ts'
 
@@ -28,9 +28,9 @@ export interface RegistrySettings extends Pick<BrokersOptions, 'nodeId' | 'addre
 export interface RegistryOptions
   extends RegistrySettings,
     Pick<BrokersOptions, 'network' | 'clock'>,
-    Omit<ReaderOptions, 'brokers'> {
+    LongWorkOptions,
+    Omit<ReaderOptions, 'brokers' | 'work'> {
   readonly random: Random
-  readonly loadFormat: (type: SchemaType) => Promise<SchemaFormat>
   /** The number of replicas for a new topic. */
   readonly replicationFactor: () => number
 }
@@ -39,8 +39,6 @@ export interface RegistryOptions
 const REQUEST_MS = 15_000
 /** How long a request waits for the newest state before a schema of the present state is given. */
 const PREFERRED_MS = 1000
-/** The time for the comparisons of one request, during which this node's registry answers no other. */
-const DECISION_MS = 3000
 
 /** Called before each attempt to write. The changes of an attempt replace those of the one before. */
 type OnWrite = (changes: Decision['changes']) => void
@@ -50,6 +48,7 @@ interface Task {
   readonly route: Route
   readonly rights: Rights
   readonly beganMs: number
+  readonly turns: Turns
   readonly onWrite: OnWrite | undefined
 }
 
@@ -58,13 +57,14 @@ export class Registry {
   readonly #brokers: Brokers
   readonly #reader: TopicReader
   readonly #writer: TopicWriter
-  readonly #parser = new Parser()
+  readonly #work: LongWork
   readonly #changes: ChangeQueue
 
   constructor(options: RegistryOptions) {
     this.#o = options
     this.#brokers = new Brokers(options)
-    this.#reader = new TopicReader({ ...options, brokers: this.#brokers })
+    this.#work = new LongWork(options)
+    this.#reader = new TopicReader({ ...options, work: this.#work, brokers: this.#brokers })
     this.#writer = new TopicWriter({ ...options, brokers: this.#brokers, reader: this.#reader })
     this.#changes = new ChangeQueue({ ...options, reader: this.#reader, writer: this.#writer })
   }
@@ -78,6 +78,7 @@ export class Registry {
         route: routeOf(request),
         rights,
         onWrite,
+        turns: new Turns(this.#o.clock),
         beganMs: this.#o.clock.monotonicMs()
       })
       return { status: body === '' ? 204 : 200, body }
@@ -97,10 +98,7 @@ export class Registry {
     if (currency === 'none') return (await this.#decide(task)).body
     const found = currency === 'miss' ? await this.#foundNow(task) : null
     if (found !== null && !found.needsNewest) return found.body
-    const instead = await this.#retry(task, async failedMs => {
-      const known = currency !== 'always' && failedMs >= PREFERRED_MS ? await this.#foundNow(task) : null
-      return known ?? this.#reader.catchUp().then(() => null)
-    })
+    const instead = await this.#retry(task, failedMs => this.#catchUpOrFind(task, failedMs))
     if (instead !== null) return instead.body
     const caughtUp = this.#reader.reading
     const { changes, body } = await this.#decide(task)
@@ -108,12 +106,22 @@ export class Registry {
     await this.#retry(task, () => this.#prepareToWrite())
     const reading = caughtUp.topicId === null ? this.#reader.reading : caughtUp
     const decide = (): Decision => {
-      const decision = this.#decideNow(task)
+      const decision = this.#decideNow(task, reading)
       task.onWrite?.(decision.changes)
       return decision
     }
     const wanted = { decide, reading, deadlineMs: task.beganMs + REQUEST_MS }
-    return await this.#withFormats(() => this.#changes.commit(wanted))
+    return await this.#work.finish(() => this.#changes.commit(wanted), wanted.deadlineMs)
+  }
+
+  /** Resolves with null if the state is the newest, and else with a response that an older state may give. */
+  async #catchUpOrFind(task: Task, failedMs: number): Promise<Decision | null> {
+    if (task.route.currency !== 'always' && failedMs >= PREFERRED_MS) {
+      const known = (await this.#foundNow(task)) ?? (await this.#reader.readReplicas().then(() => this.#foundNow(task)))
+      if (known !== null) return known
+    }
+    await this.#reader.catchUp()
+    return null
   }
 
   /** The response from the present state, if that is a success without changes. */
@@ -158,27 +166,15 @@ export class Registry {
   }
 
   #decide(task: Task): Promise<Decision> {
-    return this.#withFormats(() => this.#decideNow(task))
+    // A reading that replaces this one between two turns has not caught up.
+    const { reading } = this.#reader
+    return this.#work.finish(() => this.#decideNow(task, reading), task.beganMs + REQUEST_MS)
   }
 
-  #decideNow({ request, route, rights }: Task): Decision {
+  #decideNow({ request, route, rights, turns }: Task, { state }: Reading): Decision {
     const { clock, defaultLevel, clusterId } = this.#o
-    const endMs = clock.monotonicMs() + DECISION_MS
-    const checkTime = (): void => {
-      if (clock.monotonicMs() > endMs) throw invalidSchema(`This request needs more than ${DECISION_MS} ms of work`)
-    }
-    const known = { state: this.#reader.reading.state, parser: this.#parser, defaultLevel, clusterId }
-    return route.decide({ ...known, nowMs: clock.nowMs(), request, rights, checkTime })
-  }
-
-  async #withFormats<T>(decide: () => T | Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await decide()
-      } catch (error) {
-        if (!(error instanceof FormatMissing)) throw error
-        this.#parser.formats.set(error.type, await this.#o.loadFormat(error.type))
-      }
-    }
+    const { parser, comparisons } = this.#work
+    const known = { state, parser, comparisons, defaultLevel, clusterId }
+    return route.decide({ ...known, nowMs: clock.nowMs(), request, checkTime: turns.begin() }, rights)
   }
 }

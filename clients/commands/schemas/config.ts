@@ -14,6 +14,7 @@ interface ConfigFlags extends Flags, ConfirmFlags {
   readonly compatibility?: string
   readonly policy?: string
   readonly normalize?: boolean
+  readonly validate?: boolean
   readonly alias?: string
   readonly mode?: string
   readonly force?: boolean
@@ -29,6 +30,8 @@ export function defineConfig(parent: Command): void {
     )
     .option('--normalize', 'store the normal form of every schema')
     .option('--no-normalize', 'store schemas in the order in which they are written')
+    .option('--validate', 'refuse new schemas with invalid names, defaults or keywords')
+    .option('--no-validate', 'accept them, as older registries do')
     .option('--alias <SUBJECT>', 'let the subject stand for this one')
     .addOption(wordOption('--mode <MODE>', 'which changes are allowed', MODES))
     .option('--force', 'enter the mode IMPORT although there are versions, and keep the soft-deleted ones')
@@ -43,7 +46,7 @@ export function defineConfig(parent: Command): void {
 }
 
 async function change(client: RegistryClient, scope: Scope, flags: ConfigFlags, name: string): Promise<void> {
-  const { compatibility, policy, normalize, alias, mode, force = false, unset } = flags
+  const { compatibility, policy, normalize, validate, alias, mode, force = false, unset } = flags
   if (alias !== undefined && scope === null) throw new MoldauError('ERR_USAGE', '--alias needs a subject')
   if (mode === 'IMPORT' && !force) {
     const lines = [
@@ -51,7 +54,13 @@ async function change(client: RegistryClient, scope: Scope, flags: ConfigFlags, 
     ]
     await confirm(flags, () => ({ lines, question: `Set it in ${name}?` }))
   }
-  const config = { ...(compatibility && { compatibility }), compatibilityPolicy: policy, normalize, alias }
+  const config = {
+    ...(compatibility && { compatibility }),
+    compatibilityPolicy: policy,
+    normalize,
+    validateNewSchemas: validate,
+    alias
+  }
   // A read-only scope refuses changes of its config.
   const isClosing = mode?.startsWith('READONLY') === true
   if (unset === 'mode' || unset === 'all') await client.setMode(scope, null)

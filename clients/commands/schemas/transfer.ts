@@ -57,7 +57,7 @@ async function importAll(path: string | undefined, flags: ImportFlags): Promise<
   const wanted = await wantedOf(path, flags)
   await withRegistry(flags, async client => {
     const plan = await prepareImport(client, wanted)
-    if (!flags.dryRun && changesOf(plan) > 0) await run(client, wanted, plan)
+    if (!flags.dryRun && changesOf(plan) + plan.reserved.length > 0) await run(client, wanted, plan)
     printResult(wanted, plan, flags)
     for (const subject of plan.leftInImport) {
       note(
@@ -96,7 +96,12 @@ async function run(client: RegistryClient, wanted: Contents, plan: ImportPlan): 
     process.exit(interrupt.exitCode)
   }
   // A registry may answer with success and keep another version number.
-  const [missing] = (await prepareImport(client, wanted)).added
+  const { added, reserved } = await prepareImport(client, wanted)
+  for (const { context, id } of reserved)
+    note(
+      `moldau: the source has used ids up to ${id} in the context '${context}', and this registry may give some again`
+    )
+  const [missing] = added
   if (missing === undefined) return
   throw new MoldauError(
     'ERR_REQUEST_FAILED',
@@ -117,11 +122,11 @@ async function wantedOf(path: string | undefined, { from, fromConfig }: ImportFl
   const properties = new Map(fromConfig === undefined ? [] : readClientProperties(fromConfig, '--from-config'))
   if (from !== undefined) properties.set(REGISTRY_URL, from)
   const source = await registryAt(properties, from === undefined ? `${REGISTRY_URL} in ${fromConfig}` : '--from')
-  const { versions, settings } = await contentsOf(new RegistryClient(source.call))
+  const { settings, ...others } = await contentsOf(new RegistryClient(source.call))
   // A registry is often made read-only as a whole while it is copied, which must not close the new one.
   // Karapace gives READWRITE for each subject, which would exempt them all from a later READONLY of the registry.
   const general = settings.find(each => each.scope === null)?.mode
   const isOwn = ({ scope, mode }: Contents['settings'][number]): boolean =>
     scope !== null && !isContextScope(scope) && (mode !== 'READWRITE' || mode !== general)
-  return { versions, settings: settings.map(each => (isOwn(each) ? each : { ...each, mode: null })) }
+  return { ...others, settings: settings.map(each => (isOwn(each) ? each : { ...each, mode: null })) }
 }

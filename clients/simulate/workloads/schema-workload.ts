@@ -214,7 +214,13 @@ export class SchemaWorkload {
         loadFormat: () => Promise.resolve(avro),
         replicationFactor: () => world.layout.replicationFactor,
         onChange: () => {},
-        onUnreadable: offset => onFailed(new Error(`the record at offset ${offset} of ${SCHEMAS_TOPIC} is unreadable`)),
+        compare: null,
+        onSkipped: records => {
+          // The checks of the answers find an id that is given twice.
+          const offset = records.find(each => each.reason === 'unreadable')?.offset
+          if (offset !== undefined)
+            onFailed(new Error(`the record at offset ${offset} of ${SCHEMAS_TOPIC} is unreadable`))
+        },
         onFailed
       })
     this.#registries.set(process, registry)

@@ -54,11 +54,31 @@ test('an import gives a registry all of an export, also in several runs', longOn
   t.strictSame([stopped.versions.length, stopped.settings.filter(each => each.mode === 'IMPORT')], [1, []])
   await importInto(target, contents)
   t.equal(contentsText(await contentsOf(target)), text)
-  const nothing = { added: [], deleted: [], configs: [], modes: [], leftInImport: [], conflicts: [], doubts: [] }
+  const nothing = {
+    added: [],
+    deleted: [],
+    configs: [],
+    modes: [],
+    leftInImport: [],
+    reserved: [],
+    conflicts: [],
+    doubts: []
+  }
   t.strictSame(await prepareImport(target, contents), nothing)
   await target.setMode('z', 'IMPORT', { force: true })
   t.strictSame((await prepareImport(target, contents)).leftInImport, ['z'])
   t.equal(await target.register('new', avro('"float"')), 6)
+})
+
+test('the ids of permanently deleted schemas are not given again after an import', longOnly, async t => {
+  const { client: source } = await startRegistry(t)
+  const { client: target } = await startRegistry(t)
+  for (const subject of ['a', ':.eu:a']) {
+    for (const type of ['"int"', '"long"']) await source.register(subject, avro(type))
+    for (const permanent of [false, true]) await source.delete(subject, 2, { permanent })
+  }
+  await importInto(target, parseContents(contentsText(await contentsOf(source)), 'export'))
+  for (const subject of ['b', ':.eu:b']) t.equal(await target.register(subject, avro('"bytes"')), 3)
 })
 
 const stored = (subject: string, version: number, id: number, schema: string): StoredVersion => {
@@ -70,7 +90,7 @@ test('conflicts stop an import before any change, and a failure leaves the modes
   await client.register('a', avro('"int"'))
   await client.setMode('a', 'READONLY')
   const before = await contentsOf(client)
-  const of = (...versions: StoredVersion[]): Contents => ({ versions, settings: [] })
+  const of = (...versions: StoredVersion[]): Contents => ({ versions, settings: [], highestIds: [] })
   await t.rejects(
     importInto(client, of(stored('x', 1, 9, '"null"'), stored('b', 1, 1, '"long"'))),
     /b version 1 has the id 1, which here is that of another schema/
@@ -87,8 +107,8 @@ test('conflicts stop an import before any change, and a failure leaves the modes
 test('a schema that was deleted and registered again keeps both of its versions', longOnly, async t => {
   const { client } = await startRegistry(t)
   const versions = [{ ...stored('a', 1, 5, '"int"'), deleted: true }, stored('a', 2, 5, '"int"')]
-  await importInto(client, { versions: versions.slice(0, 1), settings: [] })
-  await importInto(client, { versions, settings: [] })
+  await importInto(client, { versions: versions.slice(0, 1), settings: [], highestIds: [] })
+  await importInto(client, { versions, settings: [], highestIds: [] })
   shows(t, (await contentsOf(client)).versions, [
     { version: 1, deleted: true },
     { version: 2, deleted: false }
@@ -105,7 +125,10 @@ test('a version is imported after those that it refers to, and after the earlier
       const references = refers.flatMap(each => versions[each % at] ?? []).map(each => ({ ...each, name: '' }))
       versions.push({ ...stored(subject, at + 1, id, ''), references })
     }
-    const { added } = planImport({ versions, settings: [] }, { versions: [], settings: [] })
+    const { added } = planImport(
+      { versions, settings: [], highestIds: [] },
+      { versions: [], settings: [], highestIds: [] }
+    )
     const needs = (one: StoredVersion, other: StoredVersion): boolean =>
       one.references.some(each => each.version === other.version) ||
       (one.subject === other.subject && one.version > other.version)
@@ -116,6 +139,7 @@ test('a version is imported after those that it refers to, and after the earlier
 
 test('a file that is no export is refused', async t => {
   const text = contentsText({
+    highestIds: [],
     versions: [stored('a', 1, 1, '"int"')],
     settings: [{ scope: null, config: null, mode: 'IMPORT' }]
   })

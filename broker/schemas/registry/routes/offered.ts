@@ -1,13 +1,10 @@
-// The schema in the body of a request, and the stored versions that are the same schema.
+// The schema in the body of a request.
 import { SCHEMA_TYPES, type Schema } from '../../../../protocol/schema-formats/base/format.ts'
 import {
   type Content,
   checkRuleNames,
   type Fields,
-  guidOf,
-  hasSameAdditions,
   INT32_MAX,
-  isSameContent,
   mergeMetadata,
   mergeRuleSets,
   metadataIn,
@@ -16,17 +13,15 @@ import {
   ruleSetIn
 } from '../content.ts'
 import { invalidSchema, tooLarge } from '../errors.ts'
+import { parseNew } from '../new-schemas.ts'
 import { missingReference } from '../parser.ts'
-import type { Version } from '../records.ts'
 import { LATEST } from '../request.ts'
 import { subjectOfReference } from '../state.ts'
 import { configOf, findVersion, orInvalid, type Situation } from './situation.ts'
 
 export const SCHEMA_CHARACTERS_MAX = 1_000_000
-/** The most texts of other registries that are parsed to find one schema. */
-const CANDIDATES_MAX = 1000
 /** A metadata property in which the registry keeps the number of the version. */
-const VERSION_PROPERTY = 'confluent:version'
+export const VERSION_PROPERTY = 'confluent:version'
 
 export interface Body extends Content {
   readonly id: number | null
@@ -69,7 +64,7 @@ export function bodyIn(situation: Situation, subject: string): Body {
 }
 
 /** Clients send -1 or 0 for a number that they leave open. */
-function numberIn(fields: Fields, key: string, least: number): number | null {
+export function numberIn(fields: Fields, key: string, least: number): number | null {
   const value = fields[key] ?? -1
   const number = typeof value === 'string' ? Number(value) : value
   if (typeof number !== 'number' || !Number.isInteger(number) || number > INT32_MAX) {
@@ -84,7 +79,7 @@ export function resolvedReferences(situation: Situation, subject: string, body: 
   return body.references.map(reference => {
     const name = subjectOfReference(reference, subject)
     const target = findVersion(state, name, reference.version, !isNew && reference.version !== LATEST)
-    if (target === null || !rights.mayRead(state, [target])) rights.require('DESCRIBE', name)
+    if (target === null || !rights.mayRead(target)) rights.require('DESCRIBE', name)
     if (target === null) throw invalidSchema(`Invalid schema: ${missingReference(reference).message}`)
     return { ...reference, version: target.version }
   })
@@ -97,8 +92,9 @@ export function offeredIn(situation: Situation, subject: string, body: Body, isN
   const references = resolvedReferences(situation, subject, body, isNew)
   const given = { schemaType: body.schemaType, references, metadata: body.metadata, ruleSet: body.ruleSet }
   const isStrict = isNew && config.validateNewSchemas !== false
+  const parse = (asNew: boolean): Schema => parser.parse(state, subject, { ...given, schema: body.schema }, asNew)
   return orInvalid(() => {
-    const schema = parser.parse(state, subject, { ...given, schema: body.schema }, isStrict)
+    const schema = isStrict ? parseNew(parse) : parse(false)
     const content = isNormalized
       ? { ...given, references: sorted(references), schema: schema.normalized() }
       : { ...given, schema: schema.text }
@@ -106,7 +102,7 @@ export function offeredIn(situation: Situation, subject: string, body: Body, isN
   })
 }
 
-function sorted(references: readonly Reference[]): readonly Reference[] {
+export function sorted(references: readonly Reference[]): readonly Reference[] {
   const order = (a: string, b: string): number => (a < b ? -1 : Number(a > b))
   const distinct = new Map(references.map(each => [JSON.stringify(each), each]))
   return [...distinct.values()].sort(
@@ -126,55 +122,4 @@ export function inheriting(situation: Situation, subject: string, offered: Offer
   }
   const ruleSet = mergeRuleSets([config.defaultRuleSet, content.ruleSet ?? latest?.ruleSet, config.overrideRuleSet])
   return { ...offered, content: { ...content, metadata, ruleSet } }
-}
-
-/** The versions that are the offered schema and that `accepts`, in ascending order of their numbers. */
-export function equalVersions(
-  situation: Situation,
-  offered: Offered,
-  accepts: (version: Version) => boolean
-): Version[] {
-  const { state } = situation
-  const { content } = offered
-  const found = [...state.withGuid(guidOf(content))].filter(each => accepts(each) && isSameContent(each, content))
-  if (found.length === 0) found.push(...printedDifferently(situation, offered, accepts))
-  return found.sort((a, b) => a.version - b.version)
-}
-
-/** The newest version of a subject that is the offered schema, as it is or with what it would inherit. */
-export function versionWith(situation: Situation, subject: string, offered: Offered, withDeleted: boolean) {
-  const accepts = (each: Version): boolean => each.subject === subject && (withDeleted || !each.deleted)
-  const inherited = inheriting(situation, subject, offered, situation.state.latest(subject)?.version ?? 1)
-  const forms = hasSameAdditions(inherited.content, offered.content) ? [offered] : [inherited, offered]
-  for (const form of forms) {
-    const found = equalVersions(situation, form, accepts)
-    if (found.length > 0) return found.findLast(each => !each.deleted) ?? (found.at(-1) as Version)
-  }
-  return null
-}
-
-/** Searches the texts that came from other registries. Only those with the schema's longest words are parsed. */
-function printedDifferently(situation: Situation, offered: Offered, accepts: (version: Version) => boolean): Version[] {
-  const { state, parser } = situation
-  const { content, isNormalized } = offered
-  if (state.notOwnPrints.size === 0) return []
-  // A print may add or drop this keyword of Avro.
-  const words = [...new Set(content.schema.match(/\w+/g))].filter(each => each !== 'namespace' && each.length > 4)
-  const longest = words.sort((a, b) => b.length - a.length).slice(0, 4)
-  const candidates: Version[] = []
-  for (const each of state.notOwnPrints) {
-    if (each.schemaType !== content.schemaType || !accepts(each)) continue
-    if (longest.every(word => each.schema.includes(word))) candidates.push(each)
-  }
-  const printed = candidates.slice(-CANDIDATES_MAX).flatMap(version => {
-    situation.checkTime()
-    const comparable = isNormalized ? { ...version, references: sorted(version.references) } : version
-    const prints = hasSameAdditions(comparable, content) ? parser.printsOf(state, version) : null
-    return prints === null ? [] : [{ version, ...prints }]
-  })
-  const same = printed.filter(each => each.text === content.schema)
-  if (same.length > 0 || printed.length === 0) return same.map(each => each.version)
-  // Karapace has sorted the keys of what a client registered.
-  const normalized = orInvalid(() => offered.schema.normalized())
-  return printed.filter(each => each.normalized === normalized).map(each => each.version)
 }

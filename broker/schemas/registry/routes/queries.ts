@@ -1,7 +1,7 @@
 // The routes that read subjects, versions and schemas. Lists leave out what the caller may not describe.
 import { noSchema, noSubject, RegistryError, tooLarge } from '../errors.ts'
 import type { Version } from '../records.ts'
-import { LATEST, versionIn } from '../request.ts'
+import { LATEST, type Request, versionIn } from '../request.ts'
 import { ALL_CONTEXTS, contextOf, DEFAULT_CONTEXT, isContextScope, join, split } from '../subjects.ts'
 import {
   type Decision,
@@ -54,6 +54,9 @@ export function listVersions(situation: Situation, name: string): Decision {
   return respond(request.page(versions).map(each => (isSigned && each.deleted ? -each.version : each.version)))
 }
 
+/** What the earlier turns of a request have printed. */
+const listed = new WeakMap<Request, Map<Version, object>>()
+
 export function listSchemas(situation: Situation): Decision {
   const { request, state } = situation
   const isLatestOnly = request.flag('latestOnly')
@@ -65,12 +68,13 @@ export function listSchemas(situation: Situation): Decision {
   if (page.reduce((sum, each) => sum + each.schema.length, 0) > LISTED_CHARACTERS_MAX) {
     throw tooLarge(`These schemas have more than ${LISTED_CHARACTERS_MAX} characters; ask for fewer with limit`)
   }
-  return respond(
-    page.map(each => {
-      situation.checkTime()
-      return shown(situation, each)
-    })
-  )
+  const done = listed.get(request) ?? new Map<Version, object>()
+  listed.set(request, done)
+  for (const each of page) {
+    situation.checkTime()
+    if (!done.has(each)) done.set(each, shown(situation, each))
+  }
+  return respond(page.map(each => done.get(each)))
 }
 
 function versionAt(situation: Situation, name: string, versionText: string): Version {
@@ -80,8 +84,9 @@ function versionAt(situation: Situation, name: string, versionText: string): Ver
   const withDeleted = request.flag('deleted')
   const find = (each: string): Version | null => findVersion(state, each, number, withDeleted && number !== LATEST)
   const found = find(subject) ?? inOtherContexts(situation, subject).map(find).find(Boolean)
-  if (!found || !rights.mayRead(state, [found])) rights.require('DESCRIBE', subject)
-  return found ?? requireVersion(state, subject, number, withDeleted)
+  if (found && rights.mayRead(found)) return found
+  rights.require('DESCRIBE', found?.subject ?? subject)
+  return requireVersion(state, subject, number, withDeleted)
 }
 
 export function getVersion(situation: Situation, name: string, versionText: string): Decision {
@@ -131,13 +136,13 @@ function holdersOf(situation: Situation, idText: string): { holders: Iterable<Ve
 }
 
 function permitted(situation: Situation, holders: Iterable<Version>, chosen: Version | null, idText: string) {
-  const { state, rights } = situation
+  const { rights } = situation
   const [first] = holders
   if (first === undefined) throw noSchema(idText)
   if (chosen !== null && rights.has('DESCRIBE', chosen.subject)) return { holders, chosen }
-  for (const each of holders) if (rights.mayRead(state, [each])) return { holders, chosen: each }
+  for (const each of holders) if (rights.mayRead(each)) return { holders, chosen: each }
   // The message names no subject, because the caller may not know of it.
-  throw rights.refusal('DESCRIBE', first.subject, `a topic that uses schema ${idText}`)
+  throw rights.refusal('DESCRIBE', first.subject, { resource: `a topic that uses schema ${idText}` })
 }
 
 function schemaOf(situation: Situation, version: Version): Decision {

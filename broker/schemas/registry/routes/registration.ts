@@ -1,5 +1,5 @@
 // Registers a schema, looks it up in a subject, and tests whether it would be accepted.
-import { incompatibilities } from '../compatibility.ts'
+
 import { type Content, INT32_MAX, isSameContent } from '../content.ts'
 import {
   incompatible,
@@ -11,19 +11,12 @@ import {
   RegistryError,
   storeFailed
 } from '../errors.ts'
+import { sourceOf } from '../parser.ts'
 import type { Change, Version } from '../records.ts'
 import { checkName, LATEST, versionIn } from '../request.ts'
 import { contextOf, GLOBAL_SCOPE, isContextScope, scopeOf } from '../subjects.ts'
-import {
-  type Body,
-  bodyIn,
-  equalVersions,
-  inheriting,
-  type Offered,
-  offeredIn,
-  resolvedReferences,
-  versionWith
-} from './offered.ts'
+import { equalVersions, versionWith } from './matching.ts'
+import { type Body, bodyIn, inheriting, numberIn, type Offered, offeredIn, resolvedReferences } from './offered.ts'
 import { inOtherContexts } from './queries.ts'
 import {
   configOf,
@@ -37,6 +30,9 @@ import {
   subjectIn
 } from './situation.ts'
 
+/** JSON Schema is compared more strictly than by Confluent. */
+const JSON_WAY_OUT = 'To check less: moldau schema config SUBJECT --policy LENIENT, or --compatibility NONE.'
+
 export function register(situation: Situation, name: string): Decision {
   const { state, rights } = situation
   const subject = subjectIn(situation, name)
@@ -44,7 +40,15 @@ export function register(situation: Situation, name: string): Decision {
   if (isContextScope(subject) || scopeOf(contextOf(subject)) === GLOBAL_SCOPE) {
     throw new RegistryError(42208, `The specified subject '${subject}' is not valid.`)
   }
-  rights.require('WRITE', subject)
+  const offered = (): readonly string[] => recordNamesIn(situation, subject)
+  if (!rights.has('WRITE', subject, offered)) {
+    const mayRepeat = (each: Version): boolean => rights.mayRepeat(each)
+    const repeated =
+      state.versionsOf(subject).some(mayRepeat) &&
+      knownVersion(situation, subject, bodyIn(situation, subject), mayRepeat)
+    if (!repeated) throw rights.refusal('WRITE', subject, { offered })
+    return registered(situation, repeated, [])
+  }
   const body = bodyIn(situation, subject)
   const isImport = state.modeFor(subject) === 'IMPORT'
   if (isImport && body.id !== null) return importVersion(situation, subject, body, body.id)
@@ -56,12 +60,32 @@ export function register(situation: Situation, name: string): Decision {
   return addVersion(situation, subject, body)
 }
 
+/** A body that cannot be parsed has none. */
+function recordNamesIn(situation: Situation, subject: string): readonly string[] {
+  try {
+    return offeredIn(situation, subject, bodyIn(situation, subject), false).schema.recordNames
+  } catch (error) {
+    if (error instanceof RegistryError) return []
+    throw error
+  }
+}
+
 /** The live version that the body repeats. A producer must find it even if it would not be accepted as a new one. */
-function knownVersion(situation: Situation, subject: string, body: Body): Version | null {
+function knownVersion(
+  situation: Situation,
+  subject: string,
+  body: Body,
+  isAllowed = (_: Version) => true
+): Version | null {
   const { state } = situation
   if (state.latest(subject) === undefined || (body.version !== null && !state.version(subject, body.version)))
     return null
-  const found = versionWith(situation, subject, offeredIn(situation, subject, body, false), false)
+  const found = versionWith(
+    situation,
+    subject,
+    offeredIn(situation, subject, body, false),
+    each => !each.deleted && isAllowed(each)
+  )
   const agrees =
     found !== null && (body.id ?? found.id) === found.id && (body.version ?? found.version) === found.version
   return agrees ? found : null
@@ -83,8 +107,9 @@ function addVersion(situation: Situation, subject: string, body: Body): Decision
   const reasons = reasonsAgainst(situation, subject, offered, null)
   if (reasons.length > 0) {
     const level = configOf(situation, subject).compatibilityLevel
+    const wayOut = body.schemaType === 'JSON' ? ` ${JSON_WAY_OUT}` : ''
     throw incompatible(
-      `Schema being registered is incompatible with an earlier schema for subject "${subject}", at the level ${level}. ${reasons.join(' ')}`
+      `Schema being registered is incompatible with an earlier schema for subject "${subject}", at the level ${level}. ${reasons.join(' ')}${wayOut}`
     )
   }
   const context = contextOf(subject)
@@ -131,6 +156,17 @@ function importVersion(situation: Situation, subject: string, body: Body, id: nu
   return registered(situation, version, additionOf(situation, version))
 }
 
+/** Keeps the ids up to `id` from being given to new schemas, because another registry has used them. */
+export function reserveIds({ request, state, rights }: Situation): Decision {
+  rights.require('ALTER_CONFIGS', '')
+  const { context } = request
+  checkName(scopeOf(context))
+  const id = numberIn(request.fields, 'id', 0)
+  if (id === null) throw new RegistryError(400, 'the body needs an "id"')
+  const highest = state.highestId(context)
+  return respond({ id: Math.max(id, highest) }, id > highest ? [{ kind: 'highest-id', context, id }] : [])
+}
+
 function isSameSchema(situation: Situation, subject: string, given: Content, stored: Version): boolean {
   if (isSameContent(given, stored)) return true
   const printed = (version: Version): Content => {
@@ -150,37 +186,45 @@ function registered(situation: Situation, version: Version, changes: readonly Ch
 }
 
 /** Compares with `only`, or else with the versions that the level covers, newest first, up to the first that fails. */
-function reasonsAgainst(situation: Situation, subject: string, offered: Offered, only: Version | null): string[] {
-  const { state, parser } = situation
+function reasonsAgainst(
+  situation: Situation,
+  subject: string,
+  offered: Offered,
+  only: Version | null
+): readonly string[] {
+  const { state, comparisons } = situation
   const { compatibilityLevel: level, compatibilityGroup: group, compatibilityPolicy } = configOf(situation, subject)
   if (level === 'NONE') return []
   const groupOf = ({ metadata }: Content): unknown => group && metadata?.properties?.[group]
   const candidates = only === null ? state.versionsOf(subject).filter(each => !each.deleted) : [only]
   const inGroup = candidates.filter(each => groupOf(each) === groupOf(offered.content))
-  for (const version of inGroup.slice(level.endsWith('TRANSITIVE') ? 0 : -1).reverse()) {
+  const compared = inGroup.slice(level.endsWith('TRANSITIVE') ? 0 : -1).reverse()
+  const source = orInvalid(() => sourceOf(state, subject, offered.content))
+  const question = { offered: source, level, isLenient: compatibilityPolicy === 'LENIENT' }
+  return comparisons.firstReasons(question, compared, version => {
     situation.checkTime()
-    const name = `version ${version.version}`
-    const reasons = orInvalid(() => {
-      const schema = parser.parse(state, subject, version, false)
-      return incompatibilities(offered.schema, { name, schema }, level, compatibilityPolicy === 'LENIENT')
-    }, `The schema cannot be compared with ${name}: `)
-    if (reasons.length > 0) return reasons
-  }
-  return []
+    return orInvalid(
+      () => sourceOf(state, subject, version),
+      `The schema cannot be compared with version ${version.version}: `
+    )
+  })
 }
 
 export function lookUp(situation: Situation, name: string): Decision {
   const { request, state, rights } = situation
   const subject = subjectIn(situation, name)
   const withDeleted = request.flag('deleted')
-  rights.require('DESCRIBE', subject)
-  const subjects = [subject, ...inOtherContexts(situation, subject)].filter(each => state.latest(each, withDeleted))
-  if (subjects.length === 0) throw noSubject(subject)
+  // Serializers look up each file that their schema imports.
+  const isWanted = (each: Version): boolean => (withDeleted || !each.deleted) && rights.mayRead(each)
+  const subjects = [subject, ...inOtherContexts(situation, subject)].filter(each =>
+    state.versionsOf(each).some(isWanted)
+  )
   for (const each of subjects) {
-    const found = versionWith(situation, each, offeredIn(situation, each, bodyIn(situation, each), false), withDeleted)
+    const found = versionWith(situation, each, offeredIn(situation, each, bodyIn(situation, each), false), isWanted)
     if (found !== null) return respond(shown(situation, found))
   }
-  throw noSchema()
+  rights.require('DESCRIBE', subject)
+  throw subjects.length === 0 ? noSubject(subject) : noSchema()
 }
 
 export function testCompatibility(situation: Situation, name: string, versionText?: string): Decision {
@@ -191,7 +235,7 @@ export function testCompatibility(situation: Situation, name: string, versionTex
   const only = number === null ? null : findVersion(state, subject, number, false)
   if (only === null && number !== null && number !== LATEST) throw noVersion(number)
   const isVerbose = request.flag('verbose')
-  let messages: string[]
+  let messages: readonly string[]
   try {
     const offered = offeredIn(situation, subject, bodyIn(situation, subject), true)
     const inherited = inheriting(situation, subject, offered, nextNumber(situation, subject))

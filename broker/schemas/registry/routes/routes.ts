@@ -4,9 +4,10 @@ import { SCHEMA_TYPES } from '../../../../protocol/schema-formats/base/format.ts
 import { VERSION } from '../../../version.ts'
 import { RegistryError } from '../errors.ts'
 import type { Request } from '../request.ts'
+import { type Rights, SubjectRights } from '../rights.ts'
 import { deleteContext, deleteSubject, deleteVersion } from './deletion.ts'
 import * as queries from './queries.ts'
-import { lookUp, register, testCompatibility } from './registration.ts'
+import { lookUp, register, reserveIds, testCompatibility } from './registration.ts'
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from './settings.ts'
 import { type Decision, respond, type Situation } from './situation.ts'
 
@@ -21,7 +22,7 @@ type Decide = (situation: Situation, ...parameters: string[]) => Decision
 
 export interface Route {
   readonly currency: Currency
-  readonly decide: (situation: Situation) => Decision
+  readonly decide: (situation: Omit<Situation, 'rights'>, caller: Rights) => Decision
 }
 
 const empty: Decide = () => respond({})
@@ -41,6 +42,8 @@ const ROUTES: readonly (readonly [route: string, currency: Currency, decide: Dec
   ['GET /schemas/guids/*', 'miss', queries.getByGuid],
   ['GET /schemas/guids/*/ids', 'always', queries.idsByGuid],
   ['GET /schemas/types', 'none', () => respond(SCHEMA_TYPES)],
+  // Only moldau has this route.
+  ['PUT /schemas/highest-id', 'always', reserveIds],
   ['GET /schemas', 'always', queries.listSchemas],
   ['GET /subjects', 'always', queries.listSubjects],
   ['POST /subjects/*', 'preferred', lookUp],
@@ -95,5 +98,7 @@ export function routeOf({ method, segments }: Request): Route {
       : new RegistryError(404, 'HTTP 404 Not Found')
   }
   const parameters = segments.filter((_, index) => route.pattern[index] === '*')
-  return { currency: route.currency, decide: situation => route.decide(situation, ...parameters) }
+  const decide: Route['decide'] = (given, caller) =>
+    route.decide({ ...given, rights: new SubjectRights(caller, given.state, given.parser) }, ...parameters)
+  return { currency: route.currency, decide }
 }

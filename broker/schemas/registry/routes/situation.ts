@@ -1,13 +1,14 @@
 // What a route gets, and what it returns. A route is pure: it changes nothing, and may be run again on a newer state.
 
 import { SchemaError } from '../../../../protocol/schema-formats/base/format.ts'
+import type { Comparisons } from '../comparisons.ts'
 import type { Config, Level } from '../config.ts'
 import { guidOf } from '../content.ts'
 import { invalidSchema, noSubject, notPermitted, noVersion } from '../errors.ts'
 import type { Parser } from '../parser.ts'
 import type { Change, Version } from '../records.ts'
 import { LATEST, type Request } from '../request.ts'
-import type { Rights } from '../rights.ts'
+import type { SubjectRights } from '../rights.ts'
 import type { RegistryState } from '../state.ts'
 import { contextOf, qualify } from '../subjects.ts'
 
@@ -15,11 +16,13 @@ export interface Situation {
   readonly request: Request
   readonly state: RegistryState
   readonly parser: Parser
-  readonly rights: Rights
+  readonly comparisons: Comparisons
+  readonly rights: SubjectRights
   readonly defaultLevel: Level
   readonly clusterId: string
   readonly nowMs: number
-  /** Throws a RegistryError once the decision has taken too long. */
+  /** Called before each costly step, whose result must be remembered. Throws if other requests are due; the route is
+   *  then run again. */
   readonly checkTime: () => void
 }
 

@@ -1,6 +1,5 @@
 // The routes under /api/subjects: the subjects of the schema registry, their versions, and the topics that use them.
 import { Type } from 'typebox'
-import { topicOf } from '../../../../broker/schemas/registry/subjects.ts'
 import { topicsOf } from '../../../remote/topics.ts'
 import { diffOf } from '../../../schemas/diff.ts'
 import { parseVersion, versionNamed, versionsNamed } from '../../../schemas/names.ts'
@@ -13,7 +12,7 @@ import {
   SubjectsOfTopic,
   TopicsOfSubject
 } from '../../contract/schemas.ts'
-import { compatibilityOf, rowsOf, setLevel, subjectNames, versionView } from '../schemas/subjects.ts'
+import { compatibilityOf, rowsOf, setLevel, subjectNames, topicOfRights, versionView } from '../schemas/subjects.ts'
 import { subjectsOfTopic, topicsOfSubject } from '../schemas/usage.ts'
 import { Done, type Route, route } from './route.ts'
 
@@ -52,13 +51,16 @@ export const subjectRoutes: readonly Route[] = [
     needs: TO_READ,
     params: Named,
     response: Subject,
-    handle: async ({ params: { subject } }, { schemas: { client }, options }) => ({
-      subject,
-      versions: [...(await versionsNamed(client, subject))],
-      compatibility: await compatibilityOf(client, subject),
-      mode: await client.modeInForce(subject),
-      rightsOf: options.outsideRegistry === null ? topicOf(subject) : null
-    })
+    handle: async ({ params: { subject } }, cluster) => {
+      const { client } = cluster.schemas
+      return {
+        subject,
+        versions: [...(await versionsNamed(client, subject))],
+        compatibility: await compatibilityOf(client, subject),
+        mode: await client.modeInForce(subject),
+        rightsOf: cluster.options.outsideRegistry === null ? await topicOfRights(cluster, subject) : null
+      }
+    }
   }),
   route({
     method: 'PATCH',

@@ -1,5 +1,5 @@
 // What the console shows of subjects and their versions.
-import { contextOf, qualify, scopeOf, split, topicOf } from '../../../../broker/schemas/registry/subjects.ts'
+import { contextOf, qualify, scopeOf, topicAndSuffix, topicOf } from '../../../../broker/schemas/registry/subjects.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { type RegistryClient, RegistryError, type SubjectVersion, type Version } from '../../../schemas/client.ts'
 import { readEach } from '../../../schemas/contents.ts'
@@ -33,8 +33,14 @@ export async function subjectNames(
 
 /** The topic in `TOPIC-key`, `TOPIC-value` and `TOPIC-record.Name`. A subject such as `orders-eu` names none. */
 export function topicNamedBy(subject: string): string | null {
-  const topic = topicOf(subject)
-  return /^-(key$|value$|[A-Z]|.*\.)/.test(split(subject).name.slice(topic.length)) ? topic : null
+  const parts = topicAndSuffix(subject)
+  return parts !== null && /^(key$|value$|[A-Z]|.*\.)/.test(parts.suffix) ? parts.topic : null
+}
+
+/** The topic whose rights decide which buttons the page offers. The registry itself also looks at the schema. */
+export async function topicOfRights(cluster: ClusterAccess, subject: string): Promise<string> {
+  const topics = await cluster.topics.get()
+  return topicOf(subject, { hasTopic: name => topics.some(each => each.name === name), hasRecord: () => null })
 }
 
 export async function rowsOf(cluster: ClusterAccess, subjects: readonly string[]): Promise<SubjectRow[]> {

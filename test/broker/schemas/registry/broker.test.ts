@@ -14,7 +14,7 @@ import { startBroker } from '../../../harness/brokers.ts'
 import { listen } from '../../../harness/ports.ts'
 import { shows } from '../../../harness/shows.ts'
 import { eventually, until } from '../../../harness/waiting.ts'
-import type { Json } from './memory-registry.ts'
+import { type Json, record } from './memory-registry.ts'
 
 const AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 
@@ -120,6 +120,14 @@ test('a reader gets the schema of its subject, although another context has had 
   broker.faults.clear()
   await addForeign(broker, ':.other:two', 1)
   t.match((await ask('GET /schemas/ids/1?subject=two')).schema, 'fixed')
+})
+
+test('large schemas are compared in another thread, also when they are registered together', async t => {
+  const { register } = await started(t)
+  const wide = (name: string): string => record(name, ...Array.from({ length: 200 }, (_, index) => `f${index}`))
+  const answers = await Promise.all(['a', 'b', 'c'].map(each => register('wide', wide(each))))
+  t.strictSame(answers.map(each => each.version).sort(), [1, 2, 3])
+  t.match((await register('wide', wide('d!'))).message, 'Order.d was added without a default')
 })
 
 test('a registry that cannot log in, or may not use its topic, says what to set', async t => {

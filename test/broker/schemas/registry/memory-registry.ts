@@ -1,8 +1,9 @@
 // The routes of the registry on a topic in memory. Every change goes through the bytes of its record.
 
+import { Comparisons } from '../../../../broker/schemas/registry/comparisons.ts'
 import { RegistryError } from '../../../../broker/schemas/registry/errors.ts'
 import { Parser } from '../../../../broker/schemas/registry/parser.ts'
-import { Reading } from '../../../../broker/schemas/registry/reading.ts'
+import { Reading, type Skipped } from '../../../../broker/schemas/registry/reading.ts'
 import { recordOf } from '../../../../broker/schemas/registry/records.ts'
 import { Request } from '../../../../broker/schemas/registry/request.ts'
 import { Rights } from '../../../../broker/schemas/registry/rights.ts'
@@ -26,10 +27,12 @@ export type Json = any
 
 export class MemoryRegistry {
   records: LogRecord[] = []
+  skipped: Skipped[] = []
   rights = Rights.all()
   #reading = new Reading(null)
   #offset = 0
   readonly #parser = new Parser()
+  readonly #comparisons = new Comparisons(this.#parser, Number.POSITIVE_INFINITY)
 
   constructor() {
     for (const [type, format] of formats) this.#parser.formats.set(type, format)
@@ -40,9 +43,9 @@ export class MemoryRegistry {
     const [method = '', url = ''] = line.split(' ')
     try {
       const request = new Request({ method, url, body: typeof body === 'string' ? body : (JSON.stringify(body) ?? '') })
-      const known = { state: this.#reading.state, parser: this.#parser, rights: this.rights, request }
+      const known = { state: this.#reading.state, parser: this.#parser, comparisons: this.#comparisons, request }
       const given = { defaultLevel: 'BACKWARD', clusterId: 'cluster', nowMs: 7, checkTime: () => {} } as const
-      const decide = () => routeOf(request).decide({ ...known, ...given })
+      const decide = () => routeOf(request).decide({ ...known, ...given }, this.rights)
       // As after a lost race, an attempt is reverted, and must leave no trace.
       known.state.tentatively(() => {
         for (const each of decide().changes) known.state.apply(each)
@@ -68,9 +71,9 @@ export class MemoryRegistry {
   }
 
   /** A record of another registry. */
-  add(key: object | string, value: object | null): void {
+  add(key: object | string, value: object | null, headers: LogRecord['headers'] = []): void {
     const bytes = (fields: object | string) => Buffer.from(typeof fields === 'string' ? fields : JSON.stringify(fields))
-    this.#append({ offset: 0, timestamp: 1, key: bytes(key), value: value && bytes(value), headers: [] })
+    this.#append({ offset: 0, timestamp: 1, key: bytes(key), value: value && bytes(value), headers })
   }
 
   /** Keeps the last record of each key, drops the tombstones, and reads the topic again. */
@@ -78,12 +81,12 @@ export class MemoryRegistry {
     const last = new Map(this.records.map(each => [String(each.key), each]))
     this.records = this.records.filter(each => last.get(String(each.key)) === each && each.value !== null)
     this.#reading = new Reading(null)
-    for (const each of this.records) this.#reading.apply(each)
+    for (const each of this.records) this.#reading.apply(each, this.#parser)
   }
 
   #append(draft: LogRecord): void {
     const stored = { ...draft, offset: this.#offset++ }
     this.records.push(stored)
-    this.#reading.apply(stored)
+    this.skipped.push(...this.#reading.apply(stored, this.#parser))
   }
 }

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { test } from 'tap'
 import { byForm } from '../../../form.ts'
 import { shows } from '../../../harness/shows.ts'
-import { MemoryRegistry, record } from './memory-registry.ts'
+import { type Json, MemoryRegistry, record } from './memory-registry.ts'
 
 const key = (subject: string, version: number, more = {}) => ({
   keytype: 'SCHEMA',
@@ -78,6 +78,59 @@ test("of Redpanda's records, those that lost a race do not count, and deleted on
   for (const query of ['', '?permanent=true']) registry.ask(`DELETE /subjects/one${query}`)
   registry.compactAndRestart()
   t.strictSame([registry.ask('GET /subjects?deleted=true'), registry.register('new', '"int"').id], [[], 3])
+})
+
+test('one id in two spellings is one schema, in each format', async t => {
+  const spellings = [
+    ['AVRO', '{"type":"fixed","name":"F","namespace":"a","size":1}', '{"name":"a.F","size":1,"type":"fixed"}'],
+    ['AVRO', '{"type":"array","items":"NotReadYet"}', '{"items": "NotReadYet", "type": "array"}'],
+    ['JSON', '{"type":"object","title":"A"}', '{"title":"A","type":"object"}'],
+    ['PROTOBUF', 'syntax = "proto3"; message A { A a = 1; }', 'syntax = "proto3";\n// A\nmessage A { .A a = 1; }']
+  ] as const
+  for (const [schemaType, first, second] of spellings) {
+    const registry = new MemoryRegistry()
+    registry.add(key('one', 1), { ...value('one', 1, 1, first), schemaType })
+    registry.add(key('two', 1), { ...value('two', 1, 1, second), schemaType })
+    registry.add(key('one', 1), { ...value('one', 1, 1, second), schemaType, deleted: true })
+    t.strictSame([registry.ask('GET /subjects'), registry.ask('GET /schemas/ids/1').schema], [['two'], first])
+  }
+})
+
+test('a skipped record is reported, keeps its id reserved, and does not count after compaction', async t => {
+  const registry = new MemoryRegistry()
+  registry.add(key('one', 1), value('one', 1, 1, '"int"'))
+  registry.add(key('clash', 1), value('clash', 1, 1, '"long"'))
+  registry.add(key('broken', 1), { ...value('broken', 1, 7, '"int"'), references: 1 })
+  t.equal(registry.register('new', '"bytes"').id, 8)
+  t.strictSame(registry.skipped, [
+    { offset: 1, reason: 'id-taken', subject: 'clash', id: 1 },
+    { offset: 2, reason: 'unreadable', subject: 'broken', id: 7 }
+  ])
+  registry.ask('DELETE /subjects/one/versions/1')
+  registry.compactAndRestart()
+  t.equal(registry.ask('GET /schemas/ids/1').schema, '"int"')
+  registry.ask('DELETE /subjects/one?permanent=true')
+  registry.compactAndRestart()
+  t.equal(registry.code('GET /schemas/ids/1'), 40403)
+})
+
+test("a copy of Redpanda's topic counts at raised offsets and with repeated records", async t => {
+  const registry = new MemoryRegistry()
+  const add = (seq: number, name: string, id: number, text: string | null): void =>
+    registry.add(key(name, 1, { seq, node: 0 }), text === null ? null : value(name, 1, id, text))
+  const all = (): string[] => registry.ask('GET /schemas').map((each: Json) => `${each.subject} ${each.id}`)
+  registry.add({ keytype: 'NOOP' }, null)
+  for (let copies = 0; copies < 2; copies++) {
+    add(0, 'one', 1, '"int"')
+    add(0, 'one', 1, null)
+    add(1, 'lost-to-the-tombstone', 2, '"null"')
+    add(3, 'one', 2, '"long"')
+    add(3, 'lost', 2, '"float"')
+  }
+  add(5, 'two', 3, '"bytes"')
+  t.strictSame(all(), ['one 2', 'two 3'])
+  registry.add(key('own', 1), value('own', 1, 3, '"string"'), [{ key: 'moldau.writer', value: Buffer.from('old') }])
+  t.strictSame(all(), ['one 2', 'own 3'], 'an id that 0.3.0 has given again keeps that meaning')
 })
 
 const subject = fc.constantFrom('one', 'two', ':.test:one')

@@ -4,13 +4,19 @@ import { Rights } from '../../../../broker/schemas/registry/rights.ts'
 import { topicOf } from '../../../../broker/schemas/registry/subjects.ts'
 import { MemoryRegistry, record } from './memory-registry.ts'
 
+const TOPICS = ['orders', 'orders-archive', 'orders-eu.Archive', 'orders-shop.Order']
+
 /** `granted` are operations with the name of a resource. */
 function registryFor(...granted: string[]): MemoryRegistry {
   const registry = new MemoryRegistry()
   registry.register('money', '{"type":"fixed","name":"Money","size":8}')
   registry.register('orders-value', '["Money"]', { references: [{ name: 'Money', subject: 'money', version: 1 }] })
   registry.register('salaries-value', record('salary'))
-  registry.rights = new Rights('User:shop', ({ operation, name }) => granted.includes(`${operation} ${name}`))
+  registry.rights = new Rights(
+    'User:shop',
+    ({ operation, name }) => granted.includes(`${operation} ${name}`),
+    name => TOPICS.includes(name)
+  )
   return registry
 }
 
@@ -23,7 +29,10 @@ test('the topic of a subject is its name without the last part', async t => {
     'shop.Order',
     'a/b.proto'
   ]
-  t.strictSame(subjects.map(topicOf), ['orders', 'eu-orders', 'orders', 'orders', 'shop.Order', 'a/b.proto'])
+  t.strictSame(
+    subjects.map(each => topicOf(each, { hasTopic: () => false, hasRecord: () => null })),
+    ['orders', 'eu-orders', 'orders', 'orders', 'shop.Order', 'a/b.proto']
+  )
 })
 
 test('a reader sees the subjects of its topics and their references, and nothing else', async t => {
@@ -68,4 +77,48 @@ test('a producer registers for its topic, and reaches no other subject by a refe
   t.equal(owner.code('PUT /mode/orders-a.B', { mode: 'IMPORT' }), 200)
   t.match(owner.register('orders-a.B', '"int"', { id: 2 ** 31 - 1 }).message, 'AlterConfigs on the cluster')
   t.equal(owner.code('PUT /config', { compatibility: 'NONE' }), 40301)
+})
+
+test('a subject follows the topic before its last hyphen only if it is named after a record', async t => {
+  const cases = [
+    ['orders-archive', 'Entry', 'orders-archive'],
+    ['orders-archive', 'archive', 'orders-archive'],
+    ['orders-eu.Archive', 'Entry', 'orders-eu.Archive'],
+    ['orders-EU', 'Entry', 'orders-EU'],
+    ['orders-events.proto', 'Entry', 'orders-events.proto'],
+    ['orders-shop.Order', 'shop.Order', 'orders'],
+    ['orders-Order', 'shop.Order', 'orders'],
+    ['orders-placed', 'placed', 'orders']
+  ] as const
+  for (const [subject, name, owner] of cases) {
+    for (const topic of ['orders', subject]) {
+      const registry = registryFor(...['DESCRIBE', 'WRITE', 'DELETE'].map(each => `${each} ${topic}`))
+      const { rights } = registry
+      const schema = JSON.stringify({ type: 'record', name, fields: [] })
+      const codes = [registry.code(`POST /subjects/${subject}/versions`, { schema })]
+      registry.rights = Rights.all()
+      for (const context of ['', ':.eu:']) registry.register(context + subject, schema)
+      registry.rights = rights
+      codes.push(
+        registry.code(`GET /subjects/:.eu:${subject}/versions/1`),
+        registry.code(`DELETE /subjects/${subject}`)
+      )
+      t.strictSame(codes, Array(3).fill(topic === owner ? 200 : 40301), `${subject} with ${name}, for ${topic}`)
+    }
+  }
+  t.equal(registryFor('DESCRIBE orders').code('GET /config/orders-placed'), 40408, 'before the first version')
+})
+
+test('a producer looks up and repeats the references of its schema, and learns or adds nothing else there', async t => {
+  const registry = registryFor('DESCRIBE orders', 'WRITE orders')
+  const { rights } = registry
+  const money = (doc?: string) => ({ schema: JSON.stringify({ type: 'fixed', name: 'Money', size: 8, doc }) })
+  registry.rights = Rights.all()
+  registry.ask('POST /subjects/money/versions', money('unreferenced'))
+  registry.rights = rights
+  for (const line of ['POST /subjects/money', 'POST /subjects/money/versions']) {
+    t.equal(registry.ask(line, money()).version, 1, line)
+    for (const body of [money('unreferenced'), money('new'), {}]) t.equal(registry.code(line, body), 40301, line)
+  }
+  t.equal(registry.code('PUT /schemas/highest-id', { id: 99 }), 40301)
 })

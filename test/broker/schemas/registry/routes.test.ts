@@ -249,3 +249,40 @@ test('a context has its own ids, and is searched by readers who name none', asyn
   t.equal(registry.code('GET /contexts/.other/subjects/money/versions/1'), 40401)
   t.equal(registry.code('DELETE /contexts/.test'), 42211)
 })
+
+test('a schema is found with its references written out, in another order, and without its number', async t => {
+  const registry = new MemoryRegistry()
+  const money = { type: 'fixed', name: 'Money', size: 8 }
+  const order = (type: unknown, more: object): string =>
+    JSON.stringify({ type: 'record', name: 'Order', fields: [{ name: 'total', type }], ...more })
+  registry.register('money', JSON.stringify(money))
+  registry.register('orders', order('Money', { a: 1, b: 2 }), {
+    references: [{ name: 'Money', subject: 'money', version: 1 }]
+  })
+  const metadata = { properties: { 'confluent:version': '0' } }
+  for (const name of ['a', 'b']) registry.register('numbered', record(name), { metadata })
+  for (const [subject, schema] of [
+    ['orders', order(money, { b: 2, a: 1 })],
+    ['numbered', record('a')]
+  ]) {
+    for (const path of ['', '?normalize=true', '/versions'])
+      t.equal(registry.ask(`POST /subjects/${subject}${path}`, { schema }).version, 1, subject + path)
+  }
+  for (const other of [{ size: 4 }, { doc: 'cents' }])
+    t.equal(registry.code('POST /subjects/orders', { schema: order({ ...money, ...other }, { a: 1, b: 2 }) }), 40403)
+})
+
+test('the refusal of a schema that older registries accept names the way out', async t => {
+  const registry = new MemoryRegistry()
+  const schemas = [
+    '{"type":"record","name":"Row","namespace":"shop-db","fields":[]}',
+    '{"type":"record","name":"Row","fields":[{"name":"a","type":"string","default":null}]}'
+  ]
+  for (const each of schemas) t.match(registry.register('rows', each).message, /validateNewSchemas.*--no-validate/)
+  t.notMatch(registry.register('rows', '"Unknown"').message, 'validateNewSchemas')
+  registry.ask('PUT /config/rows', { validateNewSchemas: false })
+  t.strictSame(
+    schemas.map(each => registry.register('rows', each).version),
+    [1, 2]
+  )
+})
