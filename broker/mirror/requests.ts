@@ -5,7 +5,7 @@ import { ZERO_UUID } from '../../protocol/types.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
 import type { Keeping } from '../../replication/controller/kept-entries.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../replication/controller/mirrors.ts'
-import { isPromoted, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
+import { isPromoted, isPromotedName, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
 import type { JobState } from '../backup/jobs.ts'
 import { usesSasl } from '../config/endpoints.ts'
 import type { Mirrors } from './mirrors.ts'
@@ -14,7 +14,7 @@ import type { Matcher } from './patterns.ts'
 import type { BrokerMirrors, MirrorRequest, Preview, SourceProperties } from './reports.ts'
 import { readAcls } from './rounds/acls.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
-import { planTopics } from './rounds/topic-plan.ts'
+import { planTopics, registryTopic } from './rounds/topic-plan.ts'
 import { seal, unseal } from './source/secrets.ts'
 import { Source, type SourceMetadata } from './source/source.ts'
 import { change, takeStep } from './steps.ts'
@@ -154,6 +154,7 @@ function verify(
 
 async function promote(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
   const nowMs = Math.floor(parts.clock.nowMs())
+  await skipSchemaIds(parts, mirror, ends)
   await take(parts, mirror, { kind: 'promote', nowMs })
   if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
   // Only a reversal needs the ends, so a controller of 0.3.0 may refuse them.
@@ -161,10 +162,21 @@ async function promote(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Pro
 }
 
 async function promoteTopics(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(parts, mirror, ends)
   for (const topics of inSteps(ends)) {
     await take(parts, mirror, { kind: 'promote-topics', topics, nowMs: Math.floor(parts.clock.nowMs()) })
     parts.logger.info({ mirror: mirror.name, topics: topics.map(([name]) => name) }, 'mirror-promoted')
   }
+}
+
+/** The source may have given ids that have not arrived. A controller of 0.3.0 refuses, which must not stop a failover. */
+async function skipSchemaIds(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  const topic = registryTopic(parts)
+  const hasAll =
+    ends.some(([name, known]) => name === topic && known !== null) ||
+    isPromotedName(parts.metadata.image, mirror.name, topic)
+  if (mirror.settings.copiesSchemas && !hasAll)
+    await change(parts, mirror, { kind: 'schema-failover', nowMs: Math.floor(parts.clock.nowMs()) })
 }
 
 function* inSteps(ends: TopicEnds): Generator<TopicEnds> {

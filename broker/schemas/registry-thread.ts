@@ -103,7 +103,8 @@ export class RegistryThread {
       const id = ++this.#lastId
       this.#waiting.set(id, { caller, changes: [], characters, resolve })
       this.#waitingCharacters += characters
-      this.#thread.post({ kind: 'request', id, request, caller: known })
+      const failoverMs = this.#o.config.get('moldau.schema.registry.failover.ms')
+      this.#thread.post({ kind: 'request', id, request, caller: known, failoverMs })
       if (this.#waiting.size === 1) this.#thread.keepProcessAlive(true)
     })
   }

@@ -26,7 +26,13 @@ export interface WorkerSettings extends RegistrySettings {
 
 export type ToRegistry =
   /** A null caller has all rights. */
-  | { readonly kind: 'request'; readonly id: number; readonly request: RegistryRequest; readonly caller: Caller | null }
+  | {
+      readonly kind: 'request'
+      readonly failoverMs: number
+      readonly id: number
+      readonly request: RegistryRequest
+      readonly caller: Caller | null
+    }
   | { readonly kind: 'acls'; readonly acls: Acl[]; readonly superUsers: string; readonly allowsIfNoAcl: boolean }
   | { readonly kind: 'topics'; readonly names: readonly string[] }
   /** `properties` are those of a client that logs in as this broker. */
@@ -62,6 +68,7 @@ let loggedIn: Promise<unknown> = Promise.resolve()
 let loggedInWith = ''
 let replicationFactor = 1
 let clockOffsetMs = 0
+let failoverMs = -1
 let acls = new DecisionCache(policyOf([], '', false))
 let topics = new Set<string>()
 
@@ -92,6 +99,7 @@ const registry = new Registry({
   loadFormat,
   replicationFactor: () => replicationFactor,
   onChange: mayHaveRemoved => post({ kind: 'changed', mayHaveRemoved }),
+  failoverMs: () => failoverMs,
   onSkipped: records => post({ kind: 'skipped', records }),
   // Ends the thread. The next request starts another.
   onFailed: error => {
@@ -124,8 +132,10 @@ async function answer(id: number, request: RegistryRequest, rights: Rights): Pro
 }
 
 port.on('message', (message: ToRegistry) => {
-  if (message.kind === 'request') void answer(message.id, message.request, rightsOf(message.caller))
-  else if (message.kind === 'topics') topics = new Set(message.names)
+  if (message.kind === 'request') {
+    failoverMs = message.failoverMs
+    void answer(message.id, message.request, rightsOf(message.caller))
+  } else if (message.kind === 'topics') topics = new Set(message.names)
   else if (message.kind === 'acls') {
     const policy = policyOf(message.acls, message.superUsers, message.allowsIfNoAcl)
     acls = new DecisionCache(policy, new MemoryLimit(() => ACL_CACHE_BYTES))

@@ -55,6 +55,7 @@ export type MirrorChange =
       readonly stop: Stop | null
     }
   | { readonly kind: 'accept-losses' }
+  | { readonly kind: 'schema-failover'; readonly nowMs: TimestampMs }
   | { readonly kind: 'new-source'; readonly sourceClusterId: string }
   | { readonly kind: 'group-settings'; readonly groupId: string; readonly settings: MirroredTopic['settings'] }
   | {
@@ -105,6 +106,12 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
       return followTopic(image, mirror, step.topicId, step.topic, rules)
     case 'reverse-topic':
       return reverseTopic(image, mirror, step.topicId, step.topic, step.ends)
+    case 'schema-failover': {
+      const setting = { name: 'moldau.schema.registry.failover.ms', value: String(step.nowMs) }
+      return accept([
+        recordFor(image)('ConfigRecord', { resourceType: ResourceType.BROKER, resourceName: '', ...setting })
+      ])
+    }
     case 'new-source':
       return accept([mirrorRecord(image, { ...mirror, sourceClusterId: step.sourceClusterId })])
     case 'group-settings':

@@ -66,7 +66,7 @@ export interface SavedCluster {
 export const DECIDING_SETTINGS = ['cleanup.policy', 'retention.ms', 'retention.bytes', 'delete.retention.ms'] as const
 
 const OF_THESE_NODES =
-  /^(listener|advertised\.|ssl\.|sasl\.|principal\.|cordoned\.|moldau\.remote\.store)|\.throttled\.|^max\.connections\.per\.ip\.overrides$/
+  /^(listener|advertised\.|ssl\.|sasl\.|principal\.|cordoned\.|moldau\.remote\.store|moldau\.schema\.registry\.failover)|\.throttled\.|^max\.connections\.per\.ip\.overrides$/
 
 /** Has at least the changes from before the call. The topics are read over several turns of the event loop. */
 export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 'clock'>): Promise<SavedCluster> {

@@ -1,6 +1,6 @@
 // Settings of the schema registry, which only moldau has.
 import { COMPATIBILITY_LEVELS } from '../../../protocol/constants.ts'
-import { list, text, word } from './setting.ts'
+import { list, long, text, word } from './setting.ts'
 
 export const schemaSettings = {
   'moldau.schema.registry': word(
@@ -20,6 +20,11 @@ export const schemaSettings = {
     'BACKWARD',
     COMPATIBILITY_LEVELS,
     'The compatibility level while the registry has none stored. It must be the same on all nodes.'
+  ),
+  'moldau.schema.registry.failover.ms': long(
+    -1,
+    'When the newest schemas may have been lost. A restore and a promotion with --now set it. After each change, the next id in each context is higher by 10,000.',
+    { min: -1, update: 'cluster-wide' }
   ),
   'moldau.schema.registry.ignored.groups': list(
     '',

@@ -246,10 +246,15 @@ function copyRules({ parts: { config, metadata }, mirror }: MirrorContext): (own
     return {
       tombstoneMs: there.compacts ? there.deleteRetentionMs : Number.POSITIVE_INFINITY,
       skipsDeleted: isSkipping(name),
-      isArchive: here.retentionMs > there.retentionMs || here.retentionBytes > there.retentionBytes,
+      isArchive: isLonger(here.retentionMs, there.retentionMs) || isLonger(here.retentionBytes, there.retentionBytes),
       isExcluded: name !== config.get('moldau.schema.registry.topic') && isExcluded(name)
     }
   }
+}
+
+/** -1 is no limit. */
+function isLonger(retention: number, other: number): boolean {
+  return other >= 0 && (retention < 0 || retention > other)
 }
 
 function whyMissing(errorCode: number, hasPartition: boolean): string {

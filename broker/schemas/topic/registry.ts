@@ -20,6 +20,7 @@ import { TopicWriter } from './writer.ts'
 export interface RegistrySettings extends Pick<BrokersOptions, 'nodeId' | 'address' | 'topic'> {
   readonly clusterId: string
   readonly defaultLevel: Level
+  readonly failoverMs?: () => number
   readonly ignoredGroups: readonly string[]
   /** Nothing is added to a state with more bytes. */
   readonly bytesMax: number
@@ -174,7 +175,7 @@ export class Registry {
   #decideNow({ request, route, rights, turns }: Task, { state }: Reading): Decision {
     const { clock, defaultLevel, clusterId } = this.#o
     const { parser, comparisons } = this.#work
-    const known = { state, parser, comparisons, defaultLevel, clusterId }
+    const known = { state, parser, comparisons, defaultLevel, clusterId, failoverMs: this.#o.failoverMs?.() ?? -1 }
     return route.decide({ ...known, nowMs: clock.nowMs(), request, checkTime: turns.begin() }, rights)
   }
 }

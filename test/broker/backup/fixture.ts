@@ -204,6 +204,14 @@ export class Site {
     })
   }
 
+  /** Registers a primitive Avro type, and returns its id. */
+  async register(type: string): Promise<number> {
+    const body = JSON.stringify({ schema: `"${type}"` })
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
+    const response = await fetch(`${this.cluster.schemaRegistry}/subjects/${type}-value/versions`, request)
+    return ((await response.json()) as { id: number }).id
+  }
+
   async offsets(groupId: string): Promise<string[]> {
     return (await committedOffsets(this.remote, groupId)).map(each => `${each.topic} ${each.offset}`).sort()
   }

@@ -308,24 +308,17 @@ test('what happened after the last back-up of the metadata is found from the obj
 
 test('schemas come back with their ids', longOnly, async t => {
   const bucket = new Bucket()
-  const register = async ({ cluster }: Site, type: string): Promise<unknown> => {
-    const request = {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ schema: `"${type}"` })
-    }
-    return await (await fetch(`${cluster.schemaRegistry}/subjects/${type}-value/versions`, request))
-      .json()
-      .then(each => (each as { id: number }).id)
-  }
   const old = await Site.start(t, bucket)
-  t.strictSame([await register(old, 'int'), await register(old, 'string')], [1, 2])
+  t.strictSame([await old.register('int'), await old.register('string')], [1, 2])
   await old.backedUp()
   await old.lose()
   const site = await Site.start(t, bucket)
   t.strictSame(await (await fetch(`${site.cluster.schemaRegistry}/subjects`)).json(), [])
   await site.restore(bucket)
-  t.strictSame([await register(site, 'string'), await register(site, 'long')], [2, 3])
+  t.strictSame(
+    [await site.register('string'), await site.register('long'), await site.register('float')],
+    [2, 10_003, 10_004]
+  )
 })
 
 test('a restore goes on after its broker was killed, at each of its steps', longOnly, async t => {

@@ -93,3 +93,17 @@ test('the end of a chain goes on with its beginning', async t => {
   await end.copied('orders', 3)
   t.strictSame(await end.target.read('orders'), ['0 a=1', '2 b=2'])
 })
+
+for (const [isForced, expected] of [
+  [false, 2],
+  [true, 10_002]
+] as const) {
+  test(`the second schema gets the id ${expected} after a ${isForced ? 'forced' : 'planned'} promotion`, async t => {
+    const pair = await Pair.start(t)
+    await pair.source.register('int')
+    await pair.create({ copiesSchemas: true })
+    await pair.copied('_schemas', leaderOf(pair.source, '_schemas').logEndOffset)
+    await pair.promote(isForced)
+    t.equal(await pair.target.register('long'), expected)
+  })
+}

@@ -30,6 +30,8 @@ import {
   subjectIn
 } from './situation.ts'
 
+const IDS_AFTER_FAILOVER = 10_000
+
 /** JSON Schema is compared more strictly than by Confluent. */
 const JSON_WAY_OUT = 'To check less: moldau schema config SUBJECT --policy LENIENT, or --compatibility NONE.'
 
@@ -115,7 +117,8 @@ function addVersion(situation: Situation, subject: string, body: Body): Decision
   const context = contextOf(subject)
   const equal = equalVersions(situation, offered, each => contextOf(each.subject) === context)
   const same = equal.findLast(each => each.subject === subject) ?? equal[0]
-  const id = same?.id ?? state.highestId(context) + 1
+  const skipped = same ? [] : skippedIds(situation, context)
+  const id = same?.id ?? (skipped[0]?.id ?? state.highestId(context)) + 1
   if (id > INT32_MAX) throw storeFailed(`The context ${context} has no ids left`)
   // An id keeps its text, even if another registry has printed it.
   const content = same ?? { ...offered.content, isOwnPrint: true }
@@ -124,7 +127,15 @@ function addVersion(situation: Situation, subject: string, body: Body): Decision
     each => each.subject === subject && each.id === id && each.deleted && [...state.referrersOf(each)].length === 0
   )
   const removals = replaced.map((each): Change => ({ kind: 'remove-version', subject, version: each.version }))
-  return registered(situation, version, [...additionOf(situation, version), ...removals])
+  return registered(situation, version, [...additionOf(situation, version), ...removals, ...skipped])
+}
+
+/** Clients may know ids that a failover has lost. A highest id under a name that no context can have notes that they
+ *  were passed. */
+function skippedIds({ state, failoverMs = -1 }: Situation, context: string): (Change & { kind: 'highest-id' })[] {
+  const note = `${context}:${failoverMs}`
+  if (failoverMs < 0 || state.highestId(note) > 0) return []
+  return [{ kind: 'highest-id', context: note, id: state.highestId(context) + IDS_AFTER_FAILOVER }]
 }
 
 /** Keeps the text as it is, so that the guid stays the same. */

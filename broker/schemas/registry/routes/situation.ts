@@ -21,6 +21,8 @@ export interface Situation {
   readonly defaultLevel: Level
   readonly clusterId: string
   readonly nowMs: number
+  /** moldau.schema.registry.failover.ms */
+  readonly failoverMs?: number
   /** Called before each costly step, whose result must be remembered. Throws if other requests are due; the route is
    *  then run again. */
   readonly checkTime: () => void
