@@ -6,6 +6,7 @@ import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, liveLightTraffic, livePartitions, liveStart } from './lives.ts'
 import { MIRROR } from './mirror.ts'
+import { MIRROR_LINK } from './mirror-link.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
 import { QUEUES } from './queues.ts'
 import { SCHEMAS } from './schemas.ts'
@@ -371,6 +372,7 @@ export const ROWS: readonly Row[] = [
   ...CORES,
   ...TIERING,
   ...MIRROR,
+  ...MIRROR_LINK,
   ...TENFOLD
 ]
 

@@ -19,11 +19,11 @@ import type { LifeScene, Outcome, Row } from '../workload.ts'
 import { connected, outcomeOf } from './lives.ts'
 import { in64k, untilAccepted } from './produce.ts'
 
-const TOPIC = 'mirrored'
+export const TOPIC = 'mirrored'
 const MIRROR_NAME = 'bench'
-const PARTITIONS = [0, 1, 2, 3]
+export const PARTITIONS = [0, 1, 2, 3]
 /** For each partition. That is a backlog of 127 MB. */
-const BATCHES = 500
+export const BATCHES = 500
 const IN_FLIGHT = 25
 const ROUNDS = 3
 const WARM_LIMIT_MS = 180_000
@@ -32,13 +32,13 @@ const WARM_SHARE = 0.05
 const LIMIT_MS = 120_000
 const SETTINGS = ['log.segment.bytes=33554432', 'log.segment.delete.delay.ms=0', 'log.retention.check.interval.ms=500']
 
-interface Broker {
+export interface Broker {
   readonly admin: ClusterAdmin
   readonly pid: number
   readonly port: number
 }
 
-interface Copier {
+export interface Copier {
   readonly name: string
   readonly target: Broker
   readonly pids: readonly number[]
@@ -61,9 +61,9 @@ async function askMirror({ admin }: Broker, request: MirrorRequest): Promise<voi
   if (answer?.failure !== null) throw new Error(`the mirror refused ${request.action}: ${answer?.message}`)
 }
 
-async function mirrorOf(source: Broker, target: Broker): Promise<Copier> {
+export async function mirrorOf(source: Broker, target: Broker): Promise<Copier> {
   const name = MIRROR_NAME
-  const settings = { ...DEFAULT_MIRROR_SETTINGS, from: [{ host: '127.0.0.1', port: source.port }], topics: TOPIC }
+  const settings = { ...DEFAULT_MIRROR_SETTINGS, from: [{ host: '127.0.0.1', port: source.port }], topics: '*' }
   await askMirror(target, { action: 'create', name, settings, properties: {}, validateOnly: false })
   return {
     name: 'mirror',
@@ -90,7 +90,7 @@ async function deleteAll({ admin }: Broker): Promise<void> {
 }
 
 /** Appends the batch so many times to each partition. */
-async function append({ admin }: Broker, batch: Buffer, times: number): Promise<void> {
+export async function append({ admin }: Broker, batch: Buffer, times: number): Promise<void> {
   const frames = PARTITIONS.map(partition => produceFrame(TOPIC, [partition], -1, batch))
   for (let sent = 0; sent < times; sent += IN_FLIGHT) {
     const some = Array.from({ length: Math.min(IN_FLIGHT, times - sent) }, () => frames).flat()
@@ -99,7 +99,7 @@ async function append({ admin }: Broker, batch: Buffer, times: number): Promise<
 }
 
 /** Resolves when every partition ends at `endOffset`. */
-async function untilCopied({ name, target }: Copier, endOffset: number): Promise<void> {
+export async function untilCopied({ name, target }: Copier, endOffset: number): Promise<void> {
   const partitions = PARTITIONS.map(partitionIndex => ({ partitionIndex, timestamp: -1 }))
   const hasAll = async (): Promise<true | null> => {
     const { topics } = await ask(target.admin.pipe, listOffsets, 7, {
@@ -187,23 +187,25 @@ function figuresOf(turns: readonly Turn[]): Record<string, number> {
   }
 }
 
+/** Adds to `ends` what stops it. */
+export async function launchBroker(scene: LifeScene, ends: (() => Promise<void>)[]): Promise<Broker> {
+  const port = await scene.freePort()
+  const life = await scene.lives.launch(scene.freshDirectory(), port, SETTINGS)
+  ends.push(() => life.end('SIGKILL'))
+  const admin = await connected(port, life)
+  ends.push(async () => admin.close())
+  return { admin, pid: life.pid, port }
+}
+
 async function liveMirror(scene: LifeScene, codec: Codec): Promise<Outcome> {
   const startedMs = performance.now()
   const ends: (() => Promise<void>)[] = []
-  const newBroker = async (): Promise<Broker> => {
-    const port = await scene.freePort()
-    const life = await scene.lives.launch(scene.freshDirectory(), port, SETTINGS)
-    ends.push(() => life.end('SIGKILL'))
-    const admin = await connected(port, life)
-    ends.push(async () => admin.close())
-    return { admin, pid: life.pid, port }
-  }
   try {
-    const source = await newBroker()
+    const source = await launchBroker(scene, ends)
     await source.admin.createTopics([TOPIC], PARTITIONS.length)
-    const copiers = [await mirrorOf(source, await newBroker())]
+    const copiers = [await mirrorOf(source, await launchBroker(scene, ends))]
     for (const [name, tuning] of Object.entries({ default: [], tuned: tuningFor(codec, PARTITIONS.length) })) {
-      const target = await newBroker()
+      const target = await launchBroker(scene, ends)
       const copy = { from: `127.0.0.1:${source.port}`, to: `127.0.0.1:${target.port}`, topic: TOPIC }
       const child = spawnMirrorMaker(scene.freshDirectory(), copy, tuning)
       ends.push(() => ended(child, 'SIGKILL'))
