@@ -177,6 +177,12 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return shard.commitOffsets(request, apiVersion)
   }
 
+  /** For a mirror, whose source may still have the group's members for these topics. */
+  commitBesideMembers(request: CommitRequest, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
+    const shard = this.#shardOf(request.groupId, true)
+    return typeof shard === 'number' ? refuse(shard) : shard.commitBesideMembers(request, apiVersion)
+  }
+
   /** The offsets take effect when the producer's transaction is committed. The caller has verified that the group's
    *  partition belongs to the transaction. */
   commitInTransaction(request: CommitRequest, producer: Producer, apiVersion: number): Promise<Outcome<TopicCodes[]>> {

@@ -205,7 +205,7 @@ export function decideDelete(
   return { records, response: { errorCode: ErrorCode.NONE, topics } }
 }
 
-function isRead(group: AnyGroup | undefined, topic: string): boolean {
+export function isRead(group: AnyGroup | undefined, topic: string): boolean {
   if (group instanceof CommittingGroup) return group.isSubscribedTo(topic)
   return group !== undefined && isSubscribedTo(group, topic)
 }

@@ -32,6 +32,7 @@ import {
   expiredOffsets,
   type FetchedTopic,
   fetchOffsets,
+  isRead,
   isSeek,
   offsetsOfDeleted,
   offsetTombstone,
@@ -145,6 +146,18 @@ export class GroupShard extends Shard<GroupChange> {
     if (refused !== ErrorCode.NONE) return refuse(refused)
     this.watch.committing(assigned ?? group, request)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
+    return this.write(() => decision)
+  }
+
+  /** Members are no obstacle unless they subscribe to one of the topics, as for the deletion of offsets. */
+  commitBesideMembers(request: CommitRequest, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
+    const { clock, settings } = this.#parts
+    const { groupId, topics } = request
+    const assigned = this.assigned.all.get(groupId)
+    const group = assigned instanceof CommittingGroup ? assigned : this.#live.get(groupId)
+    if (!group || topics.some(each => isRead(group, each.name))) return this.commitOffsets(request, apiVersion)
+    const decision = decideCommit(request, latestMs(clock), settings.offsetMetadataMax)
+    if (this.#refusalOf(groupId, decision.records) !== null) return refuse(ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
     return this.write(() => decision)
   }
 

@@ -23,6 +23,8 @@ export type MirrorRequest =
       readonly topics?: Chosen
       readonly jobId: string
       readonly isQuick: boolean
+      /** Only the records of these are compared, such as orders-0. */
+      readonly partitions?: readonly string[] | undefined
     }
   /** Connects to the source first. Repeating it with the same settings changes nothing. */
   | {
@@ -137,12 +139,18 @@ export interface Difference {
 }
 
 export interface Verified {
+  /** Apart from those of records. */
   readonly differences: readonly Difference[]
   /** What could not be compared, and why. */
   readonly unchecked: readonly string[]
-  /** The names of those that were compared, such as orders-0. */
-  readonly partitions: readonly string[]
-  readonly records: number
+  /** Those that were compared, with names such as orders-0. */
+  readonly partitions: readonly {
+    readonly name: string
+    readonly records: number
+    readonly differences: readonly string[]
+  }[]
+  /** Why one was left out. */
+  readonly failure: string | null
   readonly groups: number
   /** Whether settings and rights were compared, which one broker does for all. */
   readonly hasSettings: boolean

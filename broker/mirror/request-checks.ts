@@ -59,6 +59,7 @@ export function parseMirrorRequest(json: Buffer): MirrorRequest {
     refuse("a mirror's name has up to 100 letters, digits, '.', '_' and '-', and begins with a letter or a digit")
   const { topics = [], movedTopics = [], ends = action === 'promote-topics' ? null : [] } = request
   if (!isListOf(topics, isText) || !isListOf(movedTopics, isText)) refuse('expected a list of topics')
+  if (!isListOf(request.partitions ?? [], isText)) refuse('expected a list of partitions')
   if (!isListOf(ends, isTopicWithEnds)) refuse('expected a list of topics with their ends')
   if (action === 'verify' && !(isText(request.jobId) && NAME.test(request.jobId as string)))
     refuse('a verification needs an id')

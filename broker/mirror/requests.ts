@@ -5,7 +5,7 @@ import { ZERO_UUID } from '../../protocol/types.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
 import type { Keeping } from '../../replication/controller/kept-entries.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../replication/controller/mirrors.ts'
-import { isPromoted, isPromotedName, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
+import { isPromoted, mirrorOf, secretsOf } from '../../replication/metadata/mirror-state.ts'
 import type { JobState } from '../backup/jobs.ts'
 import { usesSasl } from '../config/endpoints.ts'
 import type { Mirrors } from './mirrors.ts'
@@ -15,6 +15,7 @@ import type { BrokerMirrors, MirrorRequest, Preview, SourceProperties } from './
 import { readAcls } from './rounds/acls.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
 import { planTopics, registryTopic } from './rounds/topic-plan.ts'
+import { skipSchemaIds } from './schema-ids.ts'
 import { seal, unseal } from './source/secrets.ts'
 import { Source, type SourceMetadata } from './source/source.ts'
 import { change, takeStep } from './steps.ts'
@@ -41,8 +42,8 @@ export async function carryOut(
     if (request.action === 'update') return await update(mirrors, mirror, request)
     if (request.action === 'refresh') await mirrors.running(mirror)?.refresh()
     if (request.action === 'accept-losses') await take(parts, mirror, { kind: 'accept-losses' })
-    if (request.action === 'promote') await promote(parts, mirror, request.ends ?? [])
-    if (request.action === 'promote-topics') await promoteTopics(parts, mirror, request.ends)
+    if (request.action === 'promote') await promote(mirrors, mirror, request.ends ?? [])
+    if (request.action === 'promote-topics') await promoteTopics(mirrors, mirror, request.ends)
     if (request.action === 'delete') await remove(parts, mirror, request.deletesTopics, keeping)
   }
   return {
@@ -138,45 +139,32 @@ async function moveSource(
   await take(mirrors.parts, mirror, { kind: 'new-source', sourceClusterId })
 }
 
-function verify(
-  mirrors: Mirrors,
-  mirror: Mirror,
-  { jobId, isQuick }: Request<'verify'>,
-  isChosen: Matcher
-): Promise<JobState> {
+function verify(mirrors: Mirrors, mirror: Mirror, request: Request<'verify'>, isChosen: Matcher): Promise<JobState> {
   const running = mirrors.running(mirror)
   if (isPromoted(mirror)) refuse([`mirror ${mirror.name} is promoted, and has no connection to its source`])
   if (running === undefined) throw new MoldauError('ERR_CLOSED', 'the broker is starting or stopping')
-  return mirrors.verifications.ask(jobId, async job =>
-    (await import('./verify/verify.ts')).verifyMirror(running, isChosen, isQuick, job)
+  return mirrors.verifications.ask(request.jobId, async job =>
+    (await import('./verify/verify.ts')).verifyMirror(running, isChosen, request, job)
   )
 }
 
-async function promote(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
+async function promote(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  const { parts } = mirrors
   const nowMs = Math.floor(parts.clock.nowMs())
-  await skipSchemaIds(parts, mirror, ends)
+  await skipSchemaIds(mirrors, mirror, ends)
   await take(parts, mirror, { kind: 'promote', nowMs })
   if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
   // Only a reversal needs the ends, so a controller of 0.3.0 may refuse them.
   for (const topics of inSteps(ends)) await change(parts, mirror, { kind: 'promote-topics', topics, nowMs })
 }
 
-async function promoteTopics(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
-  if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(parts, mirror, ends)
+async function promoteTopics(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  const { parts } = mirrors
+  if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(mirrors, mirror, ends)
   for (const topics of inSteps(ends)) {
     await take(parts, mirror, { kind: 'promote-topics', topics, nowMs: Math.floor(parts.clock.nowMs()) })
     parts.logger.info({ mirror: mirror.name, topics: topics.map(([name]) => name) }, 'mirror-promoted')
   }
-}
-
-/** The source may have given ids that have not arrived. A controller of 0.3.0 refuses, which must not stop a failover. */
-async function skipSchemaIds(parts: MirrorParts, mirror: Mirror, ends: TopicEnds): Promise<void> {
-  const topic = registryTopic(parts)
-  const hasAll =
-    ends.some(([name, known]) => name === topic && known !== null) ||
-    isPromotedName(parts.metadata.image, mirror.name, topic)
-  if (mirror.settings.copiesSchemas && !hasAll)
-    await change(parts, mirror, { kind: 'schema-failover', nowMs: Math.floor(parts.clock.nowMs()) })
 }
 
 function* inSteps(ends: TopicEnds): Generator<TopicEnds> {

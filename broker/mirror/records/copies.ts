@@ -1,7 +1,6 @@
 // The partitions of one mirror that this broker leads. Each round finds them, looks up their leaders at the source, gives
 // each to the fetcher for that leader, and stores the stops in the metadata.
 
-import { DEFAULT_SKIPPING_TOPICS } from '../../../protocol/cluster/mirror.ts'
 import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
@@ -12,14 +11,14 @@ import { addressText } from '../../config/endpoints.ts'
 import type { Address } from '../../net/network.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import { ByteLimit } from '../../quotas/replication.ts'
-import type { MirrorContext, OwnTopic } from '../context.ts'
+import type { MirrorContext } from '../context.ts'
 import { Pace } from '../pace.ts'
-import { matcherOfList } from '../patterns.ts'
 import type { PartitionReport } from '../reports.ts'
 import type { Source, SourceTopic } from '../source/source.ts'
 import { change } from '../steps.ts'
-import { type CopyOwner, type CopyRules, type CopyStart, LACKS_READ, PartitionCopy } from './copy.ts'
+import { type CopyOwner, type CopyStart, LACKS_READ, PartitionCopy } from './copy.ts'
 import { Fetcher } from './fetcher.ts'
+import { copyRules } from './rules.ts'
 import { listSourceOffsets } from './source-offsets.ts'
 
 const BURST_MS = 1000
@@ -148,9 +147,7 @@ export class Copies {
 
   async #askSource(heardBeforeMs: number): Promise<void> {
     const answered = this.#pace.isDue ? this.#pace.begin() : null
-    const isSettled = (copy: PartitionCopy): boolean =>
-      copy.isUntroubled && copy.heardMs >= heardBeforeMs && this.#isFetched(copy) && !copy.rules.isExcluded
-    const copies = [...this.#copies.values()].filter(each => answered !== null || !isSettled(each))
+    const copies = [...this.#copies.values()].filter(each => answered !== null || !this.#isSettled(each, heardBeforeMs))
     if (copies.length === 0) return
     const names = new Set(copies.map(each => each.partition.topicPartition.topic))
     try {
@@ -161,12 +158,19 @@ export class Copies {
       const byName = new Map(topics.map(each => [each.name, each]))
       for (const copy of copies) this.#assign(copy, byName.get(copy.partition.topicPartition.topic), source)
       this.#closeIdleFetchers()
-      await this.#askForEnds(source, heardBeforeMs)
+      await this.#askForEnds(source, new Set(copies), heardBeforeMs)
     } catch (error) {
       // A copy whose own fetches succeed is not waiting, unless its end was asked for.
       for (const copy of copies) if (copy.heardMs < heardBeforeMs) copy.missing = (error as Error).message
       throw error
     }
+  }
+
+  #isSettled(copy: PartitionCopy, heardBeforeMs: number): boolean {
+    // A copy that is not to be fetched needs the source's end only for its lag.
+    if (this.#context.mirror.settings.isPaused || copy.rules.isExcluded)
+      return this.#leaders.has(copy) && !this.#isFetched(copy) && Number.isFinite(heardBeforeMs)
+    return copy.isUntroubled && copy.heardMs >= heardBeforeMs && this.#isFetched(copy)
   }
 
   #assign(copy: PartitionCopy, topic: SourceTopic | undefined, source: Source): void {
@@ -215,9 +219,9 @@ export class Copies {
     }
   }
 
-  async #askForEnds(source: Source, heardBeforeMs: number): Promise<void> {
+  async #askForEnds(source: Source, wanted: ReadonlySet<PartitionCopy>, heardBeforeMs: number): Promise<void> {
     const unheard = [...this.#leaders].filter(
-      ([copy]) => copy.heardMs < heardBeforeMs && copy.stop?.reason !== 'recreated'
+      ([copy]) => wanted.has(copy) && copy.heardMs < heardBeforeMs && copy.stop?.reason !== 'recreated'
     )
     const asked = Array.from(groupedBy(unheard, ([, address]) => addressText(address)).values(), async some => {
       const [[, address]] = some
@@ -235,26 +239,6 @@ export class Copies {
     })
     await Promise.all(asked)
   }
-}
-
-function copyRules({ parts: { config, metadata }, mirror }: MirrorContext): (own: OwnTopic) => CopyRules {
-  const isExcluded = matcherOfList(mirror.settings.excludedTopics)
-  const isSkipping = matcherOfList(mirror.settings.skippingTopics ?? DEFAULT_SKIPPING_TOPICS)
-  return ({ topic: { name }, settings }) => {
-    const there = config.logConfig(new Map(Object.entries(settings)))
-    const here = config.logConfig(metadata.topicConfigs(name))
-    return {
-      tombstoneMs: there.compacts ? there.deleteRetentionMs : Number.POSITIVE_INFINITY,
-      skipsDeleted: isSkipping(name),
-      isArchive: isLonger(here.retentionMs, there.retentionMs) || isLonger(here.retentionBytes, there.retentionBytes),
-      isExcluded: name !== config.get('moldau.schema.registry.topic') && isExcluded(name)
-    }
-  }
-}
-
-/** -1 is no limit. */
-function isLonger(retention: number, other: number): boolean {
-  return other >= 0 && (retention < 0 || retention > other)
 }
 
 function whyMissing(errorCode: number, hasPartition: boolean): string {

@@ -14,23 +14,14 @@ import type { Partition } from '../../partitions/partition/partition.ts'
 import type { MirrorParts } from '../parts.ts'
 import type { PartitionReport } from '../reports.ts'
 import { type BatchSummary, overlapBytes, receive, SPAN_MAX, summaryOf } from './batches.ts'
-import { Lag } from './lag.ts'
+import { type Lag, lagAtStart } from './lag.ts'
+import { type CopyRules, keepsLonger } from './rules.ts'
 import { beginCopy, type Copy, fetchOffsetOf, type Input, settleAcceptance, step } from './step.ts'
 
 export interface CopyOwner extends Pick<MirrorParts, 'clock' | 'measures' | 'tiering'> {
   /** The source's leader is to be looked up again, or the stop has changed. */
   hurry(): void
   copied(bytes: number): void
-}
-
-/** What the settings of the mirror and of the topic say about a copy. */
-export interface CopyRules {
-  /** The source's delete.retention.ms if it compacts the topic; else infinite. */
-  readonly tombstoneMs: number
-  readonly skipsDeleted: boolean
-  /** The copy has got a longer retention here, and does not follow the source's deletions. */
-  readonly isArchive: boolean
-  readonly isExcluded: boolean
 }
 
 export interface CopyStart {
@@ -114,8 +105,10 @@ export class PartitionCopy {
     this.#copy = copy
     this.#owner = owner
     const nowMs = owner.clock.nowMs()
-    const appendedMs = last === null ? nowMs : Math.min(nowMs, partition.log.lastAppendMs)
-    this.#lag = new Lag(last !== null && last.maxTimestamp > 0 ? Math.min(appendedMs, last.maxTimestamp) : appendedMs)
+    this.#lag =
+      last === null
+        ? lagAtStart(nowMs, nowMs)
+        : lagAtStart(Math.min(nowMs, partition.log.lastAppendMs), last.maxTimestamp)
   }
 
   get isCurrent(): boolean {
@@ -372,7 +365,8 @@ export class PartitionCopy {
   #followLogStart(): void {
     const { partition } = this
     const start = Math.min(this.#sourceStart, partition.highWatermark)
-    if (start <= partition.logStartOffset || this.rules.isArchive) return
+    // A copy with a longer retention is an archive, from the moment at which that is set.
+    if (start <= partition.logStartOffset || keepsLonger(partition.log.config, this.rules.sourceRetention)) return
     partition.deleteRecordsBefore(start)
     // Storage reports a failed disk itself. A start that is lost in a crash is taken from the source again.
     partition.log.recordLogStart()?.catch(error => {

@@ -157,6 +157,8 @@ export class Fetcher {
       bytes = this.#take(session.answersIn(response), asked)
       if (2 * bytes >= this.#bytesMax && clock.monotonicMs() - sentMs < FETCH_MS / 10)
         this.#bytesMax = Math.min(BYTES_MAX, 2 * this.#bytesMax)
+      // Kafka sends nothing if the answer would exceed the quota. Beside other readers, a large one would never fit.
+      if (bytes === 0 && response.throttleTimeMs > 0) this.#bytesMax = Math.max(BYTES_MIN, this.#bytesMax / 2)
       // With nothing to send, a source that does not wait would be asked without a pause.
       const pauseMs =
         bytes < BYTES_MIN ? Math.max(Number(bytes === 0), Math.floor(copies.length / PARTITIONS_PER_MS)) : 0

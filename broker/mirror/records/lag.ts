@@ -11,12 +11,24 @@ const SAMPLES_MAX = 128
 /** A fetch waits at the source for a part of this, so a copy is known to be complete only that recently. */
 const RECENT_MS = 2000
 
+/** By how much the clock of a producer may be ahead. */
+const SKEW_MS = 1000
+
+/** For a new leader, which knows only when the last batch was copied, and its timestamp. A timestamp that is missing or
+ *  lies in the future does not tell how far the copy was behind. */
+export function lagAtStart(appendedMs: TimestampMs, timestamp: TimestampMs): Lag {
+  const isTelling = timestamp > 0 && timestamp <= appendedMs + SKEW_MS
+  return new Lag(isTelling ? Math.min(appendedMs, timestamp) : appendedMs, isTelling)
+}
+
 export class Lag {
   #samples: Sample[] = []
   #completeMs: TimestampMs
+  #isReliable: boolean
 
   /** `completeMs` is an estimate, for the time until the copy first catches up. */
-  constructor(completeMs: TimestampMs) {
+  constructor(completeMs: TimestampMs, isReliable = true) {
+    this.#isReliable = isReliable
     this.#completeMs = completeMs
   }
 
@@ -30,7 +42,7 @@ export class Lag {
 
   /** The source had nothing beyond `ownEnd` at this time. */
   completeMsAt(ownEnd: Offset): TimestampMs {
-    return this.#samples.findLast(each => each.endOffset <= ownEnd)?.atMs ?? this.#completeMs
+    return this.#samples.findLast(each => each.endOffset <= ownEnd)?.atMs ?? (this.#isReliable ? this.#completeMs : 0)
   }
 
   msAt(nowMs: TimestampMs, ownEnd: Offset): number {
@@ -40,7 +52,9 @@ export class Lag {
   }
 
   #reach(ownEnd: Offset): void {
-    while (this.#samples[0] !== undefined && this.#samples[0].endOffset <= ownEnd)
+    while (this.#samples[0] !== undefined && this.#samples[0].endOffset <= ownEnd) {
       this.#completeMs = this.#samples.shift()!.atMs
+      this.#isReliable = true
+    }
   }
 }

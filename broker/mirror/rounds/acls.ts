@@ -12,6 +12,7 @@ import type { MirrorContext } from '../context.ts'
 import { unlessUnsupported } from '../source/settings.ts'
 import type { Source } from '../source/source.ts'
 import { change } from '../steps.ts'
+import { copiesAclsFromHere } from './reversal.ts'
 import { type Findings, NO_FINDINGS, obstaclesOf } from './rounds.ts'
 
 type Stored = Acl & { readonly id: Uuid }
@@ -22,6 +23,7 @@ export interface AclChanges {
 }
 
 export const NO_AUTHORIZER = 'the ACLs cannot be copied, because the source has no authorizer'
+const EVERYBODY = `User:${WILDCARD}`
 const UP_TO = 3
 const EVERY_ACL = {
   resourceTypeFilter: AclResource.ANY,
@@ -39,12 +41,17 @@ export async function followAcls(context: MirrorContext, planned: readonly strin
   if (!mirror.settings.copiesAcls) return NO_FINDINGS
   const found = await readAcls(await context.source())
   if (typeof found === 'string') return { obstacles: obstaclesOf(null, [found]), notes: [] }
+  const isMutual = mirror.settings.isReverse === true && (await copiesAclsFromHere(parts, await context.source()))
   const { image } = parts.metadata
   const topics = {
     mirrored: [...context.topics().keys(), ...planned],
     promoted: promotedTopicsOf(image, mirror.name).map(each => each.name)
   }
-  const { added, removed } = aclChanges(mirror.id, found, topics, [...image.acls.values()])
+  const { added: missing, removed } = aclChanges(mirror.id, found, topics, [...image.acls.values()])
+  // A right that was just taken away here must not return from its copy at the source.
+  const added = isMutual
+    ? missing.filter(coversAny(topics.mirrored)).filter(each => isDeny(each) || !isOfSeveral(each))
+    : missing
   const refusals: string[] = []
   const apply = async (adds: readonly Stored[], removes: readonly Stored[]): Promise<void> => {
     for (const some of creationSteps(adds))
@@ -108,10 +115,37 @@ export function aclChanges(
     !isFrozen(acl) && (isNeeded(acl) || (acl.resourceType === AclResource.TOPIC && limitsAllow(acl)))
   const atSource = new Set(found.map(aclKeyOf))
   const here = new Set(present.map(aclKeyOf))
+  const wanted = found.filter(acl => !here.has(aclKeyOf(acl)) && isWanted(acl))
+  const frozenDenies = found.filter(acl => isDeny(acl) && isFrozen(acl))
+  const limits = wanted.filter(acl => !isDeny(acl)).flatMap(allow => limitsOf(allow, frozenDenies, present))
+  const added = new Map([...wanted, ...limits].map(acl => [aclKeyOf(acl), acl]))
   return {
-    added: found.filter(acl => !here.has(aclKeyOf(acl)) && isWanted(acl)).map(acl => ({ ...acl, id: idOf(acl) })),
+    added: [...added].filter(([key]) => !here.has(key)).map(([, acl]) => ({ ...acl, id: idOf(acl) })),
     removed: present.filter(acl => !atSource.has(aclKeyOf(acl)) && acl.id === idOf(acl) && !isFrozen(acl))
   }
+}
+
+/** The DENYs of promoted topics that a new ALLOW needs. One that would take away a present right is left out, because it
+ *  keeps a client that has moved here from using the source. */
+function limitsOf(allow: Acl, denies: readonly Acl[], present: readonly Acl[]): Acl[] {
+  return denies
+    .filter(deny => overlap(allow, deny))
+    .map(deny => (deny.principal === EVERYBODY ? { ...deny, principal: allow.principal } : deny))
+    .filter(deny => !present.some(each => !isDeny(each) && overlap(each, deny)))
+}
+
+function overlap(a: Acl, b: Acl): boolean {
+  const meet = <T>(one: T, other: T, all: T): boolean => one === other || one === all || other === all
+  return (
+    a.resourceType === b.resourceType &&
+    (covers(a, b.resourceName) || covers(b, a.resourceName)) &&
+    meet(a.principal, b.principal, EVERYBODY) &&
+    meet<number>(a.operation, b.operation, AclOperation.ALL)
+  )
+}
+
+function isOfSeveral(acl: Acl): boolean {
+  return acl.patternType === AclPattern.PREFIXED || isOfAllTopics(acl)
 }
 
 export function isDeny({ permissionType }: Acl): boolean {
@@ -136,7 +170,7 @@ function covers(acl: Acl, topic: string): boolean {
 export function coversAny(topics: readonly string[]): (acl: Acl) => boolean {
   const names = new Set(topics)
   return acl =>
-    acl.patternType === AclPattern.PREFIXED || isOfAllTopics(acl)
+    isOfSeveral(acl)
       ? topics.some(each => covers(acl, each))
       : acl.resourceType === AclResource.TOPIC && names.has(acl.resourceName)
 }

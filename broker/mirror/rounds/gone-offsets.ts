@@ -18,7 +18,13 @@ export async function deleteGoneOffsets(
   const { parts } = context
   const isOfMirror = ({ groupId, topic, partition }: GroupOffset): boolean =>
     parts.groups.offsetOf(groupId, topic, partition)?.topicId === ZERO_UUID
-  const suspects = without((await offsetsHere(context)).filter(isOfMirror), known)
+  const all = await offsetsHere(context)
+  // A group that has moved here still needs the copied offsets of the partitions in which it has not committed yet.
+  const moved = new Set(all.filter(each => !isOfMirror(each)).map(each => each.groupId))
+  const suspects = without(
+    all.filter(each => !moved.has(each.groupId)),
+    known
+  )
   if (suspects.length === 0) return
   // A list lacks the groups of a broker that is down, and those that the user may not describe.
   const source = await context.source()

@@ -62,7 +62,12 @@ export function groupOf({ groups, clock, config }: MirrorParts, groupId: string)
       )
       const outsider = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null, retentionTimeMs: -1 }
       const { errorCode, response } = await groups.commitOffsets({ ...outsider, groupId, topics }, COMMIT_VERSION)
-      return errorCode || firstCode(response ?? [])
+      if (errorCode !== ErrorCode.UNKNOWN_MEMBER_ID) return errorCode || firstCode(response ?? [])
+      // The members here may read only other topics, such as promoted ones.
+      const outcomes = await Promise.all(
+        topics.map(each => groups.commitBesideMembers({ ...outsider, groupId, topics: [each] }, COMMIT_VERSION))
+      )
+      return outcomes.map(each => each.errorCode || firstCode(each.response ?? [])).find(Boolean) ?? ErrorCode.NONE
     }
   }
 }

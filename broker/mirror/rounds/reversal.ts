@@ -1,10 +1,11 @@
 // Finds the topics of this cluster that can become copies without copying: those from which the source's topics were
 // mirrored and promoted, if they have got no record since.
-import type { PromotedTopic } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror, PromotedTopic } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Uuid } from '../../../protocol/types.ts'
+import { clusterIdOf } from '../../../replication/controller/activation.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import { ownEnds } from '../own-ends.ts'
 import type { MirrorParts } from '../parts.ts'
@@ -12,20 +13,21 @@ import type { BrokerMirrors } from '../reports.ts'
 import { checkAnswer, type Source } from '../source/source.ts'
 
 const UP_TO = 2
-const STATUS = Buffer.from(JSON.stringify({ action: 'status', name: null }))
 
 export interface Origins {
   /** The last promotion of each of the source's topics, by its id. */
   readonly promoted: ReadonlyMap<Uuid, PromotedTopic>
-  /** The names of those that are still copies. */
+  /** The names of those that are still copies of this cluster's. */
   readonly mirrored: ReadonlySet<string>
 }
 
-export async function originsAt(source: Source): Promise<Origins> {
+/** With `topics`, the reports have only these. */
+async function mirrorsAt(source: Source, topics?: readonly string[]): Promise<BrokerMirrors['mirrors']> {
+  const mirrorRequest = Buffer.from(JSON.stringify({ action: 'status', name: null, topics }))
   const {
     errorCode,
     mirrorResponse: [answer]
-  } = await source.any(describeCluster, UP_TO, { mirrorRequest: STATUS })
+  } = await source.any(describeCluster, UP_TO, { mirrorRequest })
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     throw new MoldauError(
       'ERR_REQUEST_FAILED',
@@ -35,9 +37,22 @@ export async function originsAt(source: Source): Promise<Origins> {
   if (answer?.failure !== null)
     throw new MoldauError('ERR_REQUEST_FAILED', answer?.message ?? '--reverse needs a source that runs moldau')
   const { mirrors }: BrokerMirrors = JSON.parse(answer.report.toString())
+  return mirrors
+}
+
+function copiesFromHere({ metadata }: MirrorParts, { promotedMs, sourceClusterId }: Mirror): boolean {
+  return promotedMs < 0 && sourceClusterId === clusterIdOf(metadata.image)
+}
+
+export async function copiesAclsFromHere(o: MirrorParts, source: Source): Promise<boolean> {
+  return (await mirrorsAt(source, [])).some(({ mirror }) => copiesFromHere(o, mirror) && mirror.settings.copiesAcls)
+}
+
+export async function originsAt(o: MirrorParts, source: Source): Promise<Origins> {
+  const mirrors = await mirrorsAt(source)
   const promoted = mirrors.flatMap(each => each.promoted ?? []).sort((a, b) => a.promotedMs - b.promotedMs)
   const mirrored = mirrors.flatMap(({ mirror, topics }) =>
-    mirror.promotedMs < 0 ? topics.filter(each => !each.isPromoted) : []
+    copiesFromHere(o, mirror) ? topics.filter(each => !each.isPromoted) : []
   )
   return {
     promoted: new Map(promoted.map(each => [each.topicId, each])),

@@ -103,6 +103,11 @@ class Planner {
       obstacles.push({ topic: name, text: `the settings of topic ${name}: the source answers ${errorName(described)}` })
       return
     }
+    if (!copy && mirror.settings.isReverse) {
+      this.#origins ??= await originsAt(parts, this.#o.source)
+      // Also if it was deleted here, or it would return as a copy of its own copy.
+      if (this.#origins.mirrored.has(name)) return this.#note(name, 'is reversed as soon as the source has promoted it')
+    }
     const present = copy ? undefined : parts.metadata.image.topicsByName.get(name)
     if (present) return await this.#planReversal(present, topicId, described)
     const sourceTopicId = topicId === ZERO_UUID ? (copy?.sourceTopicId ?? topicId) : topicId
@@ -117,16 +122,14 @@ class Planner {
   }
 
   async #planReversal(present: Topic, sourceTopicId: Uuid, described: Described): Promise<void> {
-    const { parts, mirror, source } = this.#o
+    const { parts, mirror } = this.#o
     const { name, topicId, partitions } = present
     const { reversed, obstacles } = this.#plan
     if (!mirror.settings.isReverse || writingMirrorOf(parts.metadata.image, topicId) !== null) {
       obstacles.push({ topic: name, text: `topic ${name} exists here already; ${TAKEN}` })
       return
     }
-    this.#origins ??= await originsAt(source)
-    if (this.#origins.mirrored.has(name)) return this.#note(name, 'is reversed as soon as the source has promoted it')
-    const origin = this.#origins.promoted.get(sourceTopicId)
+    const origin = this.#origins?.promoted.get(sourceTopicId)
     const refusal = await reversalRefusal(parts, present, origin)
     if (refusal !== null || !origin?.ends) {
       obstacles.push({

@@ -1,4 +1,5 @@
 // Decides which settings of the source's topic its copy gets.
+import { isDeepStrictEqual } from 'node:util'
 import { type BrokerTexts, inheritedText } from '../../config/log-settings.ts'
 import { settingRefusal } from '../../config/settings/table.ts'
 import type { SourceSetting } from '../source/settings.ts'
@@ -35,6 +36,11 @@ const OF_SCHEMAS = /\.(schema|subject)\./
 
 /** If the source's settings are unknown, the copy only deletes what the source has deleted. */
 export const KEEPS_ALL = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' } as const
+
+/** Whether a copy may have got these settings because the source does not show its own. */
+export function mayBeHidden(settings: Readonly<Record<string, string>>): boolean {
+  return isDeepStrictEqual(settings, KEEPS_ALL)
+}
 
 export function copiedSettings(found: readonly SourceSetting[], target: Target): CopiedSettings {
   const copied: CopiedSettings = { settings: {}, notes: [] }

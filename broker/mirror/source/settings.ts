@@ -1,4 +1,4 @@
-// Reads the settings of the source's topics and groups.
+// Reads the settings of the source's topics and groups, and those that all its brokers share.
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -18,11 +18,11 @@ export type Described = readonly SourceSetting[] | number
 const AT_ONCE = 200
 const UP_TO = 4
 /** ConfigEntry.ConfigSource */
-const OWN_SOURCES = { TOPIC: 1, GROUP: 8 }
+const OWN_SOURCES = { TOPIC: 1, BROKER: 3, GROUP: 8 }
 
 export async function describeAt(
   source: Source,
-  kind: 'TOPIC' | 'GROUP',
+  kind: keyof typeof OWN_SOURCES,
   names: readonly string[]
 ): Promise<Map<string, Described>> {
   const found = new Map<string, Described>()

@@ -25,14 +25,27 @@ export interface Pair {
   readonly compacts: boolean
   readonly here: Side
   readonly there: Side
+  /** The source's high watermark, heard after its first bounds, has been reached here. */
+  hasCaughtUp(): boolean
+  /** Whether the source's retention lets it delete all records before this offset. */
+  hasExpired(offset: Offset): Promise<boolean>
 }
 
 const FAULTS = { missing: 'missing here', extra: 'only here', changed: 'not the same' } as const
 type Fault = keyof typeof FAULTS
 
+/** A difference in a compacted topic, unless a later record or a compaction ends it. */
+interface Suspect {
+  readonly fault: Fault
+  readonly offset: Offset
+  /** Where the value is that the other side does not end with. */
+  readonly side: Side
+  readonly valueOffset: Offset
+}
+
 /** The source may compact again while its later records are read. */
 const LATER_READS = 3
-/** Bounds the memory, at about 100 MB. */
+/** Bounds the memory, at about 150 MB for values and as much for tombstones. */
 const OPEN_KEYS_MAX = 1_000_000
 const LONG_KEY_BYTES = 32
 
@@ -46,9 +59,16 @@ export async function compareRecords(
   ])
   const comparison = new Comparison(pair)
   if (!isQuick) await comparison.run(Math.max(start, sourceStart), Math.min(end, sourceEnd))
-  const deleted = start > sourceStart && start > (await pair.there.bounds(true))[0]
-  const ofStart = deleted ? [`the offsets ${sourceStart} to ${start - 1} are deleted only here`] : []
-  return { differences: [...ofStart, ...comparison.differences], records: comparison.records }
+  const { differences, records } = comparison
+  // Each side deletes whole segments, which end at other offsets.
+  if (start > sourceStart && !(await pair.hasExpired(start)) && start > (await pair.there.bounds(true))[0])
+    differences.unshift(`the offsets ${sourceStart} to ${start - 1} are deleted only here`)
+  if (pair.hasCaughtUp()) {
+    const [, stable] = await pair.here.bounds(true)
+    if (stable >= sourceStart && stable < sourceEnd)
+      differences.push(`the transaction at offset ${stable} is open only here, and holds up its consumers`)
+  }
+  return { differences, records }
 }
 
 class Comparison {
@@ -56,7 +76,9 @@ class Comparison {
   readonly #pair: Pair
   readonly #faults = new Map<Fault, { count: number; first: Offset; last: Offset }>()
   /** The keys whose last record so far is on one side only. */
-  readonly #open = new Map<string, readonly [Fault, Offset]>()
+  readonly #open = new Map<string, Suspect>()
+  /** The same for tombstones, which matter only if the other side still has a value. */
+  readonly #tombstones = new Map<string, Omit<Suspect, 'valueOffset'>>()
   #givenUpAt: Offset | null = null
 
   constructor(pair: Pair) {
@@ -79,17 +101,58 @@ class Comparison {
     const { here, there } = this.#pair
     await this.#compare(here.batches(from, upto), there.batches(from, upto), from)
     if (this.#givenUpAt !== null) return
-    for (let reads = 0, next = upto; reads < LATER_READS && this.#open.size > 0; reads++) {
-      const [, end] = await there.bounds(true)
-      for await (const batch of there.batches(next, end))
-        for (const each of decodeRecords(batch, 0)) this.#open.delete(keyOf(each))
-      next = end
-    }
-    for (const [fault, offset] of this.#open.values()) this.#note(fault, offset)
+    await this.#findDeletedValues(from, upto)
+    for (const side of [here, there]) await this.#dropReplaced(side, upto)
+    for (const side of [here, there]) await this.#noteRemaining(side)
     if (this.#faults.size === 0) return
     // Retention may have overtaken the reading.
     const start = Math.max((await here.bounds(true))[0], (await there.bounds(true))[0])
     for (const [fault, { last }] of this.#faults) if (last < start) this.#faults.delete(fault)
+  }
+
+  get #hasSuspects(): boolean {
+    return this.#open.size + this.#tombstones.size > 0
+  }
+
+  /** Reads the copy again, since the keys that both sides have would not fit into memory. */
+  async #findDeletedValues(from: Offset, upto: Offset): Promise<void> {
+    if (this.#tombstones.size === 0) return
+    for (const key of this.#open.keys()) this.#tombstones.delete(key)
+    for await (const batch of this.#pair.here.batches(from, upto)) {
+      for (const record of decodeRecords(batch, 0, { fromOffset: from })) {
+        const key = keyOf(record)
+        const tombstone = this.#tombstones.get(key)
+        if (tombstone === undefined || record.offset >= tombstone.offset) continue
+        if (record.value === null) this.#open.delete(key)
+        else this.#open.set(key, { ...tombstone, valueOffset: record.offset })
+      }
+    }
+  }
+
+  async #dropReplaced(side: Side, from: Offset): Promise<void> {
+    for (let reads = 0, next = from; reads < LATER_READS && this.#open.size > 0; reads++) {
+      const [, end] = await side.bounds(true)
+      for await (const batch of side.batches(next, end)) {
+        for (const each of decodeRecords(batch, 0)) this.#open.delete(keyOf(each))
+        if (this.#open.size === 0) return
+      }
+      next = Math.max(next, end)
+    }
+  }
+
+  /** A value and its tombstone may both have gone since the value was read. */
+  async #noteRemaining(side: Side): Promise<void> {
+    const suspects = [...this.#open.values()]
+      .filter(each => each.side === side)
+      .sort((a, b) => a.valueOffset - b.valueOffset)
+    if (suspects.length === 0) return
+    const byOffset = new Map(suspects.map(each => [each.valueOffset, each]))
+    for await (const batch of side.batches(suspects[0]!.valueOffset, suspects.at(-1)!.valueOffset + 1)) {
+      for (const { offset } of decodeRecords(batch, 0)) {
+        const suspect = byOffset.get(offset)
+        if (suspect) this.#note(suspect.fault, suspect.offset)
+      }
+    }
   }
 
   async #compare(here: AsyncGenerator<Buffer, void>, there: AsyncGenerator<Buffer, void>, from: Offset): Promise<void> {
@@ -98,7 +161,7 @@ class Comparison {
     while (own || other) {
       const offset = Math.min(own ? lastOffset(own, 0) : Infinity, other ? lastOffset(other, 0) : Infinity)
       const [a = null, b = null] = [own, other].map(each => (each && lastOffset(each, 0) === offset ? each : null))
-      if (a && b && this.#open.size === 0 && baseOffset(a, 0) >= from && haveSameRecords(a, b))
+      if (a && b && !this.#hasSuspects && baseOffset(a, 0) >= from && haveSameRecords(a, b))
         this.records += recordCount(a, 0)
       else this.#compareOneByOne(recordsIn(a, from), recordsIn(b, from))
       if (this.#open.size > OPEN_KEYS_MAX) {
@@ -118,14 +181,28 @@ class Comparison {
       const fault = own ? 'extra' : 'missing'
       this.records++
       const key = keyOf(record)
-      // A tombstone deletes nothing on the side that lacks it.
-      if ((own && other) || this.#open.get(key)?.[0] === fault) this.#open.delete(key)
+      this.#tombstones.delete(key)
       if (own && other) {
+        this.#open.delete(key)
         if (!isDeepStrictEqual(contentOf(own), contentOf(other))) this.#note('changed', offset)
       } else if (!this.#pair.compacts) this.#note(fault, offset)
-      // Compaction also removes old tombstones, and records without a key.
-      else if (record.value !== null && record.key !== null) this.#open.set(key, [fault, offset])
+      // Compaction also removes records without a key.
+      else if (record.key !== null) this.#suspect(key, fault, record)
     }
+  }
+
+  #suspect(key: string, fault: Fault, { offset, value }: LogRecord): void {
+    const { here, there } = this.#pair
+    const isHere = fault === 'extra'
+    if (value !== null) {
+      this.#open.set(key, { fault, offset, side: isHere ? here : there, valueOffset: offset })
+      return
+    }
+    // A tombstone deletes nothing on the side that lacks it.
+    const deletesOwn = this.#open.get(key)?.fault === fault
+    if (deletesOwn) this.#open.delete(key)
+    if (!(deletesOwn && isHere) && this.#tombstones.size < OPEN_KEYS_MAX)
+      this.#tombstones.set(key, { fault, offset, side: isHere ? there : here })
   }
 
   #note(fault: Fault, offset: Offset): void {

@@ -8,6 +8,8 @@ import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
+import { Relay } from '../../../scripts/bench/subjects/relay.ts'
 import { until } from '../../harness/waiting.ts'
 import { Site } from '../backup/fixture.ts'
 
@@ -25,10 +27,24 @@ export const WITH_ACLS = {
 export class Pair {
   readonly source: Site
   readonly target: Site
+  #relay: Relay | null = null
 
-  static async start(t: Test, o: { source?: Settings; target?: Settings; brokers?: number } = {}): Promise<Pair> {
+  static async start(
+    t: Test,
+    o: { source?: Settings; target?: Settings; brokers?: number; sourceBrokers?: number } = {}
+  ): Promise<Pair> {
     const target = await Site.start(t, null, { ...QUICK, ...o.target }, o.brokers)
-    return new Pair(await Site.start(t, null, { ...QUICK, ...o.source }), target)
+    return new Pair(await Site.start(t, null, { ...QUICK, ...o.source }, o.sourceBrokers), target)
+  }
+
+  /** The source has the topic `orders`, and the mirror reaches it through the relay. */
+  static async relayed(t: Test, target: Settings = {}): Promise<{ pair: Pair; relay: Relay }> {
+    const pair = await Pair.start(t, { target })
+    const relay = await Relay.start(parseAddresses(pair.source.cluster.bootstrap, 'test')[0]!.port)
+    t.teardown(() => relay.close())
+    pair.#relay = relay
+    await pair.source.create('orders')
+    return { pair, relay }
   }
 
   constructor(source: Site, target: Site) {
@@ -37,7 +53,7 @@ export class Pair {
   }
 
   create(settings: Partial<MirrorSettings> = {}, properties = {}, name = 'm') {
-    const from = parseAddresses(this.source.cluster.bootstrap, 'test')
+    const from = this.#relay ? [this.#relay.address] : parseAddresses(this.source.cluster.bootstrap, 'test')
     const all = { ...DEFAULT_MIRROR_SETTINGS, from, topics: '*', ...settings }
     return askAny(this.target.remote, { action: 'create', name, settings: all, properties, validateOnly: false })
   }
@@ -86,4 +102,11 @@ export async function deleteTopic({ remote }: Site, name: string): Promise<void>
 
 export function leaderOf(site: Site, topic: string) {
   return site.all.map(each => each.partitions.locate(topic, null, 0).partition).find(each => each !== null)!
+}
+
+/** Appends at any offset, as if compaction had removed what is before it. */
+export function writeAt(site: Site, topic: string, baseOffset: number, key: string): void {
+  const partition = leaderOf(site, topic)
+  const records = [{ timestamp: Date.now(), key: Buffer.from(key), value: Buffer.from('v') }]
+  partition.appendMirrored(buildBatch({ baseOffset, partitionLeaderEpoch: partition.leaderEpoch, records }))
 }

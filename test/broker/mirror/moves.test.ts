@@ -1,9 +1,13 @@
 // Topics that move one by one, the way back, and another source.
 import { test } from 'tap'
+import { change } from '../../../broker/mirror/steps.ts'
 import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
+import { AclOperation, AclPattern, AclPermission, AclResource } from '../../../protocol/acls.ts'
+import { createAcls } from '../../../protocol/messages/create-acls.ts'
+import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { until } from '../../harness/waiting.ts'
-import { deleteTopic, leaderOf, Pair, Site } from './fixture.ts'
+import { deleteTopic, leaderOf, Pair, Site, WITH_ACLS } from './fixture.ts'
 
 test('one topic is promoted while another still grows, and its name is never copied again', async t => {
   const pair = await Pair.start(t, { brokers: 3 })
@@ -107,3 +111,70 @@ for (const [isForced, expected] of [
     t.equal(await pair.target.register('long'), expected)
   })
 }
+
+test('the ids that a failover may have lost are also skipped after the next move', async t => {
+  const pair = await Pair.start(t)
+  await pair.source.register('int')
+  await pair.source.set({ type: 'broker', name: '' }, { 'moldau.schema.registry.failover.ms': '1' })
+  await pair.create({ copiesSchemas: true })
+  await pair.promote()
+  t.equal(await pair.target.register('long'), 10_002)
+})
+
+test("a group with members here takes the source's offsets in the topics that they do not read", async t => {
+  const pair = await Pair.start(t)
+  const { source, target } = pair
+  for (const name of ['moved', 'read', 'other']) await source.create(name)
+  for (const name of ['read', 'other']) await source.write(name, 'a=1')
+  await pair.create()
+  await pair.copied('other', 1)
+  await pair.promote(false, ['moved'])
+  const consumer = target.cluster.kafka().consumer({ groupId: 'billing', maxWaitTimeInMs: 50 })
+  await consumer.subscribe({ topics: ['moved', 'read'] })
+  await consumer.run({ autoCommit: false, eachMessage: async () => {} })
+  for (const name of ['read', 'other']) await source.commit('billing', name, 1)
+  await pair.refreshed()
+  t.strictSame(await target.offsets('billing'), ['other 1'])
+})
+
+test('a record that arrives during a reversal stops the partition', async t => {
+  const pair = await Pair.start(t)
+  const { source, target } = pair
+  for (const site of [source, target]) await site.create('orders')
+  await target.write('orders', 'a=late')
+  await source.write('orders', 'a=1', 'b=2')
+  await pair.create()
+  // The step of a round that has seen the topic empty.
+  const topic = { name: 'orders', sourceTopicId: source.idOf('orders'), partitionCount: 1, settings: {} }
+  const { mirror } = await pair.refreshed()
+  await change(target.services.mirrors.parts, mirror, {
+    kind: 'reverse-topic',
+    topicId: target.idOf('orders'),
+    topic,
+    ends: [0]
+  })
+  t.equal((await pair.stopped('orders')).stop?.reason, 'diverged')
+  await t.rejects(pair.promote(), /has got records from offset 0 on/)
+  t.strictSame(await target.read('orders'), ['0 a=late'])
+})
+
+test('while both directions run, a deleted right or topic does not return from its copy', async t => {
+  const pair = await Pair.start(t, { source: WITH_ACLS, target: WITH_ACLS })
+  const { source: first, target: second } = pair
+  const back = new Pair(second, first)
+  const right = { operation: AclOperation.READ, permissionType: AclPermission.ALLOW }
+  const resource = { resourceType: AclResource.TOPIC, resourceName: '*', resourcePatternType: AclPattern.LITERAL }
+  for (const name of ['moved', 'doomed']) await first.create(name)
+  await first.remote.any(createAcls, { creations: [{ ...resource, ...right, principal: 'User:app', host: '*' }] })
+  await pair.create({ copiesAcls: true })
+  await pair.promote(false, ['moved'])
+  await back.create({ isReverse: true, copiesAcls: true })
+  await back.copied('moved', 0)
+  await pair.update({ isPaused: true })
+  const anything = { resourceNameFilter: null, principalFilter: null, hostFilter: null }
+  await first.remote.any(deleteAcls, { filters: [{ ...anything, ...right, resourceTypeFilter: AclResource.TOPIC }] })
+  await deleteTopic(first, 'doomed')
+  await back.refreshed()
+  const { acls, topicsByName } = first.services.metadata.image
+  t.strictSame([acls.size, topicsByName.has('doomed')], [0, false])
+})

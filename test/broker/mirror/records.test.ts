@@ -4,18 +4,10 @@ import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
-import { buildBatch } from '../../../protocol/records/builder.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { OWN_PRODUCER_IDS } from '../../../replication/metadata/mirror-state.ts'
 import { until } from '../../harness/waiting.ts'
-import { deleteBefore, deleteTopic, leaderOf, Pair, Site } from './fixture.ts'
-
-/** Appends at any offset, as if compaction had removed what is before it. */
-function writeAt(site: Site, topic: string, baseOffset: number, key: string): void {
-  const partition = leaderOf(site, topic)
-  const records = [{ timestamp: Date.now(), key: Buffer.from(key), value: Buffer.from('v') }]
-  partition.appendMirrored(buildBatch({ baseOffset, partitionLeaderEpoch: partition.leaderEpoch, records }))
-}
+import { deleteBefore, deleteTopic, leaderOf, Pair, Site, writeAt } from './fixture.ts'
 
 test('records keep their offsets across gaps, and the log begins where the source begins', async t => {
   const pair = await Pair.start(t)

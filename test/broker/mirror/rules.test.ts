@@ -29,6 +29,18 @@ test('each DENY that limits a copied ALLOW is copied, and the ACLs of a promoted
   t.strictSame(later, { added: [], removed: [] })
 })
 
+test('a new ALLOW that covers a promoted topic comes with its DENY', async t => {
+  const added = (...present: string[]) => {
+    const found = [aclOf('+*'), { ...aclOf('-a.b'), principal: 'User:*' }]
+    const here = present.map(id => ({ ...aclOf(id), id }))
+    return aclChanges('m', found, { mirrored: ['c'], promoted: ['a.b'] }, here).added.map(
+      each => `${each.resourceName} ${each.principal}`
+    )
+  }
+  t.strictSame(added(), ['* User:app', 'a.b User:app'])
+  t.strictSame(added('+a.b'), ['* User:app'], 'unless the user has the right here already')
+})
+
 test('an inherited min.insync.replicas is never lowered without a note', async t => {
   const copied = (value: string, here: string, replicationFactor: number) => {
     const target = { broker: () => here, replicationFactor, copiesSchemas: false, isTiered: false }
@@ -67,9 +79,10 @@ test('a session names only changes, and an answer that is throttled confirms not
   t.strictSame([answered(0, 100), named(5)], [0, [0, 1, 0]])
 })
 
-/** One word for each offset: `key=value`, `key` for a tombstone, or `_` for none. */
+/** One word for each offset: `key=value`, `key` for a tombstone, or `_` for none. What follows ` > ` is the log after its first read. */
 function sideOf(text: string): Side {
-  const words = text.split(' ')
+  const states = text.split(' > ').map(each => each.split(' '))
+  let words = states[0]!
   return {
     bounds: async () => [0, words.length],
     async *batches(from, upto) {
@@ -77,9 +90,17 @@ function sideOf(text: string): Side {
         const [key = null, value = null] = words[baseOffset]!.split('=').map(each => Buffer.from(each))
         if (words[baseOffset] !== '_') yield buildBatch({ baseOffset, records: [{ timestamp: 1, key, value }] })
       }
+      words = states.at(-1)!
     }
   }
 }
+
+const BEHIND = { name: '', hasCaughtUp: () => false, hasExpired: async () => false }
+
+test('a transaction that is open only here is a difference', async t => {
+  const pair = { ...BEHIND, compacts: true, here: sideOf('a=1'), there: sideOf('a=1 _ b=1'), hasCaughtUp: () => true }
+  t.match((await compareRecords(pair, true)).differences.join(), /transaction at offset 1 is open only here/)
+})
 
 for (const [here, there, compacts, expected] of [
   ['a=1 b=2', 'a=1 b=2 c=3', false, ''],
@@ -88,12 +109,18 @@ for (const [here, there, compacts, expected] of [
   ['_ a=2 a=3', 'a=1 _ a=3', true, ''],
   ['a=1 b=1', '_ b=1 a=2', true, ''],
   ['a=1 a b=1', '_ _ b=1', true, ''],
+  ['a=1 b=1 > a=1 b=1 a', '_ b=1 _', true, ''],
+  ['a=1 b=1 > _ b=1 _', '_ b=1 _', true, ''],
+  ['a=1 a', 'a=1 _ > _ _', true, ''],
+  ['a=1 a', 'a=1 _', true, 'the record at offset 1 is only here'],
+  ['a=1 _', 'a=1 a', true, 'the record at offset 1 is missing here'],
+  ['a=1 _ a=2', 'a=1 a a=2', true, ''],
   ['a=1 _ b=1', '_ _ b=1', true, 'the record at offset 0 is only here'],
   ['a=1 _ b=1', '_ a b=1', true, 'the record at offset 0 is only here']
 ] as const) {
   test(`${here} beside a source with ${there}`, async t => {
     const { differences } = await compareRecords(
-      { name: '', compacts, here: sideOf(here), there: sideOf(there) },
+      { ...BEHIND, compacts, here: sideOf(here), there: sideOf(there) },
       false
     )
     t.equal(differences.join(), expected)

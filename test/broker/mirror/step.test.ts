@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { matcherOfList } from '../../../broker/mirror/patterns.ts'
 import { receive, SPAN_MAX, summaryOf } from '../../../broker/mirror/records/batches.ts'
-import { Lag } from '../../../broker/mirror/records/lag.ts'
+import { Lag, lagAtStart } from '../../../broker/mirror/records/lag.ts'
 import {
   beginCopy,
   type Copy,
@@ -148,6 +148,19 @@ test('the lag in time counts from the last moment at which the copy had everythi
   t.strictSame(
     [lag.msAt(6000, 0), lag.msAt(6000, 15), lag.msAt(6000, 20), lag.msAt(60_000, 20)],
     [6000, 5000, 0, 55_000]
+  )
+})
+
+test('a new leader does not take a missing or future timestamp as a sign that the copy was complete', async t => {
+  const lags = [1000, -1, HOUR_MS].map(timestamp => lagAtStart(5000, timestamp))
+  t.strictSame(
+    lags.map(each => each.completeMsAt(10)),
+    [1000, 0, 0]
+  )
+  for (const lag of lags) for (const end of [10, 20]) lag.heard(end, 6000, 10)
+  t.strictSame(
+    lags.map(each => each.completeMsAt(10)),
+    [6000, 6000, 6000]
   )
 })
 

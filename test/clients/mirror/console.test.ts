@@ -42,4 +42,9 @@ test('the page shows a stopped partition with its remedy, and its topic is marke
   t.equal(await page.getByRole('button', { name: 'Write a record' }).count(), 0)
   await page.goto(`${address}/#/topics`)
   await page.getByRole('row', { name: /^orders-x+ mirrored/ }).waitFor()
+
+  await askAny(remote, { action: 'promote-topics', name: 'old', ends: [[TOPIC, null]] })
+  await page.goto(`${address}/#/mirrors`)
+  await page.getByRole('row', { name: /open$/ }).getByRole('link').click()
+  await page.getByRole('button', { name: 'Write a record' }).first().waitFor()
 })
