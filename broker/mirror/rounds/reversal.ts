@@ -2,7 +2,7 @@
 // mirrored and promoted, if they have got no record since.
 import type { Mirror, PromotedTopic } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { clusterIdOf } from '../../../replication/controller/activation.ts'
@@ -46,6 +46,18 @@ function copiesFromHere({ metadata }: MirrorParts, { promotedMs, sourceClusterId
 
 export async function copiesAclsFromHere(o: MirrorParts, source: Source): Promise<boolean> {
   return (await mirrorsAt(source, [])).some(({ mirror }) => copiesFromHere(o, mirror) && mirror.settings.copiesAcls)
+}
+
+/** The names of the source's topics that are copies of this cluster's, as far as it tells. */
+export async function copiesAt(o: MirrorParts, source: Source): Promise<ReadonlySet<string>> {
+  if (source.hidesMirrors) return new Set()
+  try {
+    return (await originsAt(o, source)).mirrored
+  } catch (error) {
+    if (!isFailure(error, 'ERR_REQUEST_FAILED') && !isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
+    source.hidesMirrors = true
+    return new Set()
+  }
 }
 
 export async function originsAt(o: MirrorParts, source: Source): Promise<Origins> {

@@ -12,7 +12,7 @@ import { someOf } from '../reports.ts'
 import type { Described } from '../source/settings.ts'
 import type { Source, SourceMetadata, SourceTopic } from '../source/source.ts'
 import type { KnownSettings } from './known-settings.ts'
-import { type Origins, originsAt, reversalRefusal } from './reversal.ts'
+import { copiesAt, type Origins, originsAt, reversalRefusal } from './reversal.ts'
 import type { Obstacle } from './rounds.ts'
 import { copiedSettings, KEEPS_ALL } from './topic-settings.ts'
 
@@ -49,6 +49,7 @@ class Planner {
   /** The names of the topics for each note. */
   readonly #noted = new Map<string, string[]>()
   #origins: Origins | null = null
+  #copiesThere: ReadonlySet<string> | null = null
 
   constructor(o: Planning) {
     this.#o = o
@@ -126,6 +127,9 @@ class Planner {
     const { name, topicId, partitions } = present
     const { reversed, obstacles } = this.#plan
     if (!mirror.settings.isReverse || writingMirrorOf(parts.metadata.image, topicId) !== null) {
+      // A topic that was made here reaches the source through a reverse mirror.
+      this.#copiesThere ??= await copiesAt(parts, this.#o.source)
+      if (this.#copiesThere.has(name) && writingMirrorOf(parts.metadata.image, topicId) === null) return
       obstacles.push({ topic: name, text: `topic ${name} exists here already; ${TAKEN}` })
       return
     }

@@ -37,6 +37,8 @@ export class Source {
   brokers: ReadonlyMap<BrokerId, Address> = new Map()
   /** The source logs each denied request, so ListConfigResources is tried only until then. */
   hidesConfigResources = false
+  /** The same for the question for its mirrors. */
+  hidesMirrors = false
   readonly #o: SourceOptions
   /** For requests that are answered at once. */
   readonly #links = new Map<string, SourceLink>()

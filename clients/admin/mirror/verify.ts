@@ -103,6 +103,8 @@ async function runPass(
   const status = statusOf(withoutPromoted(await surveyMirrors(cluster, { action: 'status', name, topics })), name)
   if (status === null) throw new MoldauError('ERR_UNKNOWN_NAME', `there is no mirror '${name}'`)
   if (failures[0] && (status.mirror.settings.isPaused || status.mirror.promotedMs >= 0)) throw failures[0]
+  if (topics && status.topics.length === 0)
+    throw new MoldauError('ERR_REQUEST_FAILED', `${someOf(topics)}: a promoted topic is not compared with the source`)
   for (const each of shares.flatMap(share => share.partitions)) compared.set(each.name, each)
   const troubles = troublesOf(status).filter(each => each.state === 'stopped' || each.state === 'deleted')
   const troubled = new Set(troubles.flatMap(each => each.partitions))

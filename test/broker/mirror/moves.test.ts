@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { change } from '../../../broker/mirror/steps.ts'
 import { askAny } from '../../../clients/admin/mirror/requests.ts'
+import { verifyMirror } from '../../../clients/admin/mirror/verify.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { AclOperation, AclPattern, AclPermission, AclResource } from '../../../protocol/acls.ts'
 import { createAcls } from '../../../protocol/messages/create-acls.ts'
@@ -26,6 +27,7 @@ test('one topic is promoted while another still grows, and its name is never cop
     await source.commit('other', 'busy', ++count)
   }
   await promoted
+  await t.rejects(verifyMirror(target.remote, 'm', { topics: ['moved'] }), /a promoted topic is not compared/)
   await source.write('moved', 'b=late')
   await target.write('moved', 'b=2')
   await t.rejects(target.write('busy', 'b=2'), /read-only/)
@@ -177,4 +179,8 @@ test('while both directions run, a deleted right or topic does not return from i
   await back.refreshed()
   const { acls, topicsByName } = first.services.metadata.image
   t.strictSame([acls.size, topicsByName.has('doomed')], [0, false])
+  await second.create('new')
+  await back.copied('new', 0)
+  await pair.update({ isPaused: false })
+  t.strictSame((await pair.refreshed()).topicRound?.obstacles, [], 'and a new topic is not in the way of its own copy')
 })
