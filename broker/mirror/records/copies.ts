@@ -23,9 +23,11 @@ import { listSourceOffsets } from './source-offsets.ts'
 
 const BURST_MS = 1000
 /** The source's end is asked for if no fetch has told it for this long. */
-const HEARD_MS = 1000
+const HEARD_MS = 1500
 /** How long a round waits for last batches that only the object store has. */
 const STORE_MS = 3000
+/** Of a broker of the source that leads more of the copies, two stand for all in a routine question. */
+const ALL_ASKED_MAX = 16
 
 export class Copies {
   copiedBytes = 0
@@ -36,9 +38,10 @@ export class Copies {
   /** By the address of the source's broker. */
   readonly #fetchers = new Map<string, Fetcher>()
   readonly #leaders = new Map<PartitionCopy, Address>()
-  /** Of the question for all topics, which finds a leader that was replaced without knowing. */
+  /** Of the routine question, which finds a leader that was replaced without knowing. */
   readonly #pace: Pace
   #asksAllEnds = false
+  #routineCount = 0
 
   constructor(context: MirrorContext, hurry: () => void) {
     const { clock, measures, tiering } = context.parts
@@ -147,16 +150,24 @@ export class Copies {
 
   async #askSource(heardBeforeMs: number): Promise<void> {
     const answered = this.#pace.isDue ? this.#pace.begin() : null
-    const copies = [...this.#copies.values()].filter(each => answered !== null || !this.#isSettled(each, heardBeforeMs))
+    const routine = answered === null ? new Set() : this.#routineCopies()
+    const copies = [...this.#copies.values()].filter(each => routine.has(each) || !this.#isSettled(each, heardBeforeMs))
     if (copies.length === 0) return
     const names = new Set(copies.map(each => each.partition.topicPartition.topic))
     try {
       const source = await this.#context.source()
       const { topics } = await source.metadata([...names])
       if (!this.#context.isRunning) return
-      answered?.(topics.reduce((sum, each) => sum + each.partitions.length, 0))
+      answered?.(
+        Math.max(
+          this.#copies.size,
+          topics.reduce((sum, each) => sum + each.partitions.length, 0)
+        )
+      )
+      const epochs = new Map(copies.filter(each => each.isUntroubled).map(each => [each, each.sourceEpoch]))
       const byName = new Map(topics.map(each => [each.name, each]))
       for (const copy of copies) this.#assign(copy, byName.get(copy.partition.topicPartition.topic), source)
+      if ([...epochs].some(([copy, epoch]) => copy.sourceEpoch !== epoch)) this.forgetEnds()
       this.#closeIdleFetchers()
       await this.#askForEnds(source, new Set(copies), heardBeforeMs)
     } catch (error) {
@@ -164,6 +175,19 @@ export class Copies {
       for (const copy of copies) if (copy.heardMs < heardBeforeMs) copy.missing = (error as Error).message
       throw error
     }
+  }
+
+  /** A broker that is cut off from its cluster loses all its partitions, so a few of them show it, and all are asked for
+   *  next. Other changes make a fetch fail, if that names the topic's id and the epoch. */
+  #routineCopies(): Set<PartitionCopy> {
+    const asked = new Set(this.#copies.values())
+    const turn = this.#routineCount++
+    for (const { copies, namesTopicIds } of this.#fetchers.values()) {
+      if (copies.size <= ALL_ASKED_MAX || !namesTopicIds) continue
+      const half = Math.ceil(copies.size / 2)
+      for (const [at, copy] of [...copies].entries()) if (at % half !== turn % half) asked.delete(copy)
+    }
+    return asked
   }
 
   #isSettled(copy: PartitionCopy, heardBeforeMs: number): boolean {

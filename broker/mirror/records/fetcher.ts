@@ -19,7 +19,8 @@ import { keyOf, SourceSession, type Wanted } from './source-session.ts'
 const WITH_SESSIONS = 7
 const WITH_NAMES = 12
 const WITH_TOPIC_IDS = 13
-const WAIT_MS = 500
+const WAIT_MS = 800
+const PAUSE_MS_MAX = 500
 const FETCH_MS = 30_000
 /** Also for one partition: Kafka fills each limit with a part of a batch, which has to be fetched again. */
 const BYTES_MAX = 16 * 1024 * 1024
@@ -47,6 +48,8 @@ export class Fetcher {
   readonly link: SourceLink
   /** Those that have got records move to the end, so that all take turns. */
   readonly copies = new Set<PartitionCopy>()
+  /** As of the last fetch. */
+  namesTopicIds = false
   readonly #o: Pick<MirrorParts, 'clock' | 'logger'>
   readonly #limit: ByteLimit
   readonly #holds = new Holds()
@@ -137,6 +140,7 @@ export class Fetcher {
     if (maxBytes === 0) return Math.max(1, this.#limit.waitMs)
     const upTo = copies.some(each => each.sourceTopicId === ZERO_UUID) ? WITH_NAMES : WITH_TOPIC_IDS
     const version = commonVersion(fetch, fetch.versions[0], upTo, this.link.offers!) ?? upTo
+    this.namesTopicIds = version >= WITH_TOPIC_IDS
     const asked = new Map(
       copies
         .map(askedOf)
@@ -162,7 +166,7 @@ export class Fetcher {
       // With nothing to send, a source that does not wait would be asked without a pause.
       const pauseMs =
         bytes < BYTES_MIN ? Math.max(Number(bytes === 0), Math.floor(copies.length / PARTITIONS_PER_MS)) : 0
-      return Math.max(response.throttleTimeMs, Math.min(WAIT_MS, pauseMs))
+      return Math.max(response.throttleTimeMs, Math.min(PAUSE_MS_MAX, pauseMs))
     } catch (error) {
       session.restart()
       throw error

@@ -138,6 +138,30 @@ test('the ends of many excluded copies are not asked for in each round', async t
     questions++
     return body
   })
-  await until(() => questions > 0 || pair.partition('wide')!.heardAgoMs > 1500, 'an old answer')
+  await until(() => questions > 0 || pair.partition('wide')!.heardAgoMs > 2000, 'an old answer')
   t.equal(questions, 0)
+})
+
+test('a few idle topics are asked for, and all as soon as one of them has another leader', async t => {
+  const { pair, relay } = await Pair.relayed(t)
+  const names = Array.from({ length: 20 }, (_, at) => `idle-${at}`)
+  await Promise.all(names.map(name => pair.source.create(name)))
+  await pair.create({ topics: 'idle-*' })
+  const counted = (state: string) => names.filter(name => pair.partition(name)?.state === state).length
+  await until(() => counted('copying') === names.length, 'the copies')
+  const sizes: number[] = []
+  let news = {}
+  relay.change(metadata, body => {
+    if (body.topics.length > 0 && body.topics.length <= names.length) sizes.push(body.topics.length)
+    return {
+      ...body,
+      brokers: body.brokers.map(each => ({ ...each, ...relay.address })),
+      topics: body.topics.map(topic => ({ ...topic, partitions: topic.partitions.map(each => ({ ...each, ...news })) }))
+    }
+  })
+  await until(() => sizes.at(-1) === 2, 'a small question')
+  sizes.length = 0
+  news = { leaderEpoch: 7 }
+  await until(() => sizes.length >= 2, 'two more')
+  t.equal(sizes[1], names.length)
 })
