@@ -16,7 +16,7 @@ import { PASSWORD, type Source } from './source.ts'
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ConfigResourceTypes, ResourcePatternTypes } = kafkajs
 
 export const LOADED_TOPICS = ['events', 'orders', 'copies', 'prices'] as const
-const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0.01' }
+export const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0.01' }
 
 const numbered = (count: number, partition = 0) =>
   Array.from({ length: count }, (_, i) => ({ partition, value: `${i}` }))

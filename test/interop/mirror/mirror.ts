@@ -14,6 +14,7 @@ import { type AtSource, checkReads, checkWrites, compareLogs, moveClients } from
 import { type Scene, tryMirrorCommand, untilCopied } from './scene.ts'
 import { Source, type SourceKind } from './source.ts'
 import { checkStandby } from './standby.ts'
+import { checkThrottledMove } from './throttled.ts'
 
 interface Variant extends Pick<SourceKind, 'isSecured' | 'nodes'> {
   readonly title: string
@@ -101,6 +102,7 @@ async function play(scene: Scene, { title, nodes }: Variant, checks: Checks): Pr
       checkWrites(scene, atSource),
     'groups of Java and kafkajs continue at the next record': () => checkReads(scene, atSource),
     'both clusters have the same records at the same offsets': compareLogs,
+    'under a quota, compacted topics with transactions are verified and promoted one by one': checkThrottledMove,
     'the source is lost with an open transaction, and a standby is promoted at once': checkStandby
   }
   for (const [name, step] of Object.entries(steps)) {
