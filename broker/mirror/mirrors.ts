@@ -121,7 +121,10 @@ export class Mirrors {
     for (const { topicId, name } of deletedTopics.values()) if (this.#topics.has(topicId)) this.#deletedNames.add(name)
     this.#noteTopics(topicIds)
     if (haveMirrorsChanged(configs)) this.#follow()
-    if (this.#running.size === 0) return this.#deletedNames.clear()
+    if (this.#running.size === 0) {
+      this.#deletedNames.clear()
+      return
+    }
     if (topicIds.length + deletedTopics.size > 0) for (const running of this.#running.values()) running.topicsChanged()
     const hasSettings = configs.some(each => each.resourceType === ResourceType.TOPIC)
     if (topicIds.length === 0 && !hasSettings && ![...partitions.keys()].some(topicId => this.#topics.has(topicId)))
