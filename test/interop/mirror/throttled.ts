@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
+import kafkajs from 'kafkajs'
 import { createTopics } from '../frame/cluster-requests.ts'
 import { send } from '../frame/kafkajs-client.ts'
 import { patientKafka } from '../frame/transaction-clients.ts'
 import { COMPACTED } from './following.ts'
 import { committedOf, logsOf } from './logs.ts'
-import { mirrorCommand, type Scene, untilCopied } from './scene.ts'
+import { mirrorCommand, type Scene, untilCopied, withAdmin } from './scene.ts'
 
 const BYTES_PER_SECOND = 100_000
 /** Kafka lets the bytes of ten seconds pass at once. */
@@ -80,6 +81,7 @@ export async function checkThrottledMove(scene: Scene): Promise<void> {
   const quota = `--alter --entity-type clients --entity-name moldau-mirror-${name} --add-config consumer_byte_rate=${BYTES_PER_SECOND}`
   await tools.ok('kafka-configs', ['--bootstrap-server', source.bootstrap, ...quota.split(' ')])
   await createTopics(source.bootstrap, topics, PARTITIONS, COMPACTED)
+  await forgetGroupAcls(scene)
   await writeBacklog(scene, applications[0]!)
   try {
     for (const each of applications) each.start(source.bootstrap)
@@ -98,6 +100,17 @@ export async function checkThrottledMove(scene: Scene): Promise<void> {
   } finally {
     await Promise.all(applications.map(each => each.stop()))
   }
+}
+
+/** The target still has those of the suite's earlier sources, which `verify` would name. */
+async function forgetGroupAcls({ target }: Scene): Promise<void> {
+  const filter = {
+    resourceType: kafkajs.AclResourceTypes.GROUP,
+    resourcePatternType: kafkajs.ResourcePatternTypes.ANY,
+    operation: kafkajs.AclOperationTypes.ANY,
+    permissionType: kafkajs.AclPermissionTypes.ANY
+  }
+  await withAdmin(target, admin => admin.deleteAcls({ filters: [filter] }))
 }
 
 async function writeBacklog({ source }: Scene, { topic, values }: Application): Promise<void> {
