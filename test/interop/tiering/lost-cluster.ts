@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Kafka } from 'kafkajs'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
 import { previewRestore } from '../../../clients/admin/store/restore.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
@@ -15,15 +16,33 @@ import { CLI } from '../../harness/processes.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
+import { ExactlyOnceCopy } from './exactly-once-copy.ts'
 import { S3Server } from './s3-servers.ts'
 
-export async function loseAndRestore(folder: string): Promise<void> {
+interface Load {
+  start(kafka: Kafka, bootstrap: string): Promise<void>
+  /** Resolves when the store has enough for `check`. */
+  covered(preview: () => Promise<RestoreReport>): Promise<void>
+  stop(): Promise<void>
+  check(remote: Remote, report: RestoreReport, bootstrap: string): Promise<void>
+}
+
+export function restoreTransactions(folder: string): Promise<void> {
+  return loseAndRestore(folder, new TransactionalLoad(), { ...QUICK, ...UNDER_LOAD })
+}
+
+/** As with the defaults, the records are only in the packs of the cuts. */
+export function restoreCopy(folder: string): Promise<void> {
+  return loseAndRestore(folder, new ExactlyOnceCopy(), { ...UNDER_LOAD, 'group.initial.rebalance.delay.ms': '0' })
+}
+
+async function loseAndRestore(folder: string, load: Load, own: Readonly<Record<string, string>>): Promise<void> {
   const server = await S3Server.start('minio', join(folder, 'store'))
   const endings: (() => unknown)[] = [() => server.kill()]
   const url = server.url('lost')
-  const start = async (name: string) => {
-    const settings = { ...QUICK, ...UNDER_LOAD, ...server.settings('lost') }
-    const cluster = await startBroker({ kind: 'moldau' }, join(folder, name), settings, 3)
+  const start = async (name: string, prefix = 'lost', nodes = 3) => {
+    const settings = { ...own, ...server.settings(prefix) }
+    const cluster = await startBroker({ kind: 'moldau' }, join(folder, name), settings, nodes)
     endings.push(() => cluster.kill())
     const remote = await Remote.connect({ addresses: parseAddresses(cluster.bootstrap, name) })
     endings.push(() => remote.close())
@@ -31,11 +50,12 @@ export async function loseAndRestore(folder: string): Promise<void> {
   }
   try {
     const old = await start('old')
-    const load = new TransactionalLoad()
     endings.push(() => load.stop())
-    await load.start(kafkaOf(old.cluster))
-    await load.covered(async () => (await previewRestore(old.remote, optionsOf({ url }))) as RestoreReport)
-    await Promise.all([old.cluster.kill(), load.stop()])
+    await load.start(kafkaOf(old.cluster), old.cluster.bootstrap)
+    // A cluster's preview leaves out its own cuts.
+    const observer = await start('observer', 'observer', 1)
+    await load.covered(async () => (await previewRestore(observer.remote, optionsOf({ url }))) as RestoreReport)
+    await Promise.all([old.cluster.kill(), observer.cluster.kill(), load.stop()])
     rmSync(join(folder, 'old'), { recursive: true })
 
     const { cluster, remote } = await start('new')
@@ -50,7 +70,7 @@ export async function loseAndRestore(folder: string): Promise<void> {
     assert.equal(code, 0, stderr)
     const report = JSON.parse(stdout)
     assert.equal(report.state, 'finished')
-    await load.check(remote, report.isChanged ? report : preview)
+    await load.check(remote, report.isChanged ? report : preview, cluster.bootstrap)
   } finally {
     for (const ending of endings.reverse()) await ending()
   }

@@ -23,7 +23,7 @@ import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { type Checks, type Suite, type Target, until } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
 import { callOf, noTools } from '../java/tools.ts'
-import { loseAndRestore } from './lost-cluster.ts'
+import { restoreCopy, restoreTransactions } from './lost-cluster.ts'
 import { type Reader, startReaders } from './readers.ts'
 import { missingServer, S3Server, type ServerKind } from './s3-servers.ts'
 
@@ -61,10 +61,11 @@ export const tiering: Suite = {
       if (missing !== null) return checks.skip(kind, missing)
       for (const nodes of target.fast ? sizes.slice(0, 1) : sizes) await runOn(kind, nodes, target, checks)
       if (kind !== 'minio') return
-      const restore = () => loseAndRestore(join(target.scratch, 'restore'))
-      await checks.check('minio: three nodes under load lose their disks, and are restored', restore, {
-        limitMs: 300_000
-      })
+      const limit = { limitMs: 300_000 }
+      const restore = () => restoreTransactions(join(target.scratch, 'restore'))
+      await checks.check('minio: three nodes under load lose their disks, and are restored', restore, limit)
+      const copy = () => restoreCopy(join(target.scratch, 'copy'))
+      await checks.check('minio: an exactly-once copy loses all disks, and finishes after the restore', copy, limit)
     }
     const ended = await Promise.allSettled([runWith('minio', [3, 1]), runWith('seaweedfs', [1, 3])])
     for (const each of ended) if (each.status === 'rejected') throw each.reason
@@ -94,6 +95,8 @@ async function runOn(kind: ServerKind, nodes: number, outer: Target, checks: Che
   try {
     await check('the server does what the broker expects of a store', () => checkServer(server))
     if (!(await check('transactions leave the disks for the store', () => fill(scene)))) return
+    // --check has left out the step on which the others build.
+    if (scene.keys.length === 0) return
     const { tools } = target
     if (tools === undefined) checks.skip("Kafka's tools", noTools)
     else await check('kafka-topics and kafka-get-offsets', () => checkTools(scene, tools))
