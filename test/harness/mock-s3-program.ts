@@ -4,6 +4,11 @@ import { startMockS3 } from './mock-s3.ts'
 
 const mock = await startMockS3({ delayMs: Number(process.argv[2]) })
 const tell = () =>
-  process.send?.({ settings: mock.settings(), requests: mock.requests, keys: [...mock.objects.keys()] })
+  process.send?.({
+    settings: mock.settings(),
+    requests: mock.requests,
+    sentBytes: mock.sentBytes,
+    keys: [...mock.objects.keys()]
+  })
 process.on('message', tell).on('disconnect', () => process.exit())
 tell()

@@ -24,6 +24,8 @@ export interface MockS3 {
   readonly secrets: Map<string, string>
   /** By method; listings count as LIST. */
   readonly requests: Record<string, number>
+  /** Of objects, in the answers to GETs. */
+  sentBytes: number
   /** Added to each request. */
   delayMs: number
   pageSize: number
@@ -47,6 +49,7 @@ export async function startMockS3(options: { delayMs?: number; tls?: https.Serve
     objects: new Map(),
     secrets: new Map([[TEST_KEYS.accessKeyId, TEST_KEYS.secretAccessKey]]),
     requests: {},
+    sentBytes: 0,
     delayMs: options.delayMs ?? 0,
     pageSize: 1000,
     intercept: () => false,
@@ -94,8 +97,7 @@ function answer(mock: MockS3, request: SeenRequest, response: ServerResponse): u
   const hasBody = method === 'PUT' || method === 'POST'
   if (hasBody && headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
     return refuse(response, 400, 'BadDigest')
-  if (method === 'GET')
-    return key === '' ? response.end(listing(mock, url)) : send(mock.objects.get(key), request, response)
+  if (method === 'GET') return key === '' ? response.end(listing(mock, url)) : send(mock, key, request, response)
   if (method === 'POST') {
     const keys = [...body.toString().matchAll(/<Key>(.*?)<\/Key>/g)]
     if (keys.length > 1000) return refuse(response, 400, 'TooManyKeys')
@@ -107,12 +109,14 @@ function answer(mock: MockS3, request: SeenRequest, response: ServerResponse): u
   return response.writeHead(method === 'PUT' ? 200 : 204).end()
 }
 
-function send(object: Buffer | undefined, { headers }: SeenRequest, response: ServerResponse): unknown {
+function send(mock: MockS3, key: string, { headers }: SeenRequest, response: ServerResponse): unknown {
+  const object = mock.objects.get(key)
   if (object === undefined) return refuse(response, 404, 'NoSuchKey')
   const [, first, last = 0] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '')?.map(Number) ?? []
-  if (first === undefined) return response.end(object)
+  const bytes = first === undefined ? object : object.subarray(first, last + 1)
+  mock.sentBytes += bytes.length
+  if (first === undefined) return response.end(bytes)
   if (first >= object.length) return refuse(response, 416, 'InvalidRange')
-  const bytes = object.subarray(first, last + 1)
   const range = `bytes ${first}-${first + bytes.length - 1}/${object.length}`
   return response.writeHead(206, { 'content-range': range, 'content-length': bytes.length }).end(bytes)
 }

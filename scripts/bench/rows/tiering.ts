@@ -8,15 +8,17 @@ import { pause } from '../../../clients/pause.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
-import { accountsOf, forgetPeaks, threadsOf } from '../accounts.ts'
+import { accountsOf, forgetPeaks, threadSecondsOf, threadsOf } from '../accounts.ts'
 import { ask, type ClusterAdmin, untilDone } from '../client/preparation.ts'
 import { type Replay, type Replayed, replay } from '../client/replayer.ts'
 import { batchOf } from '../client/request.ts'
+import { replayAll } from '../client/wide-replayer.ts'
 import { Histogram } from '../histogram.ts'
 import { ended } from '../subjects/launch.ts'
 import { SlowStore } from '../subjects/slow-store.ts'
 import { figureOf } from '../summary.ts'
 import type { LifeScene, Outcome, Row } from '../workload.ts'
+import { liveCuts } from './backup-cuts.ts'
 import { fill } from './fetch.ts'
 import { connected, during, outcomeOf, withHome } from './lives.ts'
 import { in64k } from './produce.ts'
@@ -30,6 +32,7 @@ const SEGMENT_BYTES = 64 << 20
 const PARALLEL_GETS = 10
 const LIMITED_BYTES_PER_SECOND = 50e6
 const TURNS = 3
+const WIDE_PARTITIONS = 500
 const EARLIEST_LOCAL = -4
 const EARLIEST_PENDING_UPLOAD = -6
 const SETTINGS = [
@@ -73,8 +76,8 @@ async function configure({ cluster }: Place, topic: string | null, settings: Rec
   if (responses[0]?.errorCode !== 0) throw new Error(`settings refused: ${responses[0]?.errorMessage}`)
 }
 
-async function offsetOf({ cluster }: Place, name: string, timestamp: number): Promise<number> {
-  const topics = [{ name, partitions: [{ partitionIndex: 0, timestamp }] }]
+async function offsetOf({ cluster }: Place, name: string, timestamp: number, partitionIndex = 0): Promise<number> {
+  const topics = [{ name, partitions: [{ partitionIndex, timestamp }] }]
   return (await ask(cluster.pipe, listOffsets, 11, { replicaId: -1, topics })).topics[0]!.partitions[0]!.offset
 }
 
@@ -86,9 +89,10 @@ async function filled({ cluster, address }: Place, bytes: number, segmentBytes: 
   return { address, topic, endOffset, batch: { bytes: batch.length, records: recordsPerBatch } }
 }
 
-async function moveToStore(place: Place, { topic, endOffset }: Replay): Promise<void> {
+async function moveToStore(place: Place, topic: string, ends: readonly number[]): Promise<void> {
   await configure(place, topic, { 'remote.storage.enable': 'true', 'local.retention.bytes': '0' })
-  await untilDone('the upload', async () => (await offsetOf(place, topic, EARLIEST_LOCAL)) === endOffset || null)
+  for (const [partition, end] of ends.entries())
+    await untilDone('the upload', async () => (await offsetOf(place, topic, EARLIEST_LOCAL, partition)) === end || null)
 }
 
 /** Bytes per second. */
@@ -114,7 +118,7 @@ async function firstRecordFigures(place: Place): Promise<Record<string, number>>
   const turns = []
   for (let turn = 0; turn < TURNS; turn++) {
     const small = await filled(place, 16e6, 1 << 20)
-    await moveToStore(place, small)
+    await moveToStore(place, small.topic, [small.endOffset])
     await pause(300)
     const before = await store.requests()
     const { firstRecordMs } = await replay({ ...small, endOffset: 1, fetchBytes: 1 })
@@ -130,7 +134,7 @@ async function measureReplay(place: Place): Promise<Record<string, number>> {
   const { store, pid } = place
   const old = await filled(place, TOPIC_BYTES, SEGMENT_BYTES)
   const beforeUpload = await store.requests()
-  await moveToStore(place, old)
+  await moveToStore(place, old.topic, [old.endOffset])
   const uploadRequests = (await store.requests()) - beforeUpload
   const keys = (await store.state()).keys.filter(each => each.endsWith('.log'))
   forgetPeaks([pid])
@@ -160,6 +164,26 @@ async function measureReplay(place: Place): Promise<Record<string, number>> {
   }
 }
 
+/** Each size of fetches gets a topic of which nothing is cached. */
+async function measureWideReplay(place: Place): Promise<Record<string, number>> {
+  const { cluster, store } = place
+  const figures: Record<string, number> = {}
+  for (const [name, fetchBytes] of Object.entries({ large: 1 << 20, small: 128 << 10 })) {
+    const { name: topic } = await cluster.createTopic(WIDE_PARTITIONS)
+    const filling = { topic, batch, recordsPerBatch: in64k.recordsPerBatch, bytes: TOPIC_BYTES / WIDE_PARTITIONS }
+    const ends: number[] = []
+    while (ends.length < WIDE_PARTITIONS) ends.push(await fill(cluster.pipe, { ...filling, partition: ends.length }))
+    await moveToStore(place, topic, ends)
+    const before = await store.state()
+    const bytes = await replayAll(cluster.pipe, topic, ends, fetchBytes)
+    const after = await store.state()
+    figures[`${name}FetchedOverDelivered`] = (after.sentBytes - before.sentBytes) / bytes
+    figures[`${name}RequestsPerGigabyte`] = ((after.requests.GET! - (before.requests.GET ?? 0)) / bytes) * 1e9
+    await cluster.deleteTopics([topic])
+  }
+  return figures
+}
+
 /** Starts a load. The returned function ends it, and returns the bytes that it has moved. */
 type Load = (bytesPerSecond: number) => Promise<() => Promise<number>>
 
@@ -183,9 +207,10 @@ function uploadsOf(place: Place, { topic, batch }: Replay): Load {
   }
 }
 
-async function measureTail(place: Place): Promise<Record<string, number>> {
+/** The transfers are those of `place`, and the consumer reads from `tailed`. */
+async function measureTail(place: Place, tailed = place): Promise<Record<string, number>> {
   const old = await filled(place, TOPIC_BYTES / 2, SEGMENT_BYTES)
-  await moveToStore(place, old)
+  await moveToStore(place, old.topic, [old.endOffset])
   const uploads = uploadsOf(place, await filled(place, TOPIC_BYTES * 0.6, SEGMENT_BYTES / 4))
   const replayer = fork(resolve(import.meta.dirname, '../client/replayer.js'), { execArgv: [] })
   // The store and that consumer stand for other machines, so they have a lower priority.
@@ -208,29 +233,33 @@ async function measureTail(place: Place): Promise<Record<string, number>> {
     replay: () => replays(Number.POSITIVE_INFINITY),
     upload: () => uploads(Number.POSITIVE_INFINITY)
   }
-  return await tailFigures(place, loads).finally(() => ended(replayer, 'SIGKILL'))
+  return await tailFigures(tailed, loads).finally(() => ended(replayer, 'SIGKILL'))
 }
 
 /** The loads take turns. The p99 is the median of their slices, so that one stall of the machine does not decide. */
-async function tailFigures({ address }: Place, loads: Record<string, () => ReturnType<Load>>) {
+async function tailFigures({ address, pid }: Place, loads: Record<string, () => ReturnType<Load>>) {
   const scene = { bootstrap: address, pids: [], isFloor: false, configs: {} }
   const stage = await setUpFanOut(scene, { readers: 1, perSecond: 1000 })
-  const slices: { name: string; p99Ms: number; megabytes: number }[] = []
+  const slices: { name: string; p99Ms: number; megabytes: number; busy: number }[] = []
   for (let turn = 0; turn <= TAIL_TURNS; turn++) {
     for (const [name, start] of Object.entries(loads)) {
       const end = await start()
+      // The thread of the event loop has the id of the process.
+      const before = threadSecondsOf([pid])
       const { latency, seconds } = await stage.measure(SLICE_SECONDS)
+      const busy = (threadSecondsOf([pid]) - before) / seconds
       const megabytes = (await end()) / seconds / 1e6
       // The first turn warms up.
-      if (turn > 0) slices.push({ name, p99Ms: (latency ?? new Histogram()).at(0.99), megabytes })
+      if (turn > 0) slices.push({ name, p99Ms: (latency ?? new Histogram()).at(0.99), megabytes, busy })
     }
   }
   await stage.close()
-  const of = (name: string, figure: 'p99Ms' | 'megabytes'): number =>
+  const of = (name: string, figure: 'p99Ms' | 'megabytes' | 'busy'): number =>
     medianOf(slices.filter(each => each.name === name).map(each => each[figure]))
   const figures = Object.keys(loads).flatMap(name => [
     [`${name}P99Ms`, of(name, 'p99Ms')],
     [`${name}OverAlone`, name === 'alone' ? Number.NaN : of(name, 'p99Ms') / of('alone', 'p99Ms')],
+    [`${name}LoopPercent`, 100 * of(name, 'busy')],
     [`${name}MegabytesPerSecond`, of(name, 'megabytes')]
   ])
   return Object.fromEntries(figures) as Record<string, number>
@@ -240,12 +269,18 @@ const rowOf = (name: string, what: string, live: NonNullable<Row['live']>, shows
   name,
   what,
   live,
-  group: 'tiering',
+  group: name.split('-')[0]!,
   durability: 'default',
   unit: 'requests',
   mostRounds: 1,
   shows: Object.entries(shows).map(([name, unit]) => ({ name, unit }))
 })
+
+const TAIL_SHOWS = {
+  aloneP99Ms: 'ms p99 alone',
+  replayOverAlone: 'times that during a replay',
+  uploadOverAlone: 'times that during uploads'
+}
 
 export const TIERING: readonly Row[] = [
   rowOf(
@@ -263,14 +298,46 @@ export const TIERING: readonly Row[] = [
     'tiering-tail',
     '1,000 records/s to a consumer, during replays and uploads',
     scene => withBroker(scene, measureTail),
+    TAIL_SHOWS
+  ),
+  rowOf(
+    'tiering-tail-control',
+    'the same, but another broker makes the transfers, so that only the machine is shared',
+    scene =>
+      withBroker(scene, async tailed => ({ ...(await withBroker(scene, other => measureTail(other, tailed))).extra })),
+    TAIL_SHOWS
+  ),
+  rowOf(
+    'tiering-wide',
+    `1 GB from the store, in ${WIDE_PARTITIONS} partitions`,
+    scene => withBroker(scene, measureWideReplay),
     {
-      aloneP99Ms: 'ms p99 alone',
-      replayOverAlone: 'times that during a replay',
-      uploadOverAlone: 'times that during uploads'
+      largeFetchedOverDelivered: 'bytes fetched for each, with 1 MiB per partition',
+      smallFetchedOverDelivered: 'with 128 KiB'
     }
   ),
   rowOf('tiering-start', 'a start with 100,000 remote segments in 1,000 partitions, and with none', liveTieredStart, {
     withSegmentsMs: 'ms',
     withOverWithout: 'times a start without them'
-  })
+  }),
+  ...[100, 1000].flatMap(partitions => [
+    rowOf(
+      `backup-cuts-${partitions}`,
+      `the slowest request in a second with a cut of ${partitions} partitions on three brokers, and without`,
+      () => liveCuts(partitions),
+      {
+        plainWithCutSlowestMs: 'ms to produce',
+        plainAloneSlowestMs: 'without a cut',
+        transactionWithCutSlowestMs: 'ms for a transaction',
+        transactionAloneSlowestMs: 'without a cut'
+      }
+    ),
+    rowOf(
+      `backup-day-${partitions}`,
+      `requests to the store in a simulated day, with ${partitions} partitions on three brokers`,
+      // Only these rows need a broker's code in the load process.
+      async scene => (await import('./backup-day.ts')).liveBackupDay(scene, partitions),
+      { puts: 'PUT', gets: 'GET', lists: 'LIST', deletes: 'DELETE' }
+    )
+  ])
 ]

@@ -13,6 +13,7 @@ interface State {
   readonly settings: Readonly<Record<string, string>>
   /** By method. */
   readonly requests: Readonly<Record<string, number>>
+  readonly sentBytes: number
   readonly keys: readonly string[]
 }
 
