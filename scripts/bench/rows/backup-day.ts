@@ -6,24 +6,29 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { lastCutNumber } from '../../../replication/metadata/store-state.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
+import { figureOf } from '../summary.ts'
 import type { LifeScene, Outcome } from '../workload.ts'
 import { outcomeOf } from './lives.ts'
 
 /** The back-up's times are its defaults on this scale, because the heartbeats of two real days take too long to simulate. */
-const MINUTE_MS = 200
-const HOUR_MS = 60 * MINUTE_MS
+const HOUR_MS = 3000
+/** A tenth of the cuts is simulated. Each of the others counts with the median requests of an interval. */
+const CUTS_PER_HOUR = 6
+const DEFAULT_CUTS_PER_DAY = 1440
+const INTERVAL_MS = HOUR_MS / CUTS_PER_HOUR
+const KINDS = ['put', 'get', 'list', 'delete'] as const
 const SETTINGS = {
   'moldau.remote.store': 'file:///unused',
-  'moldau.remote.backup.interval.ms': MINUTE_MS,
+  'moldau.remote.backup.interval.ms': INTERVAL_MS,
   'moldau.remote.backup.history.ms': 24 * HOUR_MS,
   'moldau.remote.upload.max.age.ms': 24 * HOUR_MS,
   'moldau.remote.sweep.interval.ms': 6 * HOUR_MS,
-  'remote.log.manager.task.interval.ms': MINUTE_MS / 2
+  'remote.log.manager.task.interval.ms': INTERVAL_MS / 2
 }
 /** The first day is cheaper: nothing expires, and no tail is old enough for a segment. */
-const UNCOUNTED_HOURS = 27
-const RECORDS_PER_MINUTE = 20
-const VALUE = Buffer.alloc(1000)
+const UNCOUNTED_HOURS = 36
+const RECORDS_PER_INTERVAL = 50
+const VALUE = Buffer.alloc(4000)
 const TOPIC = 'light'
 const LIMIT_MS = 60_000
 const S3_PAGE_SIZE = 1000
@@ -35,13 +40,19 @@ export async function liveBackupDay({ progress }: Pick<LifeScene, 'progress'>, p
   const client = world.client('client')
   const store: MemoryStore = new MemoryStore({ ...client, pageSize: S3_PAGE_SIZE })
   let records = 0
-  const runHours = async (hours: number): Promise<void> => {
-    for (let minute = 0; minute < 60 * hours; minute++) {
-      for (let count = 0; count < RECORDS_PER_MINUTE; count++)
+  /** Returns the requests of each interval, in the order of KINDS. */
+  const runHours = async (hours: number): Promise<number[][]> => {
+    const intervals: number[][] = []
+    while (intervals.length < CUTS_PER_HOUR * hours) {
+      const before = { ...store.requests }
+      for (let count = 0; count < RECORDS_PER_INTERVAL; count++)
         append(world, records++ % partitions, client.clock.nowMs())
-      await world.run(MINUTE_MS)
+      await world.run(INTERVAL_MS)
+      intervals.push(KINDS.map(kind => store.requests[kind] - before[kind]))
     }
+    return intervals
   }
+  const lastCut = (): number => lastCutNumber(world.node(1).services!.metadata.image)
   try {
     await world.start()
     const { host, port } = world.bootstrap[0]!
@@ -49,16 +60,24 @@ export async function liveBackupDay({ progress }: Pick<LifeScene, 'progress'>, p
     const topics = [{ name: TOPIC, numPartitions: partitions, replicationFactor: 3 }]
     await world.until(connection.send(createTopics, 7, { topics, timeoutMs: LIMIT_MS }), LIMIT_MS)
     connection.destroy()
-    await world.run(HOUR_MS)
+    await world.run(2 * HOUR_MS)
     await runHours(UNCOUNTED_HOURS)
     progress('the history is full')
-    const before = countsOf(world, store)
+    const firstCut = lastCut()
     const failures = world.heard.get('backup-failed')
-    await runHours(24)
+    const intervals = await runHours(24)
     if (world.heard.get('backup-failed') !== failures) throw new Error('a back-up has failed')
-    const ofDay = Object.entries(countsOf(world, store)).map(([name, count]) => [name, count - before[name]!])
-    const storedMegabytes = [...store.objects.values()].reduce((sum, each) => sum + each.length, 0) / 1e6
-    return outcomeOf(startedMs, { ...Object.fromEntries(ofDay), storedMegabytes })
+    const simulatedCuts = lastCut() - firstCut
+    const figures = KINDS.flatMap((kind, at) => {
+      const counts = intervals.map(each => each[at]!)
+      const perCut = figureOf(counts).median
+      const ofDay = counts.reduce((sum, each) => sum + each, (DEFAULT_CUTS_PER_DAY - simulatedCuts) * perCut)
+      return [
+        [`${kind}s`, ofDay],
+        [`${kind}sPerCut`, perCut]
+      ]
+    })
+    return outcomeOf(startedMs, { ...Object.fromEntries(figures), simulatedCuts })
   } finally {
     world.end()
   }
@@ -68,10 +87,4 @@ function append({ nodes }: SimulatedCluster, index: number, timestamp: number): 
   const [leader] = nodes.flatMap(each => each.services?.partitions.locate(TOPIC, null, index).partition ?? [])
   if (leader === undefined) throw new Error(`${TOPIC}-${index} has no leader`)
   leader.append(buildBatch({ records: [{ timestamp: Math.floor(timestamp), key: null, value: VALUE }] }))
-}
-
-function countsOf(world: SimulatedCluster, { requests, bytes }: MemoryStore): Record<string, number> {
-  const { put: puts, get: gets, list: lists, delete: deletes } = requests
-  const cuts = lastCutNumber(world.node(1).services!.metadata.image)
-  return { cuts, puts, gets, lists, deletes, putMegabytes: bytes.put / 1e6 }
 }
