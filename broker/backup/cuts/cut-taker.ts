@@ -16,7 +16,7 @@ import { encodeDocument } from '../../../storage/remote/documents.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import { type PackExtent, PackWriter } from '../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
-import { inSlices } from '../../runtime/slices.ts'
+import { inNextTurn } from '../../runtime/clock.ts'
 import type { Claim } from '../../tiering/access/claims.ts'
 import { coverageOf } from '../coverage.ts'
 import { historyStepMs } from '../history/history.ts'
@@ -26,6 +26,7 @@ import { CUT, type CutDocument, cutKey, packName, packsFolder } from '../stored/
 import type { Kind } from '../stored/folders.ts'
 import type { CutRequests } from './cut-requests.ts'
 import type { Participant } from './participant.ts'
+import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
 import { type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
 
@@ -101,8 +102,12 @@ export class CutTaker {
     const check = (): void => {
       if (hasEnded || this.#isStopped) throw notNow('the cut was given up')
     }
-    const ask = (id: BrokerId, step: CutStep): Promise<unknown> =>
-      id === nodeId ? this.#own.take(cutId, step, { check }) : this.#requests.ask(id, { ...step, cutId }, check)
+    const ask = async (id: BrokerId, step: CutStep): Promise<unknown> => {
+      if (id !== nodeId) return await this.#requests.ask(id, { ...step, cutId }, check)
+      // Commits wait for this step, so the requests to the others leave before this broker begins its part.
+      if (step.kind === 'ends') await new Promise<void>(resolve => inNextTurn(clock, resolve))
+      return await this.#own.take(cutId, step, { check })
+    }
     const askAll = <Result>(step: CutStep) => {
       check()
       return Promise.all(brokers.map(id => ask(id, step) as Promise<Result>))
@@ -165,14 +170,17 @@ export class CutTaker {
     faultOf: (partition: Partition, resource: string, kind: Kind | null) => string | null
   ): Promise<void> {
     const { clock, metadata } = this.#o
-    await inSlices(clock, [...metadata.image.topicsById.values()], ({ name, topicId, partitions }) => {
+    const rests = new Rests(clock)
+    for (const { name, topicId, partitions } of [...metadata.image.topicsById.values()]) {
+      await rests.takeIfDue()
       const { kind } = coverageOf(this.#o, name)
-      if (kind === null && name !== CONSUMER_OFFSETS && name !== TRANSACTION_STATE) return
+      if (kind === null && name !== CONSUMER_OFFSETS && name !== TRANSACTION_STATE) continue
       for (const [partition, registered] of partitions.entries()) {
         const fault = faultOf(registered, resourceOf({ topicId, partition }), kind)
         if (fault !== null) throw notNow(`${name}-${partition} ${fault}`)
+        await rests.takeIfDue()
       }
-    })
+    }
   }
 
   async #write(

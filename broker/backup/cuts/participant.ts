@@ -17,12 +17,12 @@ import { GroupOffsetsReader } from '../rounds/group-offsets.ts'
 import { HAS_TAIL, packName, packsFolder, type SavedPartition } from '../stored/cuts.ts'
 import type { SavedGroup } from '../stored/groups.ts'
 import { PartitionEnd, type Tail } from './partition-end.ts'
+import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
 import { type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
 
 /** After this time without its `save`, a cut keeps no log from being compacted. */
 const ABANDONED_MS = 60_000
-const PARTITIONS_PER_TURN = 128
 
 interface Taking {
   readonly id: string
@@ -167,17 +167,18 @@ export class Participant {
     const packs = new PackWriter(store, packsFolder(series), () => packName(number, newObjectId(random)))
     const tails = new WeakMap<Partition, Tail>()
     const partitions: SavedPartition[] = []
+    const rests = new Rests(clock)
     for (const end of cut.ends) {
       const [saved, tail] = await end.save(packs, previous?.tails.get(end.partition), check)
       end.release()
       tails.set(end.partition, tail)
-      if (partitions.push(saved) % PARTITIONS_PER_TURN === 0)
-        await new Promise<void>(resolve => clock.endOfTurn(resolve))
+      partitions.push(saved)
+      await rests.takeIfDue()
     }
     const sections = new Sections(packs, previous?.sections)
     const saved = {
-      partitions: await sections.addAll(partitions, clock),
-      groups: await sections.addAll(cut.groups, clock)
+      partitions: await sections.addAll(partitions, rests),
+      groups: await sections.addAll(cut.groups, rests)
     }
     await packs.flush()
     await Promise.all(partitions.filter(each => each.tail.length > 0).map(each => this.#recordTail(each)))

@@ -1,8 +1,8 @@
 // Writes the sections of a cut, except those that the previous cut has with the same content.
 import { createHash } from 'node:crypto'
 import type { PackExtent, PackWriter } from '../../../storage/remote/packs.ts'
-import type { Clock } from '../../runtime/clock.ts'
 import { encodeSection } from '../stored/cuts.ts'
+import type { Rests } from './rests.ts'
 
 /** A section is encoded in one turn of the event loop. */
 const ITEMS_PER_SECTION = 128
@@ -26,11 +26,11 @@ export class Sections {
     return extent
   }
 
-  async addAll(items: readonly unknown[], clock: Clock): Promise<PackExtent[]> {
+  async addAll(items: readonly unknown[], rests: Rests): Promise<PackExtent[]> {
     const extents: PackExtent[] = []
     for (let at = 0; at < items.length; at += ITEMS_PER_SECTION) {
       extents.push(await this.add(items.slice(at, at + ITEMS_PER_SECTION)))
-      await new Promise<void>(resolve => clock.endOfTurn(resolve))
+      await rests.takeIfDue()
     }
     return extents
   }
