@@ -39,7 +39,7 @@ export async function readSavedState(
   // Of two clusters in one generation, one is an empty cluster into whose store the other was copied.
   const generation = (await listSeries(store)).find(each => each.writer === newest.writer)?.generation
   const isWanted = (each: Series): boolean =>
-    each.writer !== writer && (each.writer === newest.writer || each.generation !== generation)
+    each.writer === newest.writer || (each.writer !== writer && each.generation !== generation)
   const names = await cutsUpTo(store, chosen === undefined ? atMs : undefined, isWanted)
   const { cut, damages } =
     chosen === undefined ? await firstReadable(store, names) : { cut: await reopen(store, names, chosen), damages: [] }

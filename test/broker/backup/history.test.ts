@@ -160,6 +160,7 @@ test('a missing pack or cut is a loss, and the next back-up that is asked for re
   await site.cut()
   await site.write('plain', 'b=2')
   await site.cut()
+  t.strictSame(coverageOf(await site.preview(bucket)), ['plain copied 0-2'], 'the owner sees its own cut')
   for (const key of bucket.keysWith('first')) rmSync(bucket.path(key))
   t.strictSame((await drill.preview(bucket)).losses, [
     'plain-0: objects are missing or damaged, so offsets 0 to 1 are lost'
