@@ -37,6 +37,12 @@ class PlainSocket extends net.Socket {
     return count === bytes.length || super.write(bytes.subarray(count))
   }
 
+  /** libuv refuses a reset while it ends the writing side. Node.js then leaves the handle open, and the process running. */
+  override resetAndDestroy(): this {
+    const isEnding = this.writableEnded && !this.writableFinished && (this.connecting || this.writableLength === 0)
+    return isEnding ? this.destroy() : super.resetAndDestroy()
+  }
+
   #takesDirectly(bytes: Uint8Array): boolean {
     if (bytes.length > DIRECT_BYTES_MAX || this.connecting || this._handle === null) return false
     if (!this.writable || this.writableLength > 0 || this.writableCorked > 0) return false

@@ -72,3 +72,11 @@ test('after the end, nothing is written to the descriptor', async t => {
   t.equal((await failed).code, 'ERR_STREAM_WRITE_AFTER_END')
   t.equal(String(await received), 'before')
 })
+
+test('a socket that is reset while it ends its writing side closes without an error', async t => {
+  const { socket } = await pair(t)
+  await once(socket, 'connect')
+  socket.end()
+  await new Promise(resolve => process.nextTick(resolve))
+  await t.resolves(once(socket.resetAndDestroy(), 'close'))
+})
