@@ -123,6 +123,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'scripts/failover',
     'scripts/package',
     'scripts/soak',
+    'simulate/plants/backup',
     'simulate/plants/changes',
     'simulate/plants/kafkajs',
     'simulate/slow-clients',
