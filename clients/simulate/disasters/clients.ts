@@ -18,6 +18,8 @@ import type { Acknowledged } from './acknowledged.ts'
 import { COPIES, outputOf, SHORTENED, SINGLES, type Topic } from './topics.ts'
 
 const REST_MS = 1500
+/** Their output must fit into one segment, also after an outage. */
+const ORDERS_MAX = 60
 const HURRY_MS = 20
 const RETRY_MS = 200
 const TIMEOUT_MS = 3000
@@ -148,8 +150,9 @@ export class Clients {
 
   async #orders(courier: Courier, from: Offset) {
     for (;;) {
-      const fetched = await fetchRecords(courier, 'orders', from, REST_MS)
-      if (fetched.records.length > 0) return fetched
+      const { records, next } = await fetchRecords(courier, 'orders', from, REST_MS)
+      if (records.length > 0)
+        return { records: records.slice(0, ORDERS_MAX), next: records[ORDERS_MAX]?.offset ?? next }
     }
   }
 
