@@ -22,6 +22,8 @@ const OPTIONS = {
     faults: { type: 'string', default: 'all' },
     clients: { type: 'string', default: 'all' },
     with: { type: 'string' },
+    mirror: { type: 'boolean' },
+    backup: { type: 'boolean' },
     machines: { type: 'string' },
     every: { type: 'string', default: '20' },
     rest: { type: 'string', default: '1' },
@@ -39,7 +41,7 @@ const { values } = readOptions(() => parseArgs(OPTIONS))
 
 if (values.help) {
   console.log(`npm run soak -- [--sim] [--seed N] [--runs N] [--hours H] [--brokers N] [--faults KIND,KIND] [--every SECONDS] [--rest N]
-                [--clients KIND,KIND] [--with FEATURE,FEATURE] [--machines N]
+                [--clients KIND,KIND] [--with FEATURE,FEATURE] [--machines N] [--mirror | --backup]
                 [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C ends with the sum.
                 Without --seed it goes on behind the last seed of FILE; in the sum a run counts once, and only if it kept every
                 promise, had these options, and worked under load

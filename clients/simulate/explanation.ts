@@ -3,6 +3,7 @@
 
 import { shrink } from './faults/shrink.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
+import { mixOf } from './two-clusters/mix.ts'
 import { USUAL_CLIENTS } from './workloads/run-settings.ts'
 import { BACKUP_KINDS, type Fault, kindsWith, shownFault } from './world/fault-kinds.ts'
 import { layoutOf } from './world/layout.ts'
@@ -26,6 +27,7 @@ export async function explain(
   const { violation, atMs, drawn, seed } = result
   print(`  ${violation?.message}`)
   print(`  at ${seconds(atMs)} of the run with seed ${seed}; ${drawn.length} faults were drawn`)
+  if (asked.options.hasMirror) print(`  the features of this seed: ${mixOf(seed).join(', ') || 'none'}`)
   let shortest = result
   const fails = async (faults: readonly Fault[]): Promise<boolean> => {
     const again = await simulate({ ...asked.options, faults })

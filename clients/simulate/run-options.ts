@@ -1,5 +1,6 @@
 // What a simulated run is given, and what it returns.
 import { MoldauError } from '../../protocol/failure.ts'
+import type { Mix } from './two-clusters/mix.ts'
 import type { ClientKind } from './workloads/run-settings.ts'
 import type { Disaster, Fault, FaultKind } from './world/fault-kinds.ts'
 import type { LayoutOptions } from './world/layout.ts'
@@ -21,6 +22,8 @@ export interface RunOptions extends LayoutOptions {
   readonly faults?: readonly Fault[]
   /** With `hasDisasters`: these, in place of those that the seed draws. */
   readonly disasters?: readonly Disaster[]
+  /** With `hasMirror`: these features, in place of those that the seed draws. */
+  readonly mix?: Mix
   /** Injects only the faults with these numbers. Faults are numbered from 0. */
   readonly only?: readonly number[]
   /** By default, all kinds of clients run, except kafkajs. */

@@ -4,7 +4,7 @@ import { isLater, KeptCuts } from '../checkers/cuts/kept-cuts.ts'
 import type { StoredCut } from '../checkers/cuts/stored-cut.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
-import { Frame } from '../frame.ts'
+import { Frame, TICK_MS } from '../frame.ts'
 import { chosen, EVERY_MS, type RunOptions, type RunResult } from '../run-options.ts'
 import { SKEW_MS, settingsFor } from '../workloads/run-settings.ts'
 import {
@@ -17,7 +17,7 @@ import {
   LEAST_FOR_LOSS
 } from '../world/fault-kinds.ts'
 import { type Layout, layoutOf } from '../world/layout.ts'
-import { noStatistics, type Statistics } from '../world/statistics.ts'
+import { loadMeter, noStatistics, type Statistics } from '../world/statistics.ts'
 import { SimStore } from '../world/store.ts'
 import { demand } from '../world/violation.ts'
 import { type SimClient, SimulatedCluster } from '../world/world.ts'
@@ -93,7 +93,7 @@ export class BackupRun {
   get #obstacle(): string {
     const { operator, current } = this.#disasters
     const failures = current.cluster.nodes.map(each => each.services?.backup.status?.failure)
-    return operator.failure ?? failures.find(Boolean) ?? current.deleter.lack ?? 'no broker reports a failure'
+    return operator.jobs.failure ?? failures.find(Boolean) ?? current.deleter.lack ?? 'no broker reports a failure'
   }
 
   #count(): Statistics {
@@ -110,6 +110,8 @@ export class BackupRun {
     }
     await frame.finish('the cluster has started', disasters.current.start())
     await frame.finish('the topics exist', disasters.current.createTopics())
+    if (world.dice.of('offsets').isOneIn(2))
+      await frame.finish('the offsets are high', disasters.current.raiseOffsets())
     disasters.current.startClients()
     await disasters.nextCut()
     this.#beginFaults(faults)
@@ -156,7 +158,7 @@ export class BackupRun {
       },
       ended() {}
     }
-    this.#frame.watchFaults(all, () => {})
+    this.#frame.watchFaults(all, loadMeter(this.#statistics, TICK_MS))
   }
 
   #checkExpired({ key, name }: StoredCut): void {

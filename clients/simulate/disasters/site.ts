@@ -9,6 +9,7 @@ import type { StoredCut } from '../checkers/cuts/stored-cut.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { ArchiveAdmin } from '../models/archives/archive-admin.ts'
+import { raiseOffsets } from '../models/high-offsets.ts'
 import { TopicDeleter } from '../models/topic-deleter.ts'
 import { Courier, type Room } from '../world/courier.ts'
 import { BROKER_PORT } from '../world/layout.ts'
@@ -91,6 +92,12 @@ export class Site {
       return this.#admin.create(topic, replicas, { 'internal.segment.bytes': 2000, ...TOPIC_SETTINGS[topic] })
     })
     await Promise.all(created)
+  }
+
+  /** The checks count the orders by their offsets, so these begin at 0. */
+  async raiseOffsets(): Promise<void> {
+    const topics = TOPICS.filter(each => each !== 'orders')
+    await Promise.all(topics.map(topic => raiseOffsets(this.cluster.nodes, this.room, topic)))
   }
 
   startClients(): void {

@@ -1,114 +1,106 @@
 // The clients of the target: the operator of the mirror, who runs the code of `moldau mirror`, and an application that
-// writes and reads after the promotion.
-import type { Address } from '../../../broker/net/network.ts'
-import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/cluster/mirror.ts'
-import { READ_COMMITTED } from '../../../protocol/constants.ts'
+// writes after the promotion.
+import type { MirrorRequest } from '../../../broker/mirror/reports.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings, type Stop } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { ignoreFailure } from '../../../protocol/failure.ts'
-import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
-import { fetch } from '../../../protocol/messages/fetch.ts'
+import { isFailure } from '../../../protocol/failure.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { promote } from '../../admin/mirror/promotion.ts'
 import { askAny, type MirrorCluster, mirrorCluster, surveyMirrors } from '../../admin/mirror/requests.ts'
-import { type MirroredTopics, OWN_VALUE, type Topic } from '../checkers/mirrored-topics.ts'
+import { isCompacted, type MirroredTopics, OWN_VALUE, TOPICS, type Topic } from '../checkers/mirrored-topics.ts'
 import { requestsOf } from '../models/admin/balancer.ts'
-import { committedBatchesOf } from '../models/committed-reader.ts'
 import { CoordinatorLink } from '../models/coordinator-link.ts'
-import { Courier, type Room } from '../world/courier.ts'
+import { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
+import { type Mix, tombstoneMsOf } from './mix.ts'
+import type { Side } from './side.ts'
 import { GROUP, write } from './source-clients.ts'
 
 const NAME = 'standby'
 const RETRY_MS = 500
-const TIMEOUT_MS = 5000
 const PROMOTION_MS = 20_000
 
 export class TargetClients {
   /** How often a stopped partition was mended. */
   remedies = 0
+  /** Why the command that is being repeated has failed. */
+  failure: string | null = null
+  readonly #side: Side
   readonly #courier: Courier
   readonly #copies: MirroredTopics
+  readonly #mix: Mix
 
-  constructor(room: Room, copies: MirroredTopics) {
-    this.#courier = new Courier(room, 'operator')
+  constructor(side: Side, copies: MirroredTopics, mix: Mix) {
+    this.#side = side
+    this.#courier = new Courier(side.room, 'operator')
     this.#copies = copies
+    this.#mix = mix
   }
 
-  async create(from: readonly Address[], rate: number): Promise<void> {
-    const settings = { ...DEFAULT_MIRROR_SETTINGS, from, topics: '*', rate }
-    const request = { action: 'create', name: NAME, settings, properties: {}, validateOnly: false } as const
-    await this.#persist(() => askAny(requestsOf(this.#courier), request))
+  async create(source: Side, own: Partial<MirrorSettings>): Promise<void> {
+    const settings = { ...DEFAULT_MIRROR_SETTINGS, from: [...source.room.bootstrap.values()], topics: '*', ...own }
+    await this.#persist(() =>
+      this.#ask({ action: 'create', name: NAME, settings, properties: {}, validateOnly: false })
+    )
   }
 
   /** Writes to a mirrored topic, which must be refused. */
   async tryToWrite(): Promise<void> {
-    const end = await write(this.#courier, 'plain', this.#records('too early'))
+    const end = await write(this.#courier, 'trimmed', this.#records('too early'))
     demand(end === null, 'mirror-prefix', () => `a write to a mirrored topic was acknowledged below offset ${end}`)
   }
 
-  /** Accepts the loss of dropped records, or else deletes a stopped topic so that it is copied anew. Only a source that has
-   *  lost something may stop a partition for good. */
-  async mend(acceptsLosses: boolean): Promise<void> {
-    const survey = await surveyMirrors(this.#cluster).catch(ignoreFailure)
-    const partitions = survey?.answers.flatMap(each => each.mirrors).flatMap(each => each.partitions) ?? []
+  /** Accepts the loss of dropped records, or else deletes a stopped topic so that it is copied anew. */
+  async mend(): Promise<void> {
+    const partitions = (await this.#reports().catch(this.#failed))?.flatMap(each => each.partitions) ?? []
+    // An acceptance covers all topics, and would leave deleted keys in the compacted ones.
+    const acceptsLosses = this.#mix.includes('accepts-losses') && !this.#mix.includes('backlog')
     for (const { topic, stop } of partitions) {
       if (stop === null || (topic !== 'lossy' && stop.reason === 'truncated')) continue
-      const isExplained = stop.reason === (topic === 'lossy' ? 'truncated' : topic === 'trimmed' ? 'dropped' : null)
-      demand(isExplained, 'mirror-stops', () => `${topic} has stopped: ${stop.message}`)
+      demand(this.#isJustified(topic, stop), 'mirror-stops', () => `${topic} has stopped: ${stop.message}`)
+      if (this.#copies.promoted.has(topic)) continue
       this.remedies++
       if (topic === 'trimmed' && acceptsLosses) {
         this.#copies.acceptsLosses = true
-        await askAny(requestsOf(this.#courier), { action: 'accept-losses', name: NAME }).catch(ignoreFailure)
-      } else
-        await this.#courier.ask(
-          this.#courier.anyNode(),
-          deleteTopics,
-          6,
-          { topics: [{ name: topic }], timeoutMs: TIMEOUT_MS },
-          TIMEOUT_MS
-        )
+        await this.#ask({ action: 'accept-losses', name: NAME }).catch(this.#failed)
+      } else await this.#side.delete(topic)
     }
   }
 
-  async promote(isForced: boolean, acceptsLosses: boolean): Promise<void> {
+  #isJustified(topic: string, { reason }: Stop): boolean {
+    if (topic === 'lossy') return reason === 'truncated'
+    if (topic === 'trimmed') return reason === 'dropped'
+    if (!isCompacted(topic) || !['compacted', 'lost-marker'].includes(reason)) return false
+    // A leader can only estimate how long its copy was behind.
+    return this.#copies.behindMsOf(topic, this.#side.room.clock.nowMs()) > tombstoneMsOf(this.#mix) / 2
+  }
+
+  /** Without `topics`, it ends the mirror. */
+  async promote(topics?: readonly Topic[]): Promise<void> {
+    const isForced = this.#mix.includes('forced')
     const beforeOpening = (): void => {
-      this.#copies.mayBePromoted = true
+      for (const topic of topics ?? TOPICS) this.#copies.promoted.add(topic)
     }
     await this.#persist(async () => {
-      if (!isForced && !this.#copies.mayBePromoted) await this.mend(acceptsLosses)
-      return await promote(this.#cluster, NAME, { isForced, timeoutMs: PROMOTION_MS, beforeOpening })
+      if (!isForced) await this.mend()
+      return await promote(this.#cluster, NAME, { topics, isForced, timeoutMs: PROMOTION_MS, beforeOpening })
     })
   }
 
-  async writeOwn(topic: Topic): Promise<void> {
-    while ((await write(this.#courier, topic, this.#records(OWN_VALUE))) === null)
-      await pause(this.#courier.room.clock, RETRY_MS)
+  /** Those of `topics` that were promoted at the offset at which their source still ends. */
+  async reversibleAmong(topics: readonly Topic[]): Promise<Topic[]> {
+    const promoted = (await this.#persist(() => this.#reports())).flatMap(each => each.promoted ?? [])
+    return topics.filter(topic =>
+      promoted.some(({ name, ends }) => name === topic && ends?.[0] === this.#copies.sourceEndOf(topic))
+    )
   }
 
-  /** Reads with read_committed up to the first value of `writeOwn`, which an open transaction would hold back. */
-  async readCopied(topic: Topic): Promise<string[]> {
-    const courier = this.#courier
-    const values: string[] = []
-    for (let fetchOffset = 0; ; ) {
-      const leader = courier.leaderOf(topic, 0)
-      const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 4000 }] }]
-      const request = { maxWaitMs: RETRY_MS, minBytes: 1, isolationLevel: READ_COMMITTED, topics }
-      const answer = leader && (await courier.ask(leader.nodeId, fetch, 12, request, TIMEOUT_MS))
-      const fetched = answer?.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
-      if (fetched?.errorCode !== ErrorCode.NONE) {
-        await Promise.all([courier.refresh(), pause(courier.room.clock, RETRY_MS)])
-        continue
-      }
-      for (const { next, isDelivered, records } of committedBatchesOf(fetched)) {
-        fetchOffset = next
-        for (const { value } of isDelivered ? records : []) {
-          if (String(value) === OWN_VALUE) return values
-          values.push(String(value))
-        }
-      }
-    }
+  async writeOwn(topic: Topic): Promise<void> {
+    const courier = new Courier(this.#side.room, 'application')
+    while ((await write(courier, topic, this.#records(OWN_VALUE))) === null) await pause(courier.room.clock, RETRY_MS)
+    courier.close()
   }
 
   async groupOffset(): Promise<Offset> {
@@ -135,7 +127,26 @@ export class TargetClients {
     ]
   }
 
-  async #persist(work: () => Promise<unknown>): Promise<void> {
-    while ((await work().catch(ignoreFailure)) === null) await pause(this.#courier.room.clock, RETRY_MS)
+  #ask(request: MirrorRequest): Promise<unknown> {
+    return askAny(requestsOf(this.#courier), request)
+  }
+
+  async #reports() {
+    return (await surveyMirrors(this.#cluster)).answers.flatMap(each => each.mirrors)
+  }
+
+  readonly #failed = (error: unknown): null => {
+    if (!isFailure(error)) throw error
+    this.failure = error.message
+    return null
+  }
+
+  async #persist<T>(work: () => Promise<T>): Promise<T> {
+    for (; ; await pause(this.#courier.room.clock, RETRY_MS)) {
+      const result = await work().catch(this.#failed)
+      if (result === null) continue
+      this.failure = null
+      return result
+    }
   }
 }

@@ -59,13 +59,9 @@ export function featureOf(kind: FaultKind): Feature | null {
 }
 
 export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
-  const possible = FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
-  return hasMirror
-    ? [
-        ...possible.filter(kind => kind !== 'flipped-bit' && kind !== 'damaged-records' && !isOfTopic(kind)),
-        'unclean-election'
-      ]
-    : possible
+  if (hasMirror)
+    return FAULT_KINDS.filter(kind => kind !== 'flipped-bit' && kind !== 'damaged-records' && !isOfTopic(kind))
+  return FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
 }
 
 /** The faults that can occur in any cluster. */

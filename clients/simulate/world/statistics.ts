@@ -230,3 +230,12 @@ function percent(part: number, whole: number): string {
 export function addUnderLoad(s: Statistics, now: { isBusy: boolean; hasAcks: boolean; ms: number }): void {
   if (now.isBusy && now.hasAcks) s.underLoadMs += now.ms
 }
+
+/** For clients that never rest. The result is to be called every `ms`. */
+export function loadMeter(s: Statistics, ms: number): () => void {
+  let ackedRecords = 0
+  return () => {
+    addUnderLoad(s, { isBusy: true, hasAcks: s.ackedRecords > ackedRecords, ms })
+    ackedRecords = s.ackedRecords
+  }
+}

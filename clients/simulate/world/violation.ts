@@ -66,7 +66,10 @@ export const INVARIANTS = {
   'history-kept': 'a cut is deleted only when a later one is as old as the history is long',
   'one-writer': 'a cluster whose disks are older than a cut neither writes nor deletes until it claims the store',
   'mirror-prefix': "the committed records of a mirrored topic are a prefix of the source's, at the same offsets",
-  'mirror-stops': 'a mirrored partition stops for good only if its source has lost records',
+  'mirror-stops': 'a mirrored partition stops for good only if its source has lost records, or may have',
+  'mirror-advances': 'without faults, a copy that is behind gets further, also under a rate or a quota',
+  'mirror-view':
+    "a copy shows the source's committed records or table, also after an undelete, a restore or a reversal",
   'mirror-whole': 'a promotion that waits for the source loses no acknowledged record and no committed offset',
   'send-whole': 'a resolved send of moldau/kafkajs, or without faults of kafkajs, is stored whole; once if idempotent',
   'send-order': 'the resolved sends of an idempotent producer of moldau/kafkajs are stored in the order of their calls',

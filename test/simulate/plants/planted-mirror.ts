@@ -2,6 +2,7 @@
 import { one, type Plant } from './planted.ts'
 
 const STEP = 'broker/mirror/records/step.js'
+const COPY = 'broker/mirror/records/copy.js'
 const PARTITION = 'broker/partitions/partition/partition.js'
 
 const BUGS: readonly Plant[] = [
@@ -18,7 +19,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'mirror: records that the source has dropped are passed over',
     expected: ['mirror-prefix'],
-    changes: one(STEP, 'resumesAt > endOffset && copy.hasBegun', 'false'),
+    changes: one(STEP, '!copy.hasBegun || skipsDeleted', 'true'),
     kinds: ['cut']
   },
   {
@@ -28,7 +29,7 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'mirror: a promotion commits the open transactions',
-    expected: ['mirror-prefix', 'isolation'],
+    expected: ['mirror-prefix', 'mirror-view'],
     changes: one('broker/partitions/partition/mirrored.js', 'commits: false', 'commits: true')
   },
   {
@@ -56,7 +57,35 @@ const BUGS: readonly Plant[] = [
     expected: ['mirror-whole'],
     changes: one('clients/admin/mirror/promotion.js', 'isForced ? null : judge(', 'true ? null : judge('),
     kinds: ['cut']
+  },
+  {
+    name: 'mirror: a copy goes on although tombstones may have expired',
+    expected: ['mirror-view'],
+    changes: one(STEP, 'else if (copy.stop?.isAccepted)', 'else if (true)'),
+    kinds: [],
+    layout: { brokers: 1, mix: ['backlog'] }
+  },
+  {
+    name: 'mirror: a copy goes on although a marker may have expired',
+    expected: ['mirror-view'],
+    changes: one(STEP, "stop(copy, 'lost-marker',", 'return !String('),
+    kinds: [],
+    layout: { brokers: 1, mix: ['backlog'] }
+  },
+  {
+    name: 'mirror: under a rate, a copy only compares its last batch',
+    expected: ['mirror-advances'],
+    changes: [
+      ...one(COPY, '!isFenced && ', ''),
+      ...one(COPY, 'if (wasCopying)', 'if (true)'),
+      ...one(COPY, "compared === 0 || this.#copy.phase === 'copying'", 'compared === 0')
+    ],
+    kinds: [],
+    layout: { brokers: 1, mix: ['rate'] }
   }
 ]
 
-export const MIRROR_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, layout: { hasMirror: true } }))
+export const MIRROR_PLANTS: readonly Plant[] = BUGS.map(each => ({
+  ...each,
+  layout: { hasMirror: true, ...each.layout }
+}))

@@ -20,7 +20,7 @@ export interface Plant {
   readonly clients?: readonly ClientKind[]
   /** The test file that finds a bug which the simulator needs too many seeds for. It is tried with the known bugs. */
   readonly foundBy?: string
-  readonly layout?: Partial<LayoutOptions & Pick<RunOptions, 'disasters'>>
+  readonly layout?: Partial<LayoutOptions & Pick<RunOptions, 'disasters' | 'mix'>>
 }
 
 export const one = (file: string, find: string, replace: string): Plant['changes'] => [{ file, find, replace }]

@@ -55,7 +55,7 @@ export class ArchiveAdmin {
     await this.#send(deleteRecords, 2, request, this.#courier.leaderOf(topic, 0)?.nodeId)
   }
 
-  async configure({ topic }: Archive, settings: Settings): Promise<void> {
+  async configure({ topic }: Pick<Archive, 'topic'>, settings: Settings): Promise<void> {
     const configs = Object.entries(settings).map(([name, value]) => ({
       name,
       configOperation: SET,
