@@ -2,7 +2,7 @@
 // and none but the first is taken unless a restore of the cluster or of one topic is in progress.
 // Users, ACLs and quotas that the cluster has stay.
 import type { Acl } from '../../protocol/acls.ts'
-import { INTERNAL_TOPICS, TRANSACTION_STATE } from '../../protocol/constants.ts'
+import { INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
@@ -57,6 +57,8 @@ export interface RestoredTopic {
   readonly replicationFactor: number
   readonly leaderEpoch: number
   readonly settings: Readonly<Record<string, string>>
+  /** If it becomes the registry's topic: ids may have been given between its cut and this time. */
+  readonly schemaFailoverMs?: TimestampMs
 }
 
 export type RestoreStep =
@@ -206,8 +208,14 @@ function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): 
     each.type === 'PartitionRecord' ? { ...each, record: { ...each.record, leaderEpoch } } : each
   const [reason] = response.flatMap(reasonsOf)
   return reason === undefined
-    ? { records: [...records.map(withEpoch), ...cancelled], response: [] }
+    ? { records: [...records.map(withEpoch), ...cancelled, ...failoverRecords(image, topic)], response: [] }
     : refuse(`topic ${name}: ${reason}`)
+}
+
+function failoverRecords(image: MetadataImage, { schemaFailoverMs }: RestoredTopic): MetadataRecord[] {
+  if (schemaFailoverMs === undefined) return []
+  const setting = { name: 'moldau.schema.registry.failover.ms', value: String(schemaFailoverMs) }
+  return [recordFor(image)('ConfigRecord', { resourceType: ResourceType.BROKER, resourceName: '', ...setting })]
 }
 
 function quotaRecords(image: MetadataImage, quotas: readonly RestoredQuota[]): MetadataRecord[] {

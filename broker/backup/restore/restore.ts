@@ -1,7 +1,6 @@
 // A restore, as the broker runs it for `moldau restore`. It has two parts, between which the command commits the offsets
 // of the groups: settings and topics, and then what lets clients in: quotas, ACLs and users. Every step can be repeated.
 
-import { ResourceType } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
 import { hasTopicsOfUsers, type RestoreStep, restoreRefusal } from '../../../replication/controller/restore.ts'
@@ -94,18 +93,13 @@ class Restore {
   }
 
   async topics(): Promise<RestoreReport> {
-    const { tiering, logger, config, clock } = this.#o
+    const { tiering, logger } = this.#o
     await this.#begin()
     if (this.#isOwn) await tiering.access.takeOver()
     const own = await tiering.access.openForWriting()
     // The old cluster deletes nothing any more, so only this reading counts.
     const { plan, report } = await this.#plan(await this.#read())
     refuse(report.refusals)
-    // The lost cluster may have given schema ids after its back-up.
-    if (plan.topics.some(each => each.restored.name === config.get('moldau.schema.registry.topic'))) {
-      const settings = { 'moldau.schema.registry.failover.ms': String(Math.floor(clock.nowMs())) }
-      refuse(await this.#setSettings([{ resourceType: ResourceType.BROKER, resourceName: '', settings }]))
-    }
     const notes = [...report.notes, ...(await this.#setSettings(plan.resources))]
     const { acceptsLosses } = this.#options
     const transfer = new Transfer(this.#o, {

@@ -32,7 +32,9 @@ export async function createTopic(
 ): Promise<void> {
   for (const entries of slicesOf(all, ENTRIES_PER_STEP))
     refuse(await takeStep(o, job, { kind: 'entries', topicId: topic.topicId, entries }))
-  refuse(await takeStep(o, job, { kind: 'topic', topic }))
+  const isOfRegistry = topic.name === o.config.get('moldau.schema.registry.topic')
+  const failover = isOfRegistry ? { schemaFailoverMs: Math.floor(o.clock.nowMs()) } : {}
+  refuse(await takeStep(o, job, { kind: 'topic', topic: { ...topic, ...failover } }))
 }
 
 export function refuse(refusals: readonly string[]): void {
