@@ -17,6 +17,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { BrokerConfig } from '../config/config.ts'
 import { usesSasl } from '../config/endpoints.ts'
 import { ANONYMOUS, type RequestContext } from '../net/request-context.ts'
+import { CONDITIONAL_CLIENT_ID } from '../partitions/conditional-appends.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 
 /** The parts of the broker that this file uses. */
@@ -27,6 +28,8 @@ export interface ExemptionNeeds {
   readonly authorizer: Authorizer
 }
 
+/** The client ids of ../controller/links.ts. */
+const OF_LINKS = /^broker-\d+-[a-z-]+-\d+$/
 /** The first version of AddPartitionsToTxn that partition leaders send (KIP-890). */
 const FROM_LEADERS_SINCE = 4
 /** The keys of the APIs that brokers send in all versions. */
@@ -58,7 +61,7 @@ function isBeforeLogin(api: Api, { principal, listenerName }: RequestContext, { 
 }
 
 function isBetweenBrokers(api: Api, request: object, context: RequestContext, needs: ExemptionNeeds): boolean {
-  if (context.listener === 'controller') return true
+  if (context.listener === 'controller' || isOwnClient(context.clientId ?? '')) return true
   switch (api.key) {
     case fetch.key: {
       const { replicaId, replicaState } = request as RequestOf<typeof fetch>
@@ -69,6 +72,11 @@ function isBetweenBrokers(api: Api, request: object, context: RequestContext, ne
     default:
       return BROKER_APIS.has(api.key)
   }
+}
+
+/** The registry, dead letters and the steps of a cut use the same requests as clients. */
+function isOwnClient(clientId: string): boolean {
+  return clientId === CONDITIONAL_CLIENT_ID || OF_LINKS.test(clientId)
 }
 
 function isOtherBroker(replicaId: number, { nodeId, metadata }: ExemptionNeeds): boolean {

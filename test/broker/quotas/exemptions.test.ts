@@ -39,6 +39,8 @@ test('inter-broker requests are exempt from quotas only if the sender has Cluste
   t.strictSame(exemptUsers(writeTxnMarkers, {}), ['broker'])
   t.strictSame(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 4 }), ['broker'])
   t.strictSame(exemptUsers(vote, {}, { listener: 'controller' }), ['broker'])
+  for (const clientId of ['moldau-schema-registry', 'broker-1-dead-letters-2'])
+    t.strictSame(exemptUsers(produce, {}, { clientId }), ['broker'])
 })
 
 test('client requests are never exempt from quotas, whatever the principal', async t => {
