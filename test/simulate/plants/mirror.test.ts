@@ -35,6 +35,7 @@ test(
       ms: 30_000,
       brokers: 3,
       hasMirror: true,
+      mix: ['high-offsets', 'store', 'moves', 'undelete', 'by-topic'],
       kinds: [],
       faults
     })
@@ -44,21 +45,29 @@ test(
 )
 
 test('a run with a mirror is determined by its seed', async t => {
-  const options = { seed: 1, ms: 4000, brokers: 1, hasMirror: true, kinds: [] }
+  const options = { seed: 1, ms: 4000, brokers: 1, hasMirror: true, kinds: [], mix: [] }
   const one = await simulate(options)
   const other = await simulate(options)
   t.strictSame([one.violation, one.traceHash, one.statistics.mirroredRecords > 0], [null, other.traceHash, true])
 })
 
-for (const words of ['are passed over', 'commits the open transactions']) {
+const CUT = [fault(3000, 'cut', 0, 12_000)]
+const LONG_CUT = [fault(8000, 'cut', 0, 40_000)]
+
+for (const [words, ms, faults] of [
+  ['are passed over', 22_000, CUT],
+  ['commits the open transactions', 5000, []],
+  ['tombstones may have expired', 70_000, LONG_CUT],
+  ['a marker may have expired', 70_000, LONG_CUT],
+  ['under a rate', 5000, []]
+] as const) {
   const planted = MIRROR_PLANTS.find(({ name }) => name.includes(words)) as Plant
   test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
     const tree = directoryInProject()
     plant(planted, tree)
-    const faults = [fault(3000, 'cut', 0, 12_000)]
     const { holds, line } = verdictOf(
       planted,
-      await search(planted, tree, { firstSeed: 2, seeds: 10, ms: 22_000, brokers: 1, faults })
+      await search(planted, tree, { firstSeed: 1, seeds: 10, ms, brokers: 1, faults })
     )
     t.ok(holds, line)
   })

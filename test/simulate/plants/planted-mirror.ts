@@ -87,5 +87,5 @@ const BUGS: readonly Plant[] = [
 
 export const MIRROR_PLANTS: readonly Plant[] = BUGS.map(each => ({
   ...each,
-  layout: { hasMirror: true, ...each.layout }
+  layout: { hasMirror: true, mix: [], ...each.layout }
 }))
