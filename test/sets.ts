@@ -75,6 +75,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/security/replacement',
     'broker/startup/secured-directory',
     'broker/tiering/reads/wide-replay',
+    'broker/together/',
     'broker/undelete/',
     'clients/admin/balance/run',
     'clients/cli',

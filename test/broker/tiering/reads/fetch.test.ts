@@ -2,6 +2,7 @@
 // is answered has been woken.
 import { type Test, test } from 'tap'
 import { EARLIEST, READ_COMMITTED, ResourceType } from '../../../../protocol/constants.ts'
+import { alterClientQuotas } from '../../../../protocol/messages/alter-client-quotas.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { TestProducer } from '../../../harness/producer.ts'
 import { shows } from '../../../harness/shows.ts'
@@ -176,4 +177,16 @@ test('over the fetch quota, remote records wait without a throttle time, and loc
   await quota(null)
   world.clock.advance(250)
   t.strictSame((await freed).offsets, [[1]])
+})
+
+test("remote records count towards a consumer's quota", async t => {
+  const { world, fetchFrom } = await withOldRecords(t)
+  const entity = [{ entityType: 'client-id', entityName: null }]
+  await (await world.client()).send(alterClientQuotas, 1, {
+    entries: [{ entity, ops: [{ key: 'consumer_byte_rate', value: 1 }] }]
+  })
+  const { offsets, throttleTimeMs } = await fetchFrom({ old: 0 })
+  t.strictSame([offsets, throttleTimeMs > 0], [[[0]], true])
+  // A muted connection does not notice its end.
+  world.clock.advance(throttleTimeMs)
 })
