@@ -12,7 +12,7 @@ import { someOf } from '../reports.ts'
 import type { Described } from '../source/settings.ts'
 import type { Source, SourceMetadata, SourceTopic } from '../source/source.ts'
 import type { KnownSettings } from './known-settings.ts'
-import { type Origins, originsAt, reversalRefusal } from './reversal.ts'
+import { copiesAt, type Origins, originsAt, reversalRefusal } from './reversal.ts'
 import type { Obstacle } from './rounds.ts'
 import { copiedSettings, KEEPS_ALL } from './topic-settings.ts'
 
@@ -49,6 +49,7 @@ class Planner {
   /** The names of the topics for each note. */
   readonly #noted = new Map<string, string[]>()
   #origins: Origins | null = null
+  #copiesThere: ReadonlySet<string> | null = null
 
   constructor(o: Planning) {
     this.#o = o
@@ -103,6 +104,11 @@ class Planner {
       obstacles.push({ topic: name, text: `the settings of topic ${name}: the source answers ${errorName(described)}` })
       return
     }
+    if (!copy && mirror.settings.isReverse) {
+      this.#origins ??= await originsAt(parts, this.#o.source)
+      // Also if it was deleted here, or it would return as a copy of its own copy.
+      if (this.#origins.mirrored.has(name)) return this.#note(name, 'is reversed as soon as the source has promoted it')
+    }
     const present = copy ? undefined : parts.metadata.image.topicsByName.get(name)
     if (present) return await this.#planReversal(present, topicId, described)
     const sourceTopicId = topicId === ZERO_UUID ? (copy?.sourceTopicId ?? topicId) : topicId
@@ -117,16 +123,17 @@ class Planner {
   }
 
   async #planReversal(present: Topic, sourceTopicId: Uuid, described: Described): Promise<void> {
-    const { parts, mirror, source } = this.#o
+    const { parts, mirror } = this.#o
     const { name, topicId, partitions } = present
     const { reversed, obstacles } = this.#plan
     if (!mirror.settings.isReverse || writingMirrorOf(parts.metadata.image, topicId) !== null) {
+      // A topic that was made here reaches the source through a reverse mirror.
+      this.#copiesThere ??= await copiesAt(parts, this.#o.source)
+      if (this.#copiesThere.has(name) && writingMirrorOf(parts.metadata.image, topicId) === null) return
       obstacles.push({ topic: name, text: `topic ${name} exists here already; ${TAKEN}` })
       return
     }
-    this.#origins ??= await originsAt(source)
-    if (this.#origins.mirrored.has(name)) return this.#note(name, 'is reversed as soon as the source has promoted it')
-    const origin = this.#origins.promoted.get(sourceTopicId)
+    const origin = this.#origins?.promoted.get(sourceTopicId)
     const refusal = await reversalRefusal(parts, present, origin)
     if (refusal !== null || !origin?.ends) {
       obstacles.push({
