@@ -40,7 +40,8 @@ const BUGS: readonly Plant[] = [
       'const offset = Math.min(wanted.offset, end)',
       'const offset = wanted.offset'
     ),
-    kinds: ['pause']
+    kinds: [],
+    layout: { brokers: 1, mix: ['rate'] }
   },
   {
     name: 'mirror: a restarted broker takes a mirrored topic for an ordinary one',
