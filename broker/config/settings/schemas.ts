@@ -23,7 +23,7 @@ export const schemaSettings = {
   ),
   'moldau.schema.registry.failover.ms': long(
     -1,
-    'When the newest schemas may have been lost. A restore and a promotion with --now set it. After each change, the next id in each context is higher by 10,000.',
+    'When the newest schemas may have been lost. A restore and a promotion with --now set it. After each change, the next id in each context is higher by at least 10,000.',
     { min: -1, update: 'cluster-wide' }
   ),
   'moldau.schema.registry.ignored.groups': list(

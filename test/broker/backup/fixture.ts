@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import type { RestoreOptions, RestoreReport, TakenCut, TopicRestoreReport } from '../../../broker/backup/reports.ts'
 import { entryOf } from '../../../broker/backup/stored/folders.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
+import { idsSkippedAt } from '../../../broker/schemas/registry/routes/registration.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
 import { previewRestore, restore, restoreTopic } from '../../../clients/admin/store/restore.ts'
 import { createEach, whenKnown } from '../../../clients/admin/topics.ts'
@@ -202,6 +203,10 @@ export class Site {
       )
       if (code !== 0) throw new ResponseError(code, groupId)
     })
+  }
+
+  get skippedSchemaIds(): number {
+    return idsSkippedAt(this.services.config.get('moldau.schema.registry.failover.ms'))
   }
 
   /** Registers a primitive Avro type, and returns its id. */

@@ -317,7 +317,7 @@ test('schemas come back with their ids', longOnly, async t => {
   await site.restore(bucket)
   t.strictSame(
     [await site.register('string'), await site.register('long'), await site.register('float')],
-    [2, 10_003, 10_004]
+    [2, site.skippedSchemaIds + 3, site.skippedSchemaIds + 4]
   )
 })
 

@@ -100,17 +100,14 @@ test('the end of a chain goes on with its beginning', async t => {
   t.strictSame(await end.target.read('orders'), ['0 a=1', '2 b=2'])
 })
 
-for (const [isForced, expected] of [
-  [false, 2],
-  [true, 10_002]
-] as const) {
-  test(`the second schema gets the id ${expected} after a ${isForced ? 'forced' : 'planned'} promotion`, async t => {
+for (const isForced of [false, true]) {
+  test(isForced ? 'a forced promotion skips schema ids' : 'a planned promotion skips no schema id', async t => {
     const pair = await Pair.start(t)
     await pair.source.register('int')
     await pair.create({ copiesSchemas: true })
     await pair.copied('_schemas', leaderOf(pair.source, '_schemas').logEndOffset)
     await pair.promote(isForced)
-    t.equal(await pair.target.register('long'), expected)
+    t.equal(await pair.target.register('long'), isForced ? pair.target.skippedSchemaIds + 2 : 2)
   })
 }
 
@@ -120,7 +117,7 @@ test('the ids that a failover may have lost are also skipped after the next move
   await pair.source.set({ type: 'broker', name: '' }, { 'moldau.schema.registry.failover.ms': '1' })
   await pair.create({ copiesSchemas: true })
   await pair.promote()
-  t.equal(await pair.target.register('long'), 10_002)
+  t.equal(await pair.target.register('long'), pair.source.skippedSchemaIds + 2)
 })
 
 test("a group with members here takes the source's offsets in the topics that they do not read", async t => {

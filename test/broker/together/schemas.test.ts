@@ -18,7 +18,7 @@ test("an id keeps its meaning when the registry's topic is undeleted, or restore
   t.strictSame([await site.register('long'), await site.register('int')], [2, 1])
   await deleteTopic(site, '_schemas')
   await site.restoreTopic('_schemas', '_schemas', atMs)
-  t.strictSame([await site.register('string'), await site.register('int')], [10_002, 1])
+  t.strictSame([await site.register('string'), await site.register('int')], [site.skippedSchemaIds + 2, 1])
 })
 
 for (const [kind, settings] of Object.entries({ tiered: TIERED, compacted: COMPACTED }))

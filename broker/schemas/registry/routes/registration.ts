@@ -30,7 +30,10 @@ import {
   subjectIn
 } from './situation.ts'
 
-const IDS_AFTER_FAILOVER = 10_000
+/** At least 10,000. The number varies, because two restores of one back-up cannot know each other's ids. */
+export function idsSkippedAt(failoverMs: number): number {
+  return 10_000 + 100 * (failoverMs % 10_000)
+}
 
 /** JSON Schema is compared more strictly than by Confluent. */
 const JSON_WAY_OUT = 'To check less: moldau schema config SUBJECT --policy LENIENT, or --compatibility NONE.'
@@ -135,7 +138,7 @@ function addVersion(situation: Situation, subject: string, body: Body): Decision
 function skippedIds({ state, failoverMs = -1 }: Situation, context: string): (Change & { kind: 'highest-id' })[] {
   const note = `${context}:${failoverMs}`
   if (failoverMs < 0 || state.highestId(note) > 0) return []
-  return [{ kind: 'highest-id', context: note, id: state.highestId(context) + IDS_AFTER_FAILOVER }]
+  return [{ kind: 'highest-id', context: note, id: state.highestId(context) + idsSkippedAt(failoverMs) }]
 }
 
 /** Keeps the text as it is, so that the guid stays the same. */
