@@ -132,6 +132,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/plants/backup',
     'simulate/plants/changes',
     'simulate/plants/kafkajs',
+    'simulate/plants/mirror',
     'simulate/slow-clients',
     'simulate/stories/half-broken-variants',
     'storage/on-windows'

@@ -252,9 +252,10 @@ export class Copies {
       const copies = some.map(([copy]) => copy)
       const unanswered = new Set(copies)
       let reason = 'the source has not told its end offset'
+      const askedMs = this.#context.parts.clock.monotonicMs()
       await listSourceOffsets(source.linkTo(address), copies, LATEST, (copy, errorCode, offset) => {
         unanswered.delete(copy)
-        copy.endListed(errorCode, offset)
+        copy.endListed(errorCode, offset, askedMs)
       }).catch(error => {
         ignoreFailure(error)
         reason = error.message

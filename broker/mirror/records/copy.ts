@@ -210,13 +210,13 @@ export class PartitionCopy {
   }
 
   /** An answer to ListOffsets, which may be older than the answer to a fetch. */
-  endListed(errorCode: number, endOffset: Offset): void {
+  endListed(errorCode: number, endOffset: Offset, askedMs: number): void {
     if (errorCode !== ErrorCode.NONE || endOffset < 0) this.#refused(errorCode)
-    else this.#heard(this.#copy.phase === 'copying' ? Math.max(this.#sourceEnd, endOffset) : endOffset)
+    else this.#heard(this.#copy.phase === 'copying' ? Math.max(this.#sourceEnd, endOffset) : endOffset, askedMs)
   }
 
   /** Changes the bytes of the answer. */
-  fetched({ errorCode, records, highWatermark, logStartOffset }: FetchedPartition): void {
+  fetched({ errorCode, records, highWatermark, logStartOffset }: FetchedPartition, askedMs: number): void {
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       this.#step({ kind: 'out-of-range' })
       return
@@ -235,7 +235,7 @@ export class PartitionCopy {
     const { phase, stop, endOffset } = this.#copy
     if (phase !== 'copying' || (stop !== null && !stop.isAccepted)) return
     this.#failures = 0
-    this.#heard(Math.max(wasCopying ? this.#sourceEnd : -1, highWatermark))
+    this.#heard(Math.max(wasCopying ? this.#sourceEnd : -1, highWatermark), askedMs)
     if (logStartOffset <= endOffset) this.#sourceStart = logStartOffset
     this.#followLogStart()
     settleAcceptance(this.#copy, this.partition.highWatermark, this.#sourceEnd)
@@ -301,11 +301,12 @@ export class PartitionCopy {
     return this.partition.hasTooFewWritableReplicas ? 'fewer replicas than min.insync.replicas are in sync' : null
   }
 
-  #heard(endOffset: Offset): void {
+  /** An answer may have been long on its way, so it tells the end only as of its request, at the monotonic `askedMs`. */
+  #heard(endOffset: Offset, askedMs: number): void {
     const { clock } = this.#owner
     this.#sourceEnd = endOffset
     this.heardMs = clock.monotonicMs()
-    this.#lag.heard(endOffset, clock.nowMs(), this.#comparableEnd)
+    this.#lag.heard(endOffset, clock.nowMs() - (this.heardMs - askedMs), this.#comparableEnd)
   }
 
   #refused(errorCode: number): void {

@@ -158,7 +158,7 @@ export class Fetcher {
         return Math.max(BUSY_MS, response.throttleTimeMs)
       }
       checkAnswer(response.errorCode, 'Fetch')
-      bytes = this.#take(session.answersIn(response), asked)
+      bytes = this.#take(session.answersIn(response), asked, sentMs)
       if (2 * bytes >= this.#bytesMax && clock.monotonicMs() - sentMs < FETCH_MS / 10)
         this.#bytesMax = Math.min(BYTES_MAX, 2 * this.#bytesMax)
       // Kafka sends nothing if the answer would exceed the quota. Beside other readers, a large one would never fit.
@@ -176,7 +176,7 @@ export class Fetcher {
   }
 
   /** Returns the number of bytes in the answer. */
-  #take(answers: ReadonlyMap<string, FetchedPartition>, asked: ReadonlyMap<string, Asked>): number {
+  #take(answers: ReadonlyMap<string, FetchedPartition>, asked: ReadonlyMap<string, Asked>, sentMs: number): number {
     let bytes = 0
     for (const [key, answer] of answers) {
       const { copy, turn } = asked.get(key) ?? {}
@@ -185,7 +185,7 @@ export class Fetcher {
       if (!copy?.isCurrent || copy.turn !== turn || !this.copies.has(copy)) continue
       if (size > 0 && this.copies.delete(copy)) this.copies.add(copy)
       try {
-        copy.fetched(answer)
+        copy.fetched(answer, sentMs)
       } catch (error) {
         this.#failed(error, [copy])
       }

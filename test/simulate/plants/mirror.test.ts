@@ -51,6 +51,20 @@ test('a run with a mirror is determined by its seed', async t => {
   t.strictSame([one.violation, one.traceHash, one.statistics.mirroredRecords > 0], [null, other.traceHash, true])
 })
 
+test('an answer that a cut link has delayed does not hide that tombstones have expired', longOnly, async t => {
+  const faults = [fault(8000, 'cut', 0, 22_000)]
+  const { violation } = await simulate({
+    seed: 3,
+    ms: 45_000,
+    brokers: 1,
+    hasMirror: true,
+    mix: ['backlog'],
+    kinds: [],
+    faults
+  })
+  t.equal(violation?.message, undefined)
+})
+
 const CUT = [fault(3000, 'cut', 0, 12_000)]
 const LONG_CUT = [fault(8000, 'cut', 0, 40_000)]
 
