@@ -230,8 +230,9 @@ export class PartitionCopy {
     if (wasCopying) this.#answeredMs = this.#owner.clock.monotonicMs()
     const bytes = records ?? NO_BYTES
     const compared = this.#copy.phase === 'comparing' ? overlapBytes(bytes, this.#copy.endOffset) : 0
-    if (compared > 0) this.#receive(bytes.subarray(0, compared), highWatermark)
-    if (compared === 0 || this.#copy.phase === 'copying') this.#receive(bytes.subarray(compared), highWatermark)
+    if (compared > 0) this.#receive(bytes.subarray(0, compared), highWatermark, askedMs)
+    if (compared === 0 || this.#copy.phase === 'copying')
+      this.#receive(bytes.subarray(compared), highWatermark, askedMs)
     const { phase, stop, endOffset } = this.#copy
     if (phase !== 'copying' || (stop !== null && !stop.isAccepted)) return
     this.#failures = 0
@@ -241,7 +242,7 @@ export class PartitionCopy {
     settleAcceptance(this.#copy, this.partition.highWatermark, this.#sourceEnd)
   }
 
-  #receive(bytes: Buffer, highWatermark: Offset): void {
+  #receive(bytes: Buffer, highWatermark: Offset, askedMs: number): void {
     const received = receive(bytes, this.leaderEpoch)
     this.#problem = null
     this.#isDenied = false
@@ -250,6 +251,7 @@ export class PartitionCopy {
       received,
       highWatermark,
       nowMs: this.#owner.clock.nowMs(),
+      tookMs: this.#owner.clock.monotonicMs() - askedMs,
       tombstoneMs: this.rules.tombstoneMs,
       completeMs: this.#lag.completeMsAt(this.#copy.endOffset),
       hasOpenTransactions: this.partition.log.producers.firstUndecidedOffset !== undefined,

@@ -9,7 +9,7 @@ interface Sample {
 /** Beyond this, every second sample is dropped. */
 const SAMPLES_MAX = 128
 /** A fetch waits at the source for a part of this, so a copy is known to be complete only that recently. */
-const RECENT_MS = 2000
+const RECENT_MS = 3000
 
 /** By how much the clock of a producer may be ahead. */
 const SKEW_MS = 1000

@@ -38,6 +38,8 @@ export type Input =
       readonly received: Received
       readonly highWatermark: Offset
       readonly nowMs: TimestampMs
+      /** How long ago the request was sent. */
+      readonly tookMs: number
       /** delete.retention.ms of a compacted topic; else infinite. */
       readonly tombstoneMs: number
       /** The source had nothing beyond the end of the copy at this time. */
@@ -217,8 +219,9 @@ function take(copy: Copy, fetched: Fetched, first: BatchSummary | null, effects:
   const resumesAt = Math.min(skipsTo, first?.baseOffset ?? skipsTo)
   if (first === null && skipsTo > endOffset && highWatermark !== skipsTo) return
   endDoubt(copy)
-  if (!copy.hasBegun || endOffset === 0) copy.beganMs = fetched.nowMs
-  if (resumesAt > endOffset ? stopsAtDeletion(copy, fetched, resumesAt) : stopsAtCompaction(copy, fetched)) return
+  if (resumesAt > endOffset && stopsAtDeletion(copy, fetched, resumesAt)) return
+  if (!copy.hasBegun || endOffset === 0) copy.beganMs = fetched.nowMs - fetched.tookMs
+  else if (resumesAt <= endOffset && stopsAtCompaction(copy, fetched)) return
   if (resumesAt > endOffset) {
     effects.push({ kind: 'skip', to: resumesAt })
     copy.endOffset = resumesAt

@@ -36,6 +36,7 @@ function fetched(copy: Copy, batches: Buffer[], more: Partial<Extract<Input, { k
     nowMs: 0,
     highWatermark: 100,
     tombstoneMs: HOUR_MS,
+    tookMs: 0,
     completeMs: 0,
     hasOpenTransactions: false,
     skipsDeleted: false
@@ -107,6 +108,8 @@ test('a gap stops a copy that has been behind for longer than delete.retention.m
   t.equal(after([13], { nowMs: 2, tombstoneMs: 1 }), 'compacted')
   t.equal(after([13], { completeMs: HOUR_MS }), 15)
   t.equal(after([13], {}, beginCopy({ endOffset: 0, last: null, stop: null, beganMs: 0 })), 15, 'a first copy')
+  const empty = beginCopy({ endOffset: 0, last: null, stop: null, beganMs: 0 })
+  t.equal(after([13], { tookMs: 2 * HOUR_MS }, empty), 'compacted', 'a first answer that was long on its way')
   t.equal(after([13], {}, accepted()), 15)
   t.equal(after([13], { hasOpenTransactions: true }, accepted()), 'lost-marker')
 })
