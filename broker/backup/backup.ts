@@ -8,6 +8,7 @@ import { KNOWS_CUTS, nodeWithout } from '../../replication/metadata/programs.ts'
 import { isRestoring, restoredOf, restoreOf } from '../../replication/metadata/store-state.ts'
 import { firstBroker, isFirstBroker } from '../controller/first-broker.ts'
 import { ownerOf } from '../tiering/access/claims.ts'
+import { BACKUP_INTERVAL } from './coverage.ts'
 import { CutRequests } from './cuts/cut-requests.ts'
 import { CutTaker } from './cuts/cut-taker.ts'
 import { Participant } from './cuts/participant.ts'
@@ -24,7 +25,6 @@ import { GroupBackup } from './rounds/group-backup.ts'
 import { PartitionCopies } from './rounds/partition-copies.ts'
 import { BackupSchedule } from './rounds/rounds.ts'
 
-const INTERVAL = 'moldau.remote.backup.interval.ms'
 /** With back-ups turned off, what failed copies have left is still deleted. */
 const DELETIONS_EVERY_MS = 60_000
 /** Leaves time for the rest of a stop within the 10 s that Docker allows. */
@@ -67,7 +67,7 @@ export class Backup {
       groups: new BackupSchedule(o, 'groups', async () => {
         if (!this.#hasRecentCut) await groups.round()
       }),
-      copies: new BackupSchedule(o, 'copies', () => this.#copies.round(o.config.get(INTERVAL) > 0)),
+      copies: new BackupSchedule(o, 'copies', () => this.#copies.round(o.config.get(BACKUP_INTERVAL) > 0)),
       cuts: new BackupSchedule(o, 'cuts', async () => {
         if (isFirstBroker(o) && this.#cutRefusal === null) await this.#taker.take()
       }),
@@ -92,7 +92,7 @@ export class Backup {
       succeededMs: Math.min(...times, ...(this.#cutRefusal === null ? [cutMs] : [])),
       cutMs,
       sinceMs: this.#sinceMs,
-      intervalMs: Math.min(config.get(INTERVAL), Number.MAX_SAFE_INTEGER),
+      intervalMs: Math.min(config.get(BACKUP_INTERVAL), Number.MAX_SAFE_INTEGER),
       failure: [...Object.values(others), cuts].find(each => each.failure !== null)?.failure ?? null,
       deletionFailure: history.failure,
       isRestoring: isRestoring(metadata.image)
@@ -163,7 +163,7 @@ export class Backup {
     const { tiering, config, metadata } = this.parts
     if (!tiering.access.isNamed) return 'no store is named; see moldau.remote.store'
     if (!this.#isStarted) return 'the broker is starting or stopping'
-    if (config.get(INTERVAL) < 0) return `back-ups are turned off: ${INTERVAL}=-1`
+    if (config.get(BACKUP_INTERVAL) < 0) return `back-ups are turned off: ${BACKUP_INTERVAL}=-1`
     if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
     const old = nodeWithout(KNOWS_CUTS, metadata.image, [])
     return old && `${old} cannot take part in a cut; upgrade it, or unregister it if it is gone`
@@ -174,7 +174,7 @@ export class Backup {
   get #hasRecentCut(): boolean {
     const { clock, config } = this.parts
     const ageMs = clock.nowMs() - Math.max(this.#participant.takenMs, this.#sinceMs)
-    return this.#cutRefusal === null && ageMs <= lateAfterMs(config.get(INTERVAL))
+    return this.#cutRefusal === null && ageMs <= lateAfterMs(config.get(BACKUP_INTERVAL))
   }
 
   #schedule(): void {
@@ -183,7 +183,7 @@ export class Backup {
     if (!isOn) this.#sinceMs = -1
     else if (this.#sinceMs < 0) this.#sinceMs = clock.nowMs()
     const runs = isOn && !this.#isRestoring
-    const intervalMs = runs && config.get(INTERVAL) > 0 ? config.get(INTERVAL) : null
+    const intervalMs = runs && config.get(BACKUP_INTERVAL) > 0 ? config.get(BACKUP_INTERVAL) : null
     const deletionsMs = Math.min(DELETIONS_EVERY_MS, config.get('moldau.remote.sweep.interval.ms'))
     this.#rounds.metadata.every(intervalMs)
     this.#rounds.groups.every(intervalMs)

@@ -6,6 +6,7 @@ import { ownerOf } from '../tiering/access/claims.ts'
 import type { BackupParts } from './parts.ts'
 import type { UncoveredTopic } from './reports.ts'
 
+export const BACKUP_INTERVAL = 'moldau.remote.backup.interval.ms'
 export const BACKUP_ENABLE = 'moldau.remote.backup.enable'
 /** From this size on, the records that no segment has yet get one, instead of a place in the packs of the cuts. */
 export const TAIL_BYTES = 4 * 1024 * 1024

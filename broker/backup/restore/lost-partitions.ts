@@ -1,6 +1,6 @@
 // A leader whose log is empty although the partition was backed up has lost its disk. Before it leads, it adds the tail of
 // the newest cut to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
-import { formatRemoteLog, hasSegments, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
+import { hasSegments, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
@@ -12,16 +12,16 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Attempt, Preparation } from '../../partitions/preparations.ts'
 import { partitionIdOf } from '../../tiering/segment-writer.ts'
-import { BACKUP_ENABLE, coverageOf } from '../coverage.ts'
+import { BACKUP_ENABLE, BACKUP_INTERVAL, coverageOf } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
 import { type Cut, HAS_TAIL, savedEntry } from '../stored/cuts.ts'
-import { type Copy, ENTRIES, entryOf, folderOf, type Kind } from '../stored/folders.ts'
+import { commitEntry } from '../stored/entry-commit.ts'
+import { type Copy, entryOf, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { firstReadable, ownCuts } from './chosen-cut.ts'
 import { appendOffsets } from './lost-offsets.ts'
 import { newestOf, writeTail } from './tails.ts'
 
-const INTERVAL = 'moldau.remote.backup.interval.ms'
 const PARTITIONS_AT_ONCE = 8
 /** To go further back would lose too much without anybody's consent. */
 const CUTS_TRIED = 3
@@ -51,7 +51,9 @@ export class LostPartitions implements Preparation {
   }
 
   #isCovered(topic: string): boolean {
-    return topic === CONSUMER_OFFSETS ? this.#o.config.get(INTERVAL) > 0 : coverageOf(this.#o, topic).gap === null
+    return topic === CONSUMER_OFFSETS
+      ? this.#o.config.get(BACKUP_INTERVAL) > 0
+      : coverageOf(this.#o, topic).gap === null
   }
 
   async run(attempt: Attempt): Promise<void> {
@@ -60,7 +62,7 @@ export class LostPartitions implements Preparation {
     } catch (error) {
       if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
       const isOfGroups = attempt.partition.topicPartition.topic === CONSUMER_OFFSETS
-      const setting = isOfGroups ? `${INTERVAL}=-1 for a moment` : `${BACKUP_ENABLE}=false for the topic`
+      const setting = isOfGroups ? `${BACKUP_INTERVAL}=-1 for a moment` : `${BACKUP_ENABLE}=false for the topic`
       throw new MoldauError(error.code, `${error.message}; put it back, or set ${setting} to go on without it`)
     }
   }
@@ -82,13 +84,9 @@ export class LostPartitions implements Preparation {
   /** Returns the entry's end. */
   async #completeEntry(store: ObjectStore, attempt: Attempt, kind: Kind, cut: Cut | null): Promise<Offset> {
     const { tiering, metadata } = this.#o
-    const { partition, leaderEpoch } = attempt
-    const id = partitionIdOf(partition)
-    const entry = entryOf(metadata.image, kind, id)
+    const entry = entryOf(metadata.image, kind, partitionIdOf(attempt.partition))
     const next = await this.#limiter.run(() => this.#nextEntry(store, attempt, kind, entry, cut))
-    const change = { resource: resourceOf(id), name: ENTRIES[kind], value: formatRemoteLog(next) }
-    if (next !== entry && !(await tiering.state.commit({ ...change, expectedSequence: entry.sequence, leaderEpoch })))
-      throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
+    if (next !== entry) await commitEntry(tiering.state, attempt, kind, entry, next)
     return next.endOffset
   }
 

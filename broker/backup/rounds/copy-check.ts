@@ -1,7 +1,5 @@
 // Reads the copies of the partitions that this broker leads, and has the damaged ones replaced from its logs.
-import { formatRemoteLog } from '../../../protocol/cluster/remote-log.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { resourceOf } from '../../../replication/metadata/store-state.ts'
+import { isFailure } from '../../../protocol/failure.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { readIndex } from '../../../storage/remote/segment-index.ts'
 import { segmentsOf } from '../../../storage/remote/segment-lists.ts'
@@ -9,7 +7,8 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import { partitionIdOf } from '../../tiering/segment-writer.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import { type Copy, ENTRIES, entryOf, folderOf } from '../stored/folders.ts'
+import { commitEntry } from '../stored/entry-commit.ts'
+import { type Copy, entryOf, folderOf } from '../stored/folders.ts'
 import { readObject } from '../stored/objects.ts'
 
 const AT_ONCE = 4
@@ -24,11 +23,7 @@ export async function giveUpDamagedCopies(o: BackupParts, job: Pick<Job, 'check'
     const copy = entryOf(metadata.image, 'compacted', id)
     // A copy without the present claim is not continued.
     const givenUp: Copy = { ...copy, sequence: copy.sequence + 1, claim: '' }
-    const change = { resource: resourceOf(id), name: ENTRIES.compacted, value: formatRemoteLog(givenUp) }
-    if (
-      !(await tiering.state.commit({ ...change, expectedSequence: copy.sequence, leaderEpoch: partition.leaderEpoch }))
-    )
-      throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
+    await commitEntry(tiering.state, { partition, leaderEpoch: partition.leaderEpoch }, 'compacted', copy, givenUp)
   })
 }
 

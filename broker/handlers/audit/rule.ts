@@ -1,5 +1,6 @@
 // Defines what a rule is: it reads from a request and its response which changes were attempted, and how they ended.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import type { Change } from '../../audit/audit-log.ts'
 import type { RequestContext } from '../../net/request-context.ts'
@@ -40,22 +41,11 @@ export function finderOf<Result>(
   results: readonly Result[] | undefined,
   keyOf: (result: Result) => unknown
 ): (key: unknown) => Result | undefined {
-  const byKey = grouped([...(results ?? [])].reverse(), keyOf)
+  const byKey = groupedBy([...(results ?? [])].reverse(), keyOf)
   return key => {
     const left = byKey.get(key) ?? []
     return left.length > 1 ? left.pop() : left[0]
   }
-}
-
-export function grouped<Item, Key>(items: readonly Item[], keyOf: (item: Item) => Key): Map<Key, Item[]> {
-  const groups = new Map<Key, Item[]>()
-  for (const item of items) {
-    const key = keyOf(item)
-    const group = groups.get(key)
-    if (group) group.push(item)
-    else groups.set(key, [item])
-  }
-  return groups
 }
 
 interface OfPartition {
@@ -74,7 +64,7 @@ export function ofPartitions<Partition extends OfPartition>(
   describe: (partitions: readonly Partition[]) => Omit<Attempt, 'errorCode'>
 ): Attempt[] {
   const find = finderOf(topic?.partitions, each => each.partitionIndex)
-  const byCode = grouped(asked, each => codeOf(response, find(each.partitionIndex)))
+  const byCode = groupedBy(asked, each => codeOf(response, find(each.partitionIndex)))
   return Array.from(byCode, ([errorCode, partitions]) => ({ ...describe(partitions), errorCode }))
 }
 

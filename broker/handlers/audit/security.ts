@@ -8,6 +8,7 @@ import {
   AclResource
 } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterUserScramCredentials } from '../../../protocol/messages/alter-user-scram-credentials.ts'
 import { createAcls } from '../../../protocol/messages/create-acls.ts'
 import { createDelegationToken } from '../../../protocol/messages/create-delegation-token.ts'
@@ -16,7 +17,7 @@ import { expireDelegationToken } from '../../../protocol/messages/expire-delegat
 import { renewDelegationToken } from '../../../protocol/messages/renew-delegation-token.ts'
 import { scramMechanismOf } from '../../../protocol/scram.ts'
 import { tokenWith } from '../../../replication/controller/security/delegation-tokens.ts'
-import { type Attempt, codeOf, finderOf, grouped, rule } from './rule.ts'
+import { type Attempt, codeOf, finderOf, rule } from './rule.ts'
 
 /** Null matches anything in a filter. */
 type AclFields = { readonly [Field in keyof Acl]?: Acl[Field] | null | undefined }
@@ -69,7 +70,7 @@ const forDeleteAcls = rule(deleteAcls, ({ filters }) => response => {
 const forUsers = rule(alterUserScramCredentials, ({ upsertions, deletions }) => response => {
   const find = finderOf(response.results, each => each.user)
   const ofUsers = (action: string, credentials: typeof deletions): Attempt[] =>
-    [...grouped(credentials, each => each.name)].map(([name, own]) => ({
+    [...groupedBy(credentials, each => each.name)].map(([name, own]) => ({
       resource: 'user',
       name,
       action,

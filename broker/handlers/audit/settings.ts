@@ -1,5 +1,6 @@
 // The rules for changes of settings and quotas.
 import { ResourceType } from '../../../protocol/constants.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
@@ -7,7 +8,7 @@ import { ConfigOperation } from '../../../replication/controller/configs.ts'
 import type { ConfigResource } from '../../../replication/metadata/delta.ts'
 import { type GivenSetting, shownName, shownSettings } from '../../audit/secrets.ts'
 import type { Scope } from '../../config/settings/table.ts'
-import { codeOf, finderOf, grouped, type ReadResponse, rule } from './rule.ts'
+import { codeOf, finderOf, type ReadResponse, rule } from './rule.ts'
 
 interface Kind {
   readonly resource: string
@@ -52,7 +53,7 @@ const forAlterConfigs = rule(alterConfigs, ({ resources }) =>
 
 const forIncrementalAlterConfigs = rule(incrementalAlterConfigs, ({ resources }) =>
   ofResources('change-settings', resources, ({ configs }, { show }) => {
-    const byOperation = grouped(configs, each => each.configOperation)
+    const byOperation = groupedBy(configs, each => each.configOperation)
     const shown = (operation: number) => {
       const settings = byOperation.get(operation)
       return settings && show(settings)

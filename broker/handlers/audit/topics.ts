@@ -1,5 +1,6 @@
 // The rules for changes of topics and their partitions.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
@@ -9,7 +10,7 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shownSettings } from '../../audit/secrets.ts'
-import { byPartition, codeOf, finderOf, grouped, ofPartitions, rule } from './rule.ts'
+import { byPartition, codeOf, finderOf, ofPartitions, rule } from './rule.ts'
 
 const UNCLEAN_ELECTION = 1
 
@@ -94,7 +95,7 @@ const forElectLeaders = rule(electLeaders, ({ electionType, topicPartitions }) =
     }))
   }
   return topics.flatMap(({ topic = '', partitionResult = [] }) =>
-    [...grouped(partitionResult, each => codeOf(response, each))].map(([code, alike]) => ({
+    [...groupedBy(partitionResult, each => codeOf(response, each))].map(([code, alike]) => ({
       ...ofTopic('elect-leaders', topic, { type, partitions: alike.map(each => each.partitionId) }),
       errorCode: code
     }))
