@@ -6,6 +6,9 @@ import type { ResponseMemory } from './memory/responses.ts'
 /** The principal of a connection without a login and without a client certificate. */
 export const ANONYMOUS = 'User:ANONYMOUS'
 
+/** The client id of the schema registry, whose writes have a condition (../partitions/conditional-appends.ts). */
+export const CONDITIONAL_CLIENT_ID = 'moldau-schema-registry'
+
 /** The client to which ACLs and quotas are applied. */
 export interface Caller {
   /** For example `User:alice`. */

@@ -6,8 +6,6 @@ import { baseOffset, setBaseOffset } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { type AppendValid, appendNow } from './client-appends.ts'
 
-export const CONDITIONAL_CLIENT_ID = 'moldau-schema-registry'
-
 export const baseOffsetFor = (logEndOffset: Offset): Offset => logEndOffset + 1
 
 /** Takes the condition out of the batch. */

@@ -16,8 +16,7 @@ import type { Api, RequestOf } from '../../protocol/schema.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { usesSasl } from '../config/endpoints.ts'
-import { ANONYMOUS, type RequestContext } from '../net/request-context.ts'
-import { CONDITIONAL_CLIENT_ID } from '../partitions/conditional-appends.ts'
+import { ANONYMOUS, CONDITIONAL_CLIENT_ID, type RequestContext } from '../net/request-context.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 
 /** The parts of the broker that this file uses. */

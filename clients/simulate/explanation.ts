@@ -3,10 +3,10 @@
 
 import { shrink } from './faults/shrink.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
-import { mixOf } from './two-clusters/mix.ts'
 import { USUAL_CLIENTS } from './workloads/run-settings.ts'
 import { BACKUP_KINDS, type Fault, kindsWith, shownFault } from './world/fault-kinds.ts'
 import { layoutOf } from './world/layout.ts'
+import { mixOf } from './world/mirror-mix.ts'
 import type { LogLine } from './world/node.ts'
 import type { Struck } from './world/statistics.ts'
 

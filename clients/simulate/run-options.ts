@@ -1,9 +1,9 @@
 // What a simulated run is given, and what it returns.
 import { MoldauError } from '../../protocol/failure.ts'
-import type { Mix } from './two-clusters/mix.ts'
 import type { ClientKind } from './workloads/run-settings.ts'
 import type { Disaster, Fault, FaultKind } from './world/fault-kinds.ts'
 import type { LayoutOptions } from './world/layout.ts'
+import type { Mix } from './world/mirror-mix.ts'
 import type { LogLine } from './world/node.ts'
 import type { Statistics, Struck } from './world/statistics.ts'
 import type { Violation } from './world/violation.ts'

@@ -8,7 +8,7 @@ import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
 import type { Address, Network } from '../../net/network.ts'
 import { PeerLink } from '../../net/peers.ts'
-import { CONDITIONAL_CLIENT_ID } from '../../partitions/conditional-appends.ts'
+import { CONDITIONAL_CLIENT_ID } from '../../net/request-context.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { storeFailed } from '../registry/errors.ts'
 

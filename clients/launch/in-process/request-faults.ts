@@ -2,7 +2,7 @@
 // error. `delay` makes the broker handle the next requests later.
 import type { Handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
-import { CONDITIONAL_CLIENT_ID } from '../../../broker/partitions/conditional-appends.ts'
+import { CONDITIONAL_CLIENT_ID } from '../../../broker/net/request-context.ts'
 import { APIS } from '../../../protocol/apis.ts'
 import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
 import type { Api, Fields } from '../../../protocol/schema.ts'

@@ -1,5 +1,5 @@
 // One simulated run of two clusters and a mirror between them, with faults on both and on the links between them. The
-// promotion begins while there are still faults. mix.ts chooses the features that meet the mirror.
+// promotion begins while there are still faults. ../world/mirror-mix.ts chooses the features that meet the mirror.
 
 import { pause } from '../../../storage/files/pause.ts'
 import { MirrorProgress } from '../checkers/mirror-progress.ts'
@@ -13,12 +13,12 @@ import { chosen, EVERY_MS, type RunOptions, type RunResult } from '../run-option
 import { SKEW_MS, settingsFor } from '../workloads/run-settings.ts'
 import { drawFaults, type Fault } from '../world/fault-kinds.ts'
 import { layoutOf } from '../world/layout.ts'
+import { BYTES_PER_SECOND, canStrike, featuresOf, type Mix, mixOf, tombstoneMsOf } from '../world/mirror-mix.ts'
 import type { SimNode } from '../world/node.ts'
 import { loadMeter, noStatistics, type Statistics } from '../world/statistics.ts'
 import { SimStore } from '../world/store.ts'
 import { demand, Violation } from '../world/violation.ts'
 import { SimulatedCluster, type SimulatedClusterOptions } from '../world/world.ts'
-import { BYTES_PER_SECOND, canStrike, featuresOf, type Mix, mixOf, tombstoneMsOf } from './mix.ts'
 import { Reader } from './reader.ts'
 import { Restores } from './restores.ts'
 import { Side } from './side.ts'

@@ -12,9 +12,9 @@ import { ArchiveAdmin } from '../models/archives/archive-admin.ts'
 import { askUntil } from '../models/delivery.ts'
 import { Courier, type Room } from '../world/courier.ts'
 import { BROKER_PORT } from '../world/layout.ts'
+import { BYTES_PER_SECOND } from '../world/mirror-mix.ts'
 import type { SimNode } from '../world/node.ts'
 import type { SimClient } from '../world/world.ts'
-import { BYTES_PER_SECOND } from './mix.ts'
 import { READER } from './reader.ts'
 
 const RETRY_MS = 500

@@ -12,8 +12,8 @@ import { isCompacted, type MirroredTopics, TOPICS, type Topic } from '../checker
 import { CoordinatorLink } from '../models/coordinator-link.ts'
 import { TransactionalProducer } from '../models/transactional-producer.ts'
 import { Courier, type Room } from '../world/courier.ts'
+import { BYTES_PER_SECOND } from '../world/mirror-mix.ts'
 import type { Statistics } from '../world/statistics.ts'
-import { BYTES_PER_SECOND } from './mix.ts'
 
 export const GROUP = 'readers'
 const TIMEOUT_MS = 3000

@@ -13,8 +13,8 @@ import { isCompacted, type MirroredTopics, OWN_VALUE, TOPICS, type Topic } from 
 import { requestsOf } from '../models/admin/balancer.ts'
 import { CoordinatorLink } from '../models/coordinator-link.ts'
 import { Courier } from '../world/courier.ts'
+import { type Mix, tombstoneMsOf } from '../world/mirror-mix.ts'
 import { demand } from '../world/violation.ts'
-import { type Mix, tombstoneMsOf } from './mix.ts'
 import type { Side } from './side.ts'
 import { GROUP, write } from './source-clients.ts'
 

@@ -1,7 +1,7 @@
 // The features that meet in a run with a mirror. Each seed has about half of them. README.md says what each one does.
-import { type FaultKind, isOfStore, kindsWith, LEAST_FOR_LOSS, LOSES_A_COPY } from '../world/fault-kinds.ts'
-import type { Feature } from '../world/layout.ts'
-import { Dice } from '../world/random.ts'
+import { type FaultKind, isOfStore, kindsWith, LEAST_FOR_LOSS, LOSES_A_COPY } from './fault-kinds.ts'
+import type { Feature } from './layout.ts'
+import { Dice } from './random.ts'
 
 const MIXED = [
   'high-offsets',
