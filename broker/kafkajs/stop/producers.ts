@@ -35,6 +35,8 @@ const NEXT_REQUEST_MS = 2000
 const PRODUCER_SILENT_MS = 30_000
 /** The parts of a send look for the coordinator within this time of each other. */
 const SAME_SEND_MS = 120
+/** How long the next lookup of a transactional producer is waited for, from the beginning of the departure. */
+const NEXT_LOOKUP_MS = 1500
 const HOLD_MS = 600
 const HOLDS_MAX = 3
 /** The time that a producer gets to connect again, beside the round trips. */
@@ -57,6 +59,7 @@ export class DepartingProducers {
   /** The first write of each producer in the current hold. */
   readonly #firstHeldMs = new Map<Client, number>()
   readonly #contents = new SentContents()
+  readonly #lookupsUntilMs: number
   #lastWriteCount = 0
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
   #refreshingUntilMs = NEVER
@@ -65,6 +68,7 @@ export class DepartingProducers {
     this.#parts = parts
     this.#waits = waits
     this.#notices = notices
+    this.#lookupsUntilMs = waits.nowMs + NEXT_LOOKUP_MS
     for (const each of parts.clients().filter(isProducer)) keepHalfOpen(each)
   }
 
@@ -142,11 +146,16 @@ export class DepartingProducers {
     await this.#waits.until(() => !this.#isRefreshing(), this.#waits.leftMs)
   }
 
-  /** A transaction whose send is held back would look for its coordinator only when this broker is gone. */
+  /** A transaction whose send is held back would look for its coordinator only when this broker is gone. A producer
+   *  that is silent here may be in such a send, waiting for a coordinator that this stop has moved. */
   async #awaitCoordinatorLookups(): Promise<void> {
-    const isInTransaction = ({ transactionalId, wroteMs }: Client) =>
-      transactionalId !== null && !this.#lookedMs.has(transactionalId) && this.#waits.nowMs - wroteMs < REACTION_MS
-    await this.#waits.until(() => !this.#parts.clients().some(isInTransaction), 2 * REACTION_MS)
+    const { clients } = this.#parts
+    const waits = this.#waits
+    const hasToLook = ({ transactionalId }: Client) => transactionalId !== null && !this.#lookedMs.has(transactionalId)
+    const limitMs = Math.min(this.#lookupsUntilMs - waits.nowMs, waits.leftMs - HOLDS_MAX * HOLD_MS)
+    await waits.until(() => !clients().some(hasToLook), limitMs)
+    const isWriting = (each: Client) => hasToLook(each) && waits.nowMs - each.wroteMs < REACTION_MS
+    await waits.until(() => !clients().some(isWriting), 2 * REACTION_MS)
   }
 
   /** Returns when each send that was being compressed has reached this broker. */

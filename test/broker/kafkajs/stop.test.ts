@@ -3,11 +3,15 @@
 import net from 'node:net'
 import type { ISocketFactory } from 'kafkajs'
 import { test } from 'tap'
+import { NEVER } from '../../../broker/kafkajs/clients/client.ts'
 import { OtherBrokers } from '../../../broker/kafkajs/clients/other-brokers.ts'
 import { refuseLastWrite } from '../../../broker/kafkajs/stop/last-write.ts'
+import type { Notices } from '../../../broker/kafkajs/stop/notices.ts'
+import { DepartingProducers, type DepartureParts } from '../../../broker/kafkajs/stop/producers.ts'
 import { mayHaveProxy, type Route } from '../../../broker/kafkajs/stop/proxies.ts'
 import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
 import { StoppingBrokers } from '../../../broker/kafkajs/stop/stopping-brokers.ts'
+import { PRODUCERS_UNTIL_MS, Waits } from '../../../broker/kafkajs/stop/waits.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
@@ -83,6 +87,19 @@ test('a transactional producer does not ask a stopped broker for its coordinator
   t.equal(lateConnections, 0)
   await until(async () => (await brokers.values('orders')).length >= 3 * names.length, 'the markers')
   t.strictSame((await brokers.values('orders')).sort(), valuesOf(...names).sort())
+})
+
+test('responses are not held back before a transactional producer has had the time to look for its coordinator', async t => {
+  const clock = new SimulatedClock()
+  const silent = { transactionalId: 'shop', wroteMs: NEVER }
+  const parts = { clients: () => [silent], others: { allKnowKafkajs: true } } as unknown as DepartureParts
+  const notices = { holdsResponses: false, send: () => new Promise(() => {}) } as unknown as Notices
+  const producers = new DepartingProducers(parts, new Waits(clock, clock.monotonicMs() + PRODUCERS_UNTIL_MS), notices)
+  void producers.sendOn()
+  await clock.advance(1000)
+  t.equal(notices.holdsResponses, false)
+  await clock.advance(1000)
+  t.equal(notices.holdsResponses, true, 'an idle one is not waited for any longer')
 })
 
 test('a transactional producer that was silent during a stop is made to refresh, once', async t => {
