@@ -253,7 +253,7 @@ export class PartitionCopy {
       nowMs: this.#owner.clock.nowMs(),
       tookMs: this.#owner.clock.monotonicMs() - askedMs,
       tombstoneMs: this.rules.tombstoneMs,
-      completeMs: this.#lag.completeMsAt(this.#copy.endOffset),
+      completeMs: this.#lag.completeMsAt(this.#copy.endOffset, this.rules.tombstoneMs),
       hasOpenTransactions: this.partition.log.producers.firstUndecidedOffset !== undefined,
       skipsDeleted: this.rules.skipsDeleted
     })

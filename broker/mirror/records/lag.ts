@@ -13,6 +13,10 @@ const RECENT_MS = 3000
 
 /** By how much the clock of a producer may be ahead. */
 const SKEW_MS = 1000
+/** A backlog hides a clock that is ahead. Kafka accepts this much by default (message.timestamp.after.max.ms). */
+const HIDDEN_SKEW_MS = 3_600_000
+/** The share of delete.retention.ms that is given up for that at most, so that a restart does not stop a copy. */
+const HIDDEN_SKEW_SHARE = 0.1
 
 /** For a new leader, which knows only when the last batch was copied, and its timestamp. A timestamp that is missing or
  *  lies in the future does not tell how far the copy was behind. */
@@ -24,7 +28,8 @@ export function lagAtStart(appendedMs: TimestampMs, timestamp: TimestampMs): Lag
 export class Lag {
   #samples: Sample[] = []
   #completeMs: TimestampMs
-  #isReliable: boolean
+  readonly #isReliable: boolean
+  #isEstimate = true
 
   /** `completeMs` is an estimate, for the time until the copy first catches up. */
   constructor(completeMs: TimestampMs, isReliable = true) {
@@ -41,8 +46,11 @@ export class Lag {
   }
 
   /** The source had nothing beyond `ownEnd` at this time. */
-  completeMsAt(ownEnd: Offset): TimestampMs {
-    return this.#samples.findLast(each => each.endOffset <= ownEnd)?.atMs ?? (this.#isReliable ? this.#completeMs : 0)
+  completeMsAt(ownEnd: Offset, tombstoneMs: number): TimestampMs {
+    const reached = this.#samples.findLast(each => each.endOffset <= ownEnd)
+    if (reached !== undefined) return reached.atMs
+    if (!this.#isEstimate) return this.#completeMs
+    return this.#isReliable ? this.#completeMs - Math.min(HIDDEN_SKEW_MS, HIDDEN_SKEW_SHARE * tombstoneMs) : 0
   }
 
   msAt(nowMs: TimestampMs, ownEnd: Offset): number {
@@ -54,7 +62,7 @@ export class Lag {
   #reach(ownEnd: Offset): void {
     while (this.#samples[0] !== undefined && this.#samples[0].endOffset <= ownEnd) {
       this.#completeMs = this.#samples.shift()!.atMs
-      this.#isReliable = true
+      this.#isEstimate = false
     }
   }
 }

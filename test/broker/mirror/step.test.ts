@@ -154,15 +154,21 @@ test('the lag in time counts from the last moment at which the copy had everythi
   )
 })
 
+test("a new leader allows for a producer's clock that a backlog hides", async t => {
+  const writtenMs = 100 * HOUR_MS
+  const lag = lagAtStart(writtenMs + 20 * HOUR_MS, writtenMs + HOUR_MS)
+  t.equal(lag.completeMsAt(10, 24 * HOUR_MS), writtenMs)
+})
+
 test('a new leader does not take a missing or future timestamp as a sign that the copy was complete', async t => {
   const lags = [1000, -1, HOUR_MS].map(timestamp => lagAtStart(5000, timestamp))
   t.strictSame(
-    lags.map(each => each.completeMsAt(10)),
-    [1000, 0, 0]
+    lags.map(each => each.completeMsAt(10, 1000)),
+    [900, 0, 0]
   )
   for (const lag of lags) for (const end of [10, 20]) lag.heard(end, 6000, 10)
   t.strictSame(
-    lags.map(each => each.completeMsAt(10)),
+    lags.map(each => each.completeMsAt(10, 1000)),
     [6000, 6000, 6000]
   )
 })
