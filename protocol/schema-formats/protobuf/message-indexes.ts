@@ -46,7 +46,7 @@ interface Order {
 
 const orders = new WeakMap<Container, Order>()
 
-function orderOf(outer: Container): Order {
+export function orderOf(outer: Container): Order {
   const { messages } = outer
   const order = orders.get(outer) ?? {
     declaredFirst: [...messages.filter(each => !each.madeFor), ...messages.filter(each => each.madeFor)],

@@ -1,5 +1,6 @@
 // Writes a file as the FileDescriptorProto that protoc makes of its stored text. As in generated code, `json_name` is
-// present only where the file sets it.
+// present only where the file sets it. As in Confluent's registry, the entry types of maps follow the declared messages,
+// because consumers look up a record's message indexes in this descriptor.
 import {
   create,
   type DescMessage,
@@ -21,6 +22,7 @@ import {
   type Scope
 } from './link.ts'
 import { escapedBytes } from './literals.ts'
+import { orderOf } from './message-indexes.ts'
 import { EDITIONS, type File, type Option, optionValue, type Reserved, refuse, SCALARS, type Service } from './model.ts'
 import { interpret, literalOf, type OptionsKind, scalarValue } from './options.ts'
 
@@ -113,7 +115,7 @@ function message(type: MessageType): MessageInitShape<typeof wkt.DescriptorProto
       return { ...field(each, file), ...(oneofIndex !== undefined && { oneofIndex }) }
     }),
     oneofDecl,
-    nestedType: type.messages.map(message),
+    nestedType: orderOf(type).declaredFirst.map(message),
     enumType: type.enums.map(enumeration),
     extension: type.extensions.map(each => field(each, file)),
     extensionRange: source.extensionRanges.flatMap(({ ranges, options: given }) => {

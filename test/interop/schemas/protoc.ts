@@ -51,11 +51,11 @@ async function compile(folder: string, texts: readonly string[]): Promise<FileDe
 const base64 = (file: FileDescriptorProto): string =>
   Buffer.from(toBinary(FileDescriptorProtoSchema, file)).toString('base64')
 
-/** protoc writes a file name, and the JSON name of every field. */
+/** protoc writes a file name and the JSON name of every field, and has the types of maps and groups at other places. */
 function asInRegistry(given: FileDescriptorProto): FileDescriptorProto {
   const file = clone(FileDescriptorProtoSchema, given)
   const messages: DescriptorProto[] = [...file.messageType]
-  for (const each of messages) messages.push(...each.nestedType)
+  for (const each of messages) messages.push(...each.nestedType.sort((a, b) => (a.name < b.name ? -1 : 1)))
   for (const field of [...file.extension, ...messages.flatMap(each => [...each.field, ...each.extension])])
     if (field.jsonName === camelCase(field.name)) clearField(field, FieldDescriptorProtoSchema.field.jsonName)
   file.name = 'default'

@@ -113,10 +113,20 @@ test('the normal form sorts all but messages, and has full names', async t => {
   )
 })
 
+test("in a descriptor, a nested message has the index that Confluent's Java client writes", async t => {
+  const text = proto3('message M { map<string, A> labels = 1; message A {} message B {} }')
+  t.strictSame(
+    descriptorOf(text).messageType[0]?.nestedType.map(each => each.name),
+    ['A', 'B', 'LabelsEntry']
+  )
+})
+
 test('a descriptor is stored as text in which each message keeps its index', async t => {
-  const text = parse(
-    serialized(proto3('message M { map<string, N> by_name = 1; optional N n = 2; message N {} }'))
-  ).text
+  const file = descriptorOf(proto3('message M { map<string, N> by_name = 1; optional N n = 2; message N {} }'))
+  // The order of protoc.
+  file.messageType[0]?.nestedType.reverse()
+  const { text } = parse(Buffer.from(toBinary(FileDescriptorProtoSchema, file)).toString('base64'))
+  t.equal(descriptorOf(text).messageType[0]?.nestedType[0]?.name, 'ByNameEntry')
   t.equal(
     text,
     lines(
