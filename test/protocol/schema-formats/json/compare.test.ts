@@ -105,7 +105,7 @@ test('each branch needs a partner of its own, and the branches of oneOf must not
   }
   t.strictSame(
     [added(name => ({ required: [name] })), added(() => ({ additionalProperties: false })), added(() => ({}))],
-    ['', '', 'ONE_OF_BRANCHES_OVERLAP'],
+    ['', '', ''],
     'a further type of event'
   )
 })
@@ -140,6 +140,22 @@ test('a oneOf may grow wherever the keywords are that keep its branches apart', 
       type: 'object'
     })(['a', 'b'])
   t.equal(kinds(closed({}), closed({ note: text })), '', 'an optional property in closed branches')
+})
+
+test('a oneOf of open objects may grow unless a record that was valid then fits two branches', async t => {
+  const event = (properties: object, more = {}): object => ({ type: 'object', properties, ...more })
+  const grown = (...all: object[]): string => kinds({ oneOf: all.slice(0, -1) }, { oneOf: all })
+  const tagged = (name: string): object => event({ id: text, type: { const: name } })
+  t.equal(grown(tagged('a'), tagged('b'), tagged('c')), '', 'a record without the tag was not valid')
+  t.equal(grown(...['a', 'b', 'c'].map(name => event({ id: text, [name]: count }, { required: ['id'] }))), '')
+  const unsafe = [
+    [event({ a: text }), event({ b: text })],
+    [tagged('a'), tagged('b'), event({ c: text })],
+    [event({ id: text }), event({ id: count }), event({ c: text })],
+    [event({ a: text }), event({ b: text }, { required: ['b'] }), event({ c: text })],
+    [event({ a: text }), event({ b: text }, { additionalProperties: false }), event({ c: text })]
+  ]
+  for (const all of unsafe) t.equal(grown(...all), 'ONE_OF_BRANCHES_OVERLAP', JSON.stringify(all))
 })
 
 test("a refusal that Confluent's registry does not make names the way out", async t => {
