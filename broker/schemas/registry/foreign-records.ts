@@ -1,5 +1,7 @@
 // What the records of other registries need: Redpanda's lost races, and one schema in several spellings.
 import type { LogRecord } from '../../../protocol/records/records.ts'
+import { SchemaError } from '../../../protocol/schema-formats/base/format.ts'
+import { parseJson, printJson, withSortedKeys } from '../../../protocol/schema-formats/base/json-tree.ts'
 import type { Parser } from './parser.ts'
 import type { Version } from './records.ts'
 import type { RegistryState } from './state.ts'
@@ -32,7 +34,19 @@ export function isSameSchema(a: Version, b: Version, state: RegistryState, parse
   if (a.schemaType !== b.schemaType) return false
   const [first, second] = [a, b].map(each => parser.meaningOf(state, each))
   // After compaction, a reference may come later in the topic than its referrer.
-  return first && second ? first === second : wordsOf(a) === wordsOf(b)
+  return first && second ? first === second : withoutLayout(a) === withoutLayout(b)
 }
 
-const wordsOf = ({ schema }: Version): string => (schema.match(/\w+/g) ?? []).sort().join()
+/** A comment, or in the group a string, a word or a sign. */
+const PROTOBUF_TOKEN = /\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|("(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|\w+|\S)/g
+
+/** Drops blanks, comments and the order of JSON's keys. The order of fields and messages decides how a record is read. */
+function withoutLayout({ schemaType, schema }: Version): string {
+  if (schemaType === 'PROTOBUF') return [...schema.matchAll(PROTOBUF_TOKEN)].flatMap(each => each[1] ?? []).join(' ')
+  try {
+    return printJson(withSortedKeys(parseJson(schema, { allowsComments: true })))
+  } catch (error) {
+    if (error instanceof SchemaError) return schema
+    throw error
+  }
+}

@@ -143,3 +143,9 @@ class Parser {
     throw new SchemaError(`line ${lines.length}, column ${(lines.at(-1) as string).length + 1}: ${problem}`)
   }
 }
+
+export function withSortedKeys(value: Json): Json {
+  if (isArray(value)) return value.map(withSortedKeys)
+  if (!isObject(value)) return value
+  return new Map([...value.keys()].sort().map(key => [key, withSortedKeys(value.get(key) as Json)]))
+}

@@ -8,7 +8,7 @@ import {
   type SchemaFormat,
   type SchemaSource
 } from '../base/format.ts'
-import { isArray, isObject, type Json, parseJson, printJson } from '../base/json-tree.ts'
+import { isObject, type Json, parseJson, printJson, withSortedKeys } from '../base/json-tree.ts'
 import { jsonCodec } from './codec/codec.ts'
 import { differences } from './compare/compare.ts'
 import { explained } from './compare/wording.ts'
@@ -49,7 +49,7 @@ class JsonSchema implements Schema {
   }
 
   normalized(): string {
-    return printJson(sorted(parseJson(this.text)))
+    return printJson(withSortedKeys(parseJson(this.text)))
   }
 
   meaning(): string {
@@ -86,9 +86,3 @@ function checkDraft({ root: { schema, resource } }: Documents, used: ReadonlySet
 }
 
 const nearestDouble = (text: string): number => Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, Number(text)))
-
-function sorted(value: Json): Json {
-  if (isArray(value)) return value.map(sorted)
-  if (!isObject(value)) return value
-  return new Map([...value.keys()].sort().map(key => [key, sorted(value.get(key) as Json)]))
-}

@@ -84,6 +84,11 @@ test('one id in two spellings is one schema, in each format', async t => {
   const spellings = [
     ['AVRO', '{"type":"fixed","name":"F","namespace":"a","size":1}', '{"name":"a.F","size":1,"type":"fixed"}'],
     ['AVRO', '{"type":"array","items":"NotReadYet"}', '{"items": "NotReadYet", "type": "array"}'],
+    [
+      'PROTOBUF',
+      'message A { optional NotReadYet a=1; }',
+      '// A\nmessage A {\n  optional NotReadYet a = 1; /* a */\n}'
+    ],
     ['JSON', '{"type":"object","title":"A"}', '{"title":"A","type":"object"}'],
     ['PROTOBUF', 'syntax = "proto3"; message A { A a = 1; }', 'syntax = "proto3";\n// A\nmessage A { .A a = 1; }']
   ] as const
@@ -93,6 +98,21 @@ test('one id in two spellings is one schema, in each format', async t => {
     registry.add(key('two', 1), { ...value('two', 1, 1, second), schemaType })
     registry.add(key('one', 1), { ...value('one', 1, 1, second), schemaType, deleted: true })
     t.strictSame([registry.ask('GET /subjects'), registry.ask('GET /schemas/ids/1').schema], [['two'], first])
+  }
+})
+
+test('the same words in another order are another schema, also while a reference is not read', async t => {
+  const references = [{ name: 'Later', subject: 'later', version: 1 }]
+  const pairs = [
+    ['AVRO', record('a', 'b'), record('b', 'a')],
+    ['JSON', '{"minimum":1,"maximum":2}', '{"minimum":-1,"maximum":2}'],
+    ['PROTOBUF', 'message A { Later a = 1; Later b = 2; }', 'message A { Later a = 2; Later b = 1; }']
+  ] as const
+  for (const [schemaType, first, second] of pairs) {
+    const registry = new MemoryRegistry()
+    registry.add(key('one', 1), { ...value('one', 1, 1, first), schemaType, references })
+    registry.add(key('two', 1), { ...value('two', 1, 1, second), schemaType, references })
+    t.strictSame(registry.skipped, [{ offset: 1, reason: 'id-taken', subject: 'two', id: 1 }], schemaType)
   }
 })
 
