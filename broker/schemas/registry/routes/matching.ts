@@ -47,15 +47,14 @@ export function versionWith(
   )
 }
 
-/** As in Confluent's ParsedSchema.canLookup, a client need not send the number in `confluent:version`. And a class that is
- *  generated from Avro has no references, because it has their types written out. */
+/** As in Confluent's ParsedSchema.canLookup, a client need not send the number in `confluent:version`, nor references:
+ *  a class that is generated from Avro has their types written out, and Protobuf's well-known files need none. */
 function hasEquivalentAdditions(offered: Content, stored: Version): boolean {
   const number = Number(offered.metadata?.properties?.[VERSION_PROPERTY])
   if (number > 0 && number !== Number(stored.metadata?.properties?.[VERSION_PROPERTY] ?? stored.version)) return false
-  const isWrittenOut = offered.schemaType === 'AVRO' && offered.references.length === 0
   const comparable = (content: Content): Content => {
     const { [VERSION_PROPERTY]: _, ...properties } = content.metadata?.properties ?? {}
-    const references = isWrittenOut ? [] : content.references
+    const references = offered.references.length === 0 ? [] : content.references
     return { ...content, references, metadata: metadataIn({ ...content.metadata, properties }) }
   }
   return hasSameAdditions(comparable(offered), comparable(stored))

@@ -272,6 +272,17 @@ test('a schema is found with its references written out, in another order, and w
     t.equal(registry.code('POST /subjects/orders', { schema: order({ ...money, ...other }, { a: 1, b: 2 }) }), 40403)
 })
 
+test('Protobuf is found without its references to well-known files', async t => {
+  const registry = new MemoryRegistry()
+  const name = 'google/protobuf/empty.proto'
+  const schemaType = 'PROTOBUF'
+  const schema = `syntax = "proto3"; import "${name}"; message Ping { google.protobuf.Empty body = 1; }`
+  registry.register('empty', 'syntax = "proto3"; package google.protobuf; message Empty {}', { schemaType })
+  registry.register('pings', schema, { schemaType, references: [{ name, subject: 'empty', version: 1 }] })
+  for (const path of ['', '/versions'])
+    t.equal(registry.ask(`POST /subjects/pings${path}`, { schema, schemaType }).id, 2)
+})
+
 test('the refusal of a schema that older registries accept names the way out', async t => {
   const registry = new MemoryRegistry()
   const schemas = [
