@@ -1,6 +1,7 @@
 // The schemas that each topic is known to accept. A refusal is never remembered, because the schema may be registered
 // on another node at any moment.
 
+import { charactersOf } from '../../../protocol/schema-formats/base/format.ts'
 import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { SchemaChecks } from '../../../storage/log/segments/config.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -117,10 +118,6 @@ export class AcceptedSchemas {
     known[side].set(schemaId, accepted)
     this.#topics.set(name, known)
   }
-}
-
-export function charactersOf({ text, imports }: TypedSource): number {
-  return imports.reduce((sum, each) => sum + each.text.length, text.length)
 }
 
 function isSame(a: SchemaChecks, b: SchemaChecks): boolean {

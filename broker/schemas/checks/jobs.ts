@@ -2,13 +2,12 @@
 // decompressing large batches.
 import { recordCount } from '../../../protocol/records/batch.ts'
 import { RecordCursor } from '../../../protocol/records/records.ts'
-import { type Schema, SchemaError } from '../../../protocol/schema-formats/base/format.ts'
+import { charactersOf, type Schema, SchemaError } from '../../../protocol/schema-formats/base/format.ts'
 import { framed, ID_HEADERS, type Side } from '../../../protocol/schema-formats/base/wire.ts'
 import { loadFormat } from '../../../protocol/schema-formats/formats.ts'
 import type { SchemaChecks } from '../../../storage/log/segments/config.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { TypedSource } from '../registry/parser.ts'
-import { charactersOf } from './accepted-schemas.ts'
 import { type Named, namedSchemas, REPORTED_MAX } from './named-schemas.ts'
 import { type Fault, schemaText } from './verdicts.ts'
 

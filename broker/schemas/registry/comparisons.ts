@@ -1,6 +1,6 @@
 // The comparisons of a new schema with earlier versions. Their verdicts are remembered, so that a request goes on where
 // it was when it is decided again, or repeated by its client.
-import { SchemaError } from '../../../protocol/schema-formats/base/format.ts'
+import { charactersOf, SchemaError } from '../../../protocol/schema-formats/base/format.ts'
 import { incompatibilities } from './compatibility.ts'
 import type { Level } from './config.ts'
 import { invalidSchema } from './errors.ts'
@@ -46,9 +46,7 @@ export function verdictOn({ offered, earlier, name, level, isLenient }: Pair, pa
   }
 }
 
-const lengthOf = ({ text, imports }: TypedSource): number =>
-  imports.reduce((sum, each) => sum + each.text.length, text.length)
-const charactersOf = (verdict: Verdict): number => ENTRY_CHARACTERS + String(verdict).length
+const weightOf = (verdict: Verdict): number => ENTRY_CHARACTERS + String(verdict).length
 
 export class Comparisons {
   readonly #parser: Parser
@@ -93,18 +91,18 @@ export class Comparisons {
 
   /** For a pair that is not known. */
   remember({ key }: Pair, verdict: Verdict): Verdict {
-    this.#characters += charactersOf(verdict)
+    this.#characters += weightOf(verdict)
     for (const [oldest, each] of this.#verdicts) {
       if (this.#characters <= REMEMBERED_CHARACTERS_MAX) break
       this.#verdicts.delete(oldest)
-      this.#characters -= charactersOf(each)
+      this.#characters -= weightOf(each)
     }
     this.#verdicts.set(key, verdict)
     return verdict
   }
 
   #ifShort(pair: Pair): Verdict | undefined {
-    const isShort = lengthOf(pair.offered) + lengthOf(pair.earlier) <= this.#shortMax
+    const isShort = charactersOf(pair.offered) + charactersOf(pair.earlier) <= this.#shortMax
     return isShort ? this.remember(pair, verdictOn(pair, this.#parser)) : undefined
   }
 }

@@ -83,3 +83,7 @@ export interface Codec {
   /** `message` is the name of a Protobuf message; by default, the first of the file. */
   encode(json: string, message?: string): Buffer
 }
+
+export function charactersOf({ text, imports }: SchemaSource): number {
+  return imports.reduce((sum, each) => sum + each.text.length, text.length)
+}
