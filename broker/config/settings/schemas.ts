@@ -26,6 +26,11 @@ export const schemaSettings = {
     'When the newest schemas may have been lost. A restore and a promotion with --now set it. After each change, the next id in each context is higher by at least 10,000.',
     { min: -1, update: 'cluster-wide' }
   ),
+  'moldau.schema.registry.id.range': text(
+    '',
+    'Set by the registry: the id of its topic, and the range of the schema ids that this topic gives. A topic that replaces it gives higher ids.',
+    { pattern: { like: /^([^:]+:\d+:\d+)?$/, says: 'TOPIC_ID:ABOVE:UP_TO' }, update: 'cluster-wide' }
+  ),
   'moldau.schema.registry.ignored.groups': list(
     '',
     'The groups of other schema registries that use another topic. While any other group of a registry has members, moldau does not write to its topic.'

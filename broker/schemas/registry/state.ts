@@ -95,6 +95,13 @@ export class RegistryState {
     return this.#highestIds.get(context) ?? 0
   }
 
+  /** Of all contexts. */
+  get highestIdOfAll(): number {
+    let highest = 0
+    for (const id of this.#highestIds.values()) highest = Math.max(highest, id)
+    return highest
+  }
+
   /** Each field comes from the nearest scope that has it. An alias is not inherited. */
   configFor(scope: string, defaultLevel: Level): Config & { readonly compatibilityLevel: Level } {
     const { alias: _, ...inherited }: Config = Object.assign({}, ...above(scope).map(each => this.configs.get(each)))

@@ -30,7 +30,7 @@ export interface Leader {
 }
 
 /** Each has a connection of its own, because a connection answers in order, and reads and writes may wait. */
-type Purpose = 'ask' | 'read' | 'write' | 'read-replica' | 'ask-controller'
+type Purpose = 'ask' | 'read' | 'write' | 'read-replica' | 'ask-controller' | 'set-range'
 type View = ResponseOf<typeof metadata>
 
 /** The time limit for a request that a broker answers at once. */

@@ -1,6 +1,6 @@
 // One node's registry: brings the state up to date for a request, runs its route, and commits what the route decides.
 import { backoffMs } from '../../../protocol/backoff.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Random } from '../../runtime/clock.ts'
 import type { RegistryRequest, RegistryResponse } from '../registry/calls.ts'
@@ -13,6 +13,7 @@ import { type Route, routeOf } from '../registry/routes/routes.ts'
 import type { Decision } from '../registry/routes/situation.ts'
 import { Brokers, type BrokersOptions } from './brokers.ts'
 import { ChangeQueue } from './change-queue.ts'
+import { IdRange } from './id-range.ts'
 import { LongWork, type LongWorkOptions, Turns } from './long-work.ts'
 import { type ReaderOptions, TopicReader } from './reader.ts'
 import { TopicWriter } from './writer.ts'
@@ -20,7 +21,6 @@ import { TopicWriter } from './writer.ts'
 export interface RegistrySettings extends Pick<BrokersOptions, 'nodeId' | 'address' | 'topic'> {
   readonly clusterId: string
   readonly defaultLevel: Level
-  readonly failoverMs?: () => number
   readonly ignoredGroups: readonly string[]
   /** Nothing is added to a state with more bytes. */
   readonly bytesMax: number
@@ -32,6 +32,7 @@ export interface RegistryOptions
     LongWorkOptions,
     Omit<ReaderOptions, 'brokers' | 'work'> {
   readonly random: Random
+  readonly failoverMs?: () => number
   /** The number of replicas for a new topic. */
   readonly replicationFactor: () => number
 }
@@ -58,6 +59,7 @@ export class Registry {
   readonly #brokers: Brokers
   readonly #reader: TopicReader
   readonly #writer: TopicWriter
+  readonly #idRange: IdRange
   readonly #work: LongWork
   readonly #changes: ChangeQueue
 
@@ -67,6 +69,7 @@ export class Registry {
     this.#work = new LongWork(options)
     this.#reader = new TopicReader({ ...options, work: this.#work, brokers: this.#brokers })
     this.#writer = new TopicWriter({ ...options, brokers: this.#brokers, reader: this.#reader })
+    this.#idRange = new IdRange(this.#brokers, this.#reader, options.clock)
     this.#changes = new ChangeQueue({ ...options, reader: this.#reader, writer: this.#writer })
   }
 
@@ -101,18 +104,23 @@ export class Registry {
     if (found !== null && !found.needsNewest) return found.body
     const instead = await this.#retry(task, failedMs => this.#catchUpOrFind(task, failedMs))
     if (instead !== null) return instead.body
+    // Covers the ids that another program has written.
+    this.#idRange.update().catch(ignoreFailure).catch(this.#o.onFailed)
     const caughtUp = this.#reader.reading
     const { changes, body } = await this.#decide(task)
     if (changes.length === 0) return body
     await this.#retry(task, () => this.#prepareToWrite())
     const reading = caughtUp.topicId === null ? this.#reader.reading : caughtUp
+    await this.#retry(task, this.#idRange.update)
     const decide = (): Decision => {
       const decision = this.#decideNow(task, reading)
       task.onWrite?.(decision.changes)
       return decision
     }
     const wanted = { decide, reading, deadlineMs: task.beganMs + REQUEST_MS }
-    return await this.#work.finish(() => this.#changes.commit(wanted), wanted.deadlineMs)
+    const committed = await this.#work.finish(() => this.#changes.commit(wanted), wanted.deadlineMs)
+    await this.#idRange.update().catch(ignoreFailure)
+    return committed
   }
 
   /** Resolves with null if the state is the newest, and else with a response that an older state may give. */
@@ -172,10 +180,11 @@ export class Registry {
     return this.#work.finish(() => this.#decideNow(task, reading), task.beganMs + REQUEST_MS)
   }
 
-  #decideNow({ request, route, rights, turns }: Task, { state }: Reading): Decision {
+  #decideNow({ request, route, rights, turns }: Task, reading: Reading): Decision {
     const { clock, defaultLevel, clusterId } = this.#o
     const { parser, comparisons } = this.#work
-    const known = { state, parser, comparisons, defaultLevel, clusterId, failoverMs: this.#o.failoverMs?.() ?? -1 }
+    const ids = { idFloor: this.#idRange.floorOf(reading), failoverMs: this.#o.failoverMs?.() ?? -1 }
+    const known = { state: reading.state, parser, comparisons, defaultLevel, clusterId, ...ids }
     return route.decide({ ...known, nowMs: clock.nowMs(), request, checkTime: turns.begin() }, rights)
   }
 }

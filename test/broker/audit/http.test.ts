@@ -45,6 +45,7 @@ test('a broker without security', async t => {
   shows(t, lines, [
     { action: 'create', name: 'orders', address: ONE, client: 'moldau-console' },
     { action: 'create', name: '_schemas' },
+    { resource: 'broker', client: 'moldau-schema-registry' },
     { ...ofRegistry, action: 'register', name: 's', details: { version: 1, id: 1 } },
     { ...ofRegistry, action: 'replace-settings', details: { set: { compatibilityLevel: 'NONE' } } },
     { ...ofRegistry, action: 'delete' },

@@ -18,7 +18,18 @@ test("an id keeps its meaning when the registry's topic is undeleted, or restore
   t.strictSame([await site.register('long'), await site.register('int')], [2, 1])
   await deleteTopic(site, '_schemas')
   await site.restoreTopic('_schemas', '_schemas', atMs)
-  t.strictSame([await site.register('string'), await site.register('int')], [site.skippedSchemaIds + 2, 1])
+  t.strictSame([await site.register('string'), await site.register('int')], [site.skippedSchemaIds + 10_001, 1])
+})
+
+test("the registry's topic can be undeleted after a new one has given ids", async t => {
+  const site = await Site.start(t, null)
+  await site.register('int')
+  const { topicId } = site.services.metadata.image.topicsByName.get('_schemas')!
+  await deleteTopic(site, '_schemas')
+  t.equal(await site.register('long'), 10_001)
+  await deleteTopic(site, '_schemas')
+  await undeleteTopic(site.remote, { name: '_schemas', topicId })
+  t.strictSame([await site.register('int'), await site.register('string')], [1, 20_001])
 })
 
 for (const [kind, settings] of Object.entries({ tiered: TIERED, compacted: COMPACTED }))

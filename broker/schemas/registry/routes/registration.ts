@@ -120,8 +120,9 @@ function addVersion(situation: Situation, subject: string, body: Body): Decision
   const context = contextOf(subject)
   const equal = equalVersions(situation, offered, each => contextOf(each.subject) === context)
   const same = equal.findLast(each => each.subject === subject) ?? equal[0]
-  const skipped = same ? [] : skippedIds(situation, context)
-  const id = same?.id ?? (skipped[0]?.id ?? state.highestId(context)) + 1
+  const highest = Math.max(state.highestId(context), situation.idFloor ?? 0)
+  const skipped = same ? [] : skippedIds(situation, context, highest)
+  const id = same?.id ?? (skipped[0]?.id ?? highest) + 1
   if (id > INT32_MAX) throw storeFailed(`The context ${context} has no ids left`)
   // An id keeps its text, even if another registry has printed it.
   const content = same ?? { ...offered.content, isOwnPrint: true }
@@ -135,10 +136,14 @@ function addVersion(situation: Situation, subject: string, body: Body): Decision
 
 /** Clients may know ids that a failover has lost. A highest id under a name that no context can have notes that they
  *  were passed. */
-function skippedIds({ state, failoverMs = -1 }: Situation, context: string): (Change & { kind: 'highest-id' })[] {
+function skippedIds(
+  { state, failoverMs = -1 }: Situation,
+  context: string,
+  highest: number
+): (Change & { kind: 'highest-id' })[] {
   const note = `${context}:${failoverMs}`
   if (failoverMs < 0 || state.highestId(note) > 0) return []
-  return [{ kind: 'highest-id', context: note, id: state.highestId(context) + idsSkippedAt(failoverMs) }]
+  return [{ kind: 'highest-id', context: note, id: highest + idsSkippedAt(failoverMs) }]
 }
 
 /** Keeps the text as it is, so that the guid stays the same. */

@@ -23,6 +23,8 @@ export interface Situation {
   readonly nowMs: number
   /** moldau.schema.registry.failover.ms */
   readonly failoverMs?: number
+  /** New ids are above this in every context. */
+  readonly idFloor?: number
   /** Called before each costly step, whose result must be remembered. Throws if other requests are due; the route is
    *  then run again. */
   readonly checkTime: () => void

@@ -4,9 +4,13 @@ import { type Test, test } from 'tap'
 import { connect } from '../../../../clients/connection.ts'
 import type { RunningBroker } from '../../../../clients/index.ts'
 import { registryOf } from '../../../../clients/schemas/through-broker.ts'
+import { ResourceType } from '../../../../protocol/constants.ts'
+import { describeConfigs } from '../../../../protocol/messages/describe-configs.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
+import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
+import { ConfigOperation } from '../../../../replication/controller/configs.ts'
 import { startConsole } from '../../../clients/console/console-process.ts'
 import { ADMIN, allow, send, startSecured } from '../../../clients/console/secured-console.ts'
 import { longOnly } from '../../../form.ts'
@@ -49,7 +53,34 @@ test('the first change creates the topic, and a topic that is deleted takes its 
   t.strictSame([new Set(answers.map(each => each.id)).size, answers[0].id === answers[2].id], [3, true])
   await admin.deleteTopics({ topics: ['_schemas'] })
   t.strictSame(await ask('GET /subjects'), [])
-  t.equal((await register('new', '"bytes"')).id, 1)
+  t.equal((await register('new', '"bytes"')).id, 10_001)
+})
+
+test('no id of a deleted topic is given again, in any context, unless the setting is removed', async t => {
+  const { broker, ask, register } = await started(t, { topics: ['_schemas:1:compact'] })
+  const admin = broker.kafka().admin()
+  const deleteTopic = () => admin.deleteTopics({ topics: ['_schemas'] })
+  const connection = await connect('127.0.0.1', broker.port, { clientId: 'operator' })
+  t.teardown(() => connection.close())
+  const name = 'moldau.schema.registry.id.range'
+  const resource = { resourceType: ResourceType.BROKER, resourceName: '' }
+  await addForeign(broker, 'only-read', 100_001)
+  await ask('GET /schemas/ids/100001')
+  await until(async () => {
+    const resources = [{ ...resource, configurationKeys: [name] }]
+    return (await connection.send(describeConfigs, 4, { resources })).results[0]?.configs.length === 1
+  })
+  await deleteTopic()
+  for (const subject of ['a', ':.eu:a']) t.equal((await register(subject, '"int"')).id, 110_001)
+  await ask('PUT /mode/imported', { mode: 'IMPORT' })
+  for (const id of [7, 500_000])
+    t.equal((await ask('POST /subjects/imported/versions', { schema: record(`f${id}`), id })).id, id)
+  await deleteTopic()
+  t.equal((await register('a', '"long"')).id, 510_001)
+  await deleteTopic()
+  const configs = [{ name, configOperation: ConfigOperation.DELETE, value: null }]
+  await connection.send(incrementalAlterConfigs, 1, { resources: [{ ...resource, configs }], validateOnly: false })
+  t.equal((await register('a', '"long"')).id, 1)
 })
 
 test('moldau takes over a topic, but does not write beside another registry', async t => {
