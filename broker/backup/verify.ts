@@ -16,7 +16,15 @@ import { uncoveredTopics } from './coverage.ts'
 import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
-import { type ChosenCut, cutsUpTo, hasExtent, isInHistory, openCut, ownCuts } from './restore/chosen-cut.ts'
+import {
+  type ChosenCut,
+  cutsUpTo,
+  hasExtent,
+  isInHistory,
+  lastOwnCut,
+  leadsUpTo,
+  openCut
+} from './restore/chosen-cut.ts'
 import { CLUSTER } from './stored/cluster.ts'
 import { listCuts, packsFolder } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
@@ -133,8 +141,10 @@ class Verification {
   async #checkCuts(): Promise<NonNullable<VerifyReport['cuts']> | null> {
     const store = this.#store
     const claim = this.#o.tiering.access.claim!
-    const newest = (await ownCuts(store, this.#o.metadata.image)).at(-1)
-    const oldest = (await cutsUpTo(store, undefined, each => isInHistory(each, claim))).at(-1)
+    const last = lastOwnCut(this.#o.metadata.image)
+    const history = await cutsUpTo(store, undefined, each => isInHistory(each, claim))
+    const newest = last && history.find(each => leadsUpTo(each, last))
+    const oldest = history.at(-1)
     if (oldest === undefined || newest === undefined) return null
     const cut = await this.#read(() => openCut(store, newest))
     const faults = 'fault' in cut ? [{ ...cut.fault, partition: null }] : await this.#faultsOfTails(cut.value)

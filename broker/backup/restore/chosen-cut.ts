@@ -41,11 +41,17 @@ export function lastOwnCut(image: MetadataImage): CutName | undefined {
   return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').cut
 }
 
-/** The series of this cluster's last cut, oldest first. Later cuts in it are of a clone, or of a time that old disks lack. */
+/** This cluster's cuts in the series of its last one, oldest first. */
 export async function ownCuts(store: ObjectStore, image: MetadataImage): Promise<CutName[]> {
   const last = lastOwnCut(image)
   if (last === undefined) return []
-  return (await listCuts(store, last)).filter(each => each.number < last.number || cutKey(each) === cutKey(last))
+  return (await listCuts(store, last)).filter(each => leadsUpTo(each, last))
+}
+
+/** Later cuts in the series of the cluster's last one are of a clone, or of a time that old disks lack. */
+export function leadsUpTo(cut: CutName, last: CutName): boolean {
+  if (cut.generation !== last.generation || cut.writer !== last.writer) return false
+  return cut.number < last.number || cutKey(cut) === cutKey(last)
 }
 
 /** The key of the cut that the running restore has chosen. Null if it has none; undefined before its choice. */
