@@ -1,6 +1,6 @@
 // This broker's part in a cut (steps.ts): the partitions that it leads, and the groups and transactions that it coordinates.
 // It takes part in one cut at a time.
-import { CONSUMER_OFFSETS, INTERNAL_TOPICS, TRANSACTION_STATE } from '../../../protocol/constants.ts'
+import { CONSUMER_OFFSETS, INTERNAL_TOPICS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import { resourceOf, storeEntry } from '../../../replication/metadata/store-state.ts'
@@ -187,7 +187,7 @@ export class Participant {
       groups: await sections.addAll(cut.groups, rests)
     }
     await packs.flush()
-    const withGroups = cut.groupPartitions
+    const withGroups = [...cut.groupPartitions, ...this.#ledShareStates()]
       .filter(each => each.highWatermark > 0)
       .map(each => ({ ...partitionIdOf(each), leaderEpoch: each.leaderEpoch }))
     await Promise.all(
@@ -205,6 +205,14 @@ export class Participant {
     if (storeEntry(metadata.image, resource, HAS_TAIL) !== null) return
     const entry = { resource, name: HAS_TAIL, value: JSON.stringify({ sequence: 1 }) }
     await tiering.state.commit({ ...entry, expectedSequence: 0, leaderEpoch: saved.leaderEpoch })
+  }
+
+  /** The groups' coordinators have read them, so the cut does not depend on these leaderships. */
+  #ledShareStates(): Partition[] {
+    const { metadata, partitions } = this.#o
+    const topic = metadata.image.topicsByName.get(SHARE_GROUP_STATE)
+    const here = topic?.partitions.flatMap((_, index) => partitions.get(topic.topicId, index) ?? []) ?? []
+    return here.filter(each => each.isLeader)
   }
 
   #ledOfInternal(cut: Taking, name: string): Partition[] {

@@ -1,7 +1,6 @@
 // A leader whose log is empty although the partition was backed up has lost its disk. Before it leads, it adds the tail of
 // the newest cut to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
 import { hasSegments, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
-import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { resourceOf, storeEntry } from '../../../replication/metadata/store-state.ts'
@@ -19,7 +18,7 @@ import { commitEntry } from '../stored/entry-commit.ts'
 import { type Copy, entryOf, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { firstReadable, ownCuts } from './chosen-cut.ts'
-import { appendOffsets } from './lost-offsets.ts'
+import { appendOffsets, holdsPositions } from './lost-offsets.ts'
 import { newestOf, writeTail } from './tails.ts'
 
 const PARTITIONS_AT_ONCE = 8
@@ -51,9 +50,7 @@ export class LostPartitions implements Preparation {
   }
 
   #isCovered(topic: string): boolean {
-    return topic === CONSUMER_OFFSETS
-      ? this.#o.config.get(BACKUP_INTERVAL) > 0
-      : coverageOf(this.#o, topic).gap === null
+    return holdsPositions(topic) ? this.#o.config.get(BACKUP_INTERVAL) > 0 : coverageOf(this.#o, topic).gap === null
   }
 
   async run(attempt: Attempt): Promise<void> {
@@ -61,7 +58,7 @@ export class LostPartitions implements Preparation {
       await this.#prepare(attempt)
     } catch (error) {
       if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-      const isOfGroups = attempt.partition.topicPartition.topic === CONSUMER_OFFSETS
+      const isOfGroups = holdsPositions(attempt.partition.topicPartition.topic)
       const setting = isOfGroups ? `${BACKUP_INTERVAL}=-1 for a moment` : `${BACKUP_ENABLE}=false for the topic`
       throw new MoldauError(error.code, `${error.message}; put it back, or set ${setting} to go on without it`)
     }
@@ -74,7 +71,7 @@ export class LostPartitions implements Preparation {
     this.#reading ??= this.#newestCut(store).finally(() => (this.#reading = null))
     const cut = await this.#reading
     const { topic } = partition.topicPartition
-    if (topic === CONSUMER_OFFSETS) await appendOffsets(this.#o, attempt, cut?.groups ?? [])
+    if (holdsPositions(topic)) await appendOffsets(this.#o, attempt, cut?.groups ?? [])
     const { kind } = coverageOf(this.#o, topic)
     const end = kind === null ? partition.logEndOffset : await this.#completeEntry(store, attempt, kind, cut)
     if (end > 0) logger.warn({ ...partition.topicPartition, leaderEpoch, end }, 'lost-partition-taken-from-store')

@@ -7,12 +7,17 @@ import { storeFindings } from '../../../clients/admin/checks/store.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { until } from '../../harness/waiting.ts'
+import { WORKERS, work } from '../together/fixture.ts'
 import { Bucket, COMPACTED, IN_PACKS, Site } from './fixture.ts'
 
-async function whileDown(site: Site, change: (directory: string) => void): Promise<void> {
+async function whileDown(
+  site: Site,
+  change: (directory: string) => void,
+  end: 'kill' | 'stop' = 'kill'
+): Promise<void> {
   const { directory } = site.services.catalog.members[0]!.parts
   const node = site.cluster.nodes[0]!
-  await node.kill()
+  await node[end]()
   change(directory)
   await node.start()
 }
@@ -93,6 +98,24 @@ test('groups get their offsets from the newest cut if their partition is lost', 
   await whileDown(site, directory => lose(directory, '__consumer_offsets'))
   t.strictSame([await site.offsets('a'), await site.offsets('b')], [['plain 1'], ['plain 2']])
 })
+
+for (const lost of [['__share_group_state'], ['__share_group_state', '__consumer_offsets']]) {
+  test(`a queue goes on at its position in the newest cut after the loss of ${lost.join(' and ')}`, async t => {
+    const site = await Site.start(t, new Bucket(), { ...IN_PACKS, 'share.coordinator.state.topic.num.partitions': 3 })
+    await site.create('jobs')
+    await site.set(WORKERS, { 'share.auto.offset.reset': 'earliest' })
+    await site.write('jobs', 'a=done')
+    await work(site, 'jobs')
+    await site.write('jobs', 'b=waiting')
+    await site.cut()
+    const loseAll = (directory: string): void => {
+      for (const topic of lost) lose(directory, topic)
+    }
+    // After a kill, the other partitions would need the journal.
+    await whileDown(site, loseAll, 'stop')
+    t.equal(await work(site, 'jobs'), '1 waiting')
+  })
+}
 
 test('a lost partition waits for a missing pack, and doctor says so', async t => {
   const bucket = new Bucket()
