@@ -5,7 +5,7 @@ import { alterClientQuotas } from '../../../protocol/messages/alter-client-quota
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
-import type { ConfigResource } from '../../../replication/metadata/delta.ts'
+import { type ConfigResource, configResourceKey } from '../../../replication/metadata/delta.ts'
 import { type GivenSetting, shownName, shownSettings } from '../../audit/secrets.ts'
 import type { Scope } from '../../config/settings/table.ts'
 import { codeOf, finderOf, type ReadResponse, rule } from './rule.ts'
@@ -36,11 +36,11 @@ function ofResources<Resource extends ConfigResource>(
   detailsOf: (resource: Resource, kind: Kind) => object
 ): ReadResponse<typeof alterConfigs | typeof incrementalAlterConfigs> {
   return response => {
-    const find = finderOf(response.responses, each => `${each.resourceType} ${each.resourceName}`)
+    const find = finderOf(response.responses, each => configResourceKey(each as ConfigResource))
     return resources.flatMap(each => {
       const found = KINDS[each.resourceType]
       if (found === undefined) return []
-      const errorCode = codeOf(response, find(`${each.resourceType} ${each.resourceName}`))
+      const errorCode = codeOf(response, find(configResourceKey(each)))
       const name = each.resourceName || DEFAULT
       return { resource: found.resource, name, action, details: detailsOf(each, found), errorCode }
     })
