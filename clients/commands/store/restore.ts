@@ -14,6 +14,7 @@ import { parseStoreUrl } from '../../../storage/store/address.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
 import { storeJob } from '../../admin/store/jobs.ts'
 import { previewRestore, restore, restoreTopic } from '../../admin/store/restore.ts'
+import { timeText } from '../../records/record-format.ts'
 import { parsePlace } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
@@ -27,7 +28,7 @@ import {
 } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
-import { cutTimeText, timeText, watched } from './watch.ts'
+import { watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly from?: string
@@ -122,7 +123,7 @@ async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<
     )
     const { cutMs, refusals } = preview
     if (!isJson) {
-      printLine(`${printable(topic)} in the cut of ${cutTimeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
+      printLine(`${printable(topic)} in the cut of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
       printPartitions([preview.topic])
       for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
     }
@@ -177,14 +178,14 @@ function printFinished(finished: FinishedRestore, isJson: boolean): void {
   if (isJson) printJson({ isChanged: false, ...finished })
   else
     printLine(
-      `this cluster was restored from ${finished.from} at ${timeText(finished.finishedMs)}; nothing was changed`
+      `this cluster was restored from ${finished.from} at ${secondText(finished.finishedMs)}; nothing was changed`
     )
 }
 
 function printPreview(report: RestoreReport): void {
   const { clusterId, backedUpMs, topics, groups } = report
   printLine(
-    `back-up of cluster ${printable(clusterId)} from ${cutTimeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
+    `back-up of cluster ${printable(clusterId)} from ${timeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
   )
   printPartitions(topics)
   const lowered = groups.filter(group => group.offsets.some(each => each.isLowered))
@@ -198,7 +199,7 @@ function printPartitions(topics: RestoreReport['topics']): void {
     source === 'none'
       ? []
       : partitions.map(({ partition, startOffset, endOffset, sizeInBytes, newestRecordMs, expiredOffset }) => {
-          const upTo = newestRecordMs === null ? null : timeText(newestRecordMs)
+          const upTo = newestRecordMs === null ? null : secondText(newestRecordMs)
           return [
             name,
             partition,
@@ -220,4 +221,9 @@ function contentsText({ topics, groups, users, acls, quotas }: RestoreReport): s
   return Object.entries(counts)
     .map(([noun, count]) => plural(count, noun))
     .join(', ')
+}
+
+/** Not for the time of a cut, which needs its milliseconds so that `--at` chooses the same one. */
+function secondText(ms: number): string {
+  return timeText(ms).replace(/\.\d+Z$/, 'Z')
 }

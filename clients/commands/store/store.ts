@@ -5,6 +5,7 @@ import { ageText, bytesText, plural } from '../../admin/quantities.ts'
 import { storeJob } from '../../admin/store/jobs.ts'
 import { uncoveredLines } from '../../admin/store/uncovered.ts'
 import { verify } from '../../admin/store/verify.ts'
+import { timeText } from '../../records/record-format.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,
@@ -15,7 +16,7 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printable, printJson, printLine } from '../base/print.ts'
-import { cutTimeText, watched } from './watch.ts'
+import { watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
   readonly readAll?: boolean
@@ -61,7 +62,7 @@ async function backUp(flags: Flags & { readonly full?: boolean }): Promise<void>
   )
   if (flags.output === 'json') return printJson(cut)
   for (const line of uncoveredLines(cut.uncovered)) printLine(printable(line))
-  printLine(`the store has a whole cut of ${cutTimeText(cut.takenMs)}`)
+  printLine(`the store has a whole cut of ${timeText(cut.takenMs)}`)
 }
 
 async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boolean }): Promise<void> {
@@ -109,7 +110,7 @@ function printReport({
   printLine(backedUpMs === null ? 'there is no back-up' : `the back-up is ${ageText(Date.now() - backedUpMs)} old`)
   if (cuts)
     printLine(
-      `the newest whole cut is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${cutTimeText(cuts.oldestMs)}`
+      `the newest whole cut is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${timeText(cuts.oldestMs)}`
     )
   else if (!problems.some(each => each.kind === 'owner')) printLine('there is no whole cut')
   for (const line of uncoveredLines(uncovered)) printLine(printable(line))

@@ -1,4 +1,4 @@
-// What the commands for the object store share: the progress line of a broker's work, and times as people read them.
+// What the commands for the object store share: the progress line of a broker's work.
 import type { Watch } from '../../admin/store/jobs.ts'
 import { note, printable } from '../base/print.ts'
 import { Progress } from '../base/progress.ts'
@@ -14,15 +14,4 @@ export async function watched<T>(signal: AbortSignal | null, work: (watch: Watch
   } finally {
     progress.stop()
   }
-}
-
-/** A timestamp of a record may lie beyond the range of dates. */
-export function timeText(ms: number): string {
-  const date = new Date(ms)
-  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace(/\.\d+Z$/, 'Z')
-}
-
-/** With milliseconds, so that `--at` with this text chooses the same cut. */
-export function cutTimeText(ms: number): string {
-  return new Date(ms).toISOString()
 }
