@@ -20,6 +20,7 @@ import {
   KNOWS_KAFKAJS,
   KNOWS_MIRRORS,
   kafkaNodes,
+  MOVES_MIRRORS,
   mayDropRegistration
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
@@ -326,7 +327,14 @@ export class Registration {
 
   #self() {
     const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories, health } = this.#o
-    const marks = [CHECKS_SCHEMAS, KNOWS_KAFKAJS, KNOWS_MIRRORS, KEEPS_TOPICS, ...(health ? [KNOWS_HEALTH] : [])]
+    const marks = [
+      CHECKS_SCHEMAS,
+      KNOWS_KAFKAJS,
+      KNOWS_MIRRORS,
+      MOVES_MIRRORS,
+      KEEPS_TOPICS,
+      ...(health ? [KNOWS_HEALTH] : [])
+    ]
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',

@@ -15,6 +15,7 @@ import {
   topicsAmong
 } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
+import { MOVES_MIRRORS, nodeWithout } from '../../replication/metadata/programs.ts'
 import { Jobs } from '../backup/jobs.ts'
 import { openMirroredTransactions } from '../partitions/partition/mirrored.ts'
 import type { OwnTopic } from './context.ts'
@@ -54,6 +55,11 @@ export class Mirrors {
     this.#follow()
   }
 
+  /** A registered node of 0.3.0, running or not, as in "broker 2". */
+  get oldNode(): string | null {
+    return nodeWithout(MOVES_MIRRORS, this.parts.metadata.image, this.parts.voters())
+  }
+
   reports(isChosen: Matcher = () => true): readonly MirrorReport[] {
     const { image } = this.parts.metadata
     return mirrorsOf(image).map(mirror => {
@@ -72,7 +78,7 @@ export class Mirrors {
       }))
       const work = this.#running.get(mirror.id)?.workFor(isChosen) ?? NO_WORK
       const partitions = [...work.partitions, ...all.filter(isOpened).flatMap(each => this.#promotedPartitions(each))]
-      return { mirror, topics, promoted, ...work, partitions }
+      return { mirror, topics, promoted, oldNode: this.oldNode, ...work, partitions }
     })
   }
 

@@ -11,7 +11,13 @@ import { usesSasl } from '../config/endpoints.ts'
 import type { Mirrors } from './mirrors.ts'
 import type { MirrorParts } from './parts.ts'
 import type { Matcher } from './patterns.ts'
-import type { BrokerMirrors, MirrorRequest, Preview, SourceProperties } from './reports.ts'
+import {
+  type BrokerMirrors,
+  type MirrorRequest,
+  oldNodeRefusal,
+  type Preview,
+  type SourceProperties
+} from './reports.ts'
 import { readAcls } from './rounds/acls.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
 import { planTopics, registryTopic } from './rounds/topic-plan.ts'
@@ -62,6 +68,7 @@ async function create(
   if (present === null) refuse([newMirrorRefusal(metadata.image, parts.voters())])
   else if (!isRepeated(parts, present, settings, properties))
     refuse([`mirror ${name} exists already; change it with 'moldau mirror update', or delete it`])
+  if (settings.isReverse) refuseBesideOldNode(mirrors, 'reverse a mirror')
   const preview = await look(mirrors, name, settings, properties, present?.sourceClusterId ?? null)
   if (validateOnly || present !== null) return preview
   const { secrets, security } = loginOf(parts, properties)
@@ -102,6 +109,7 @@ async function update(
   const { parts } = mirrors
   const { name, sourceClusterId } = mirror
   if (isPromoted(mirror)) refuse([`mirror ${name} is promoted`])
+  if (movedTopics) refuseBesideOldNode(mirrors, 'follow a new source')
   // Otherwise, whoever may change a mirror could have its password sent to a host of their choice.
   const hasLogin = usesSasl(mirror.security.split(' ')[0]!)
   const isMoved = settings.from !== undefined && JSON.stringify(settings.from) !== JSON.stringify(mirror.settings.from)
@@ -154,12 +162,14 @@ async function promote(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promi
   await skipSchemaIds(mirrors, mirror, ends)
   await take(parts, mirror, { kind: 'promote', nowMs })
   if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
-  // Only a reversal needs the ends, so a controller of 0.3.0 may refuse them.
+  // Only a reversal needs the ends. A controller of 0.3.0 would leave them to the next mirror of this name.
+  if (mirrors.oldNode !== null) return
   for (const topics of inSteps(ends)) await change(parts, mirror, { kind: 'promote-topics', topics, nowMs })
 }
 
 async function promoteTopics(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
   const { parts } = mirrors
+  refuseBesideOldNode(mirrors, 'promote single topics')
   if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(mirrors, mirror, ends)
   for (const topics of inSteps(ends)) {
     await take(parts, mirror, { kind: 'promote-topics', topics, nowMs: Math.floor(parts.clock.nowMs()) })
@@ -259,6 +269,10 @@ function storedProperties({ metadata, config }: MirrorParts, { name }: Mirror): 
 
 async function take(parts: MirrorParts, mirror: Mirror, wanted: MirrorChange): Promise<void> {
   refuse(await change(parts, mirror, wanted))
+}
+
+function refuseBesideOldNode({ oldNode }: Mirrors, what: string): void {
+  refuse([oldNode && oldNodeRefusal(oldNode, what)])
 }
 
 function refuse([refusal]: readonly (string | null)[]): void {

@@ -9,7 +9,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
-import { KEEPS_TOPICS, KNOWS_HEALTH, KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
+import { KEEPS_TOPICS, KNOWS_HEALTH, KNOWS_MIRRORS, MOVES_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
 import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features.ts'
@@ -138,6 +138,7 @@ export function controllerFeatures(isBroker: boolean): Registration['features'] 
     KNOWS_TIERING,
     KNOWS_MIRRORS,
     KNOWS_HEALTH,
+    MOVES_MIRRORS,
     KEEPS_TOPICS,
     ...(isBroker ? [] : [WITHOUT_BROKER])
   ]

@@ -74,6 +74,8 @@ export function mayDropRegistration(image: MetadataImage, brokerId: BrokerId, pr
 /** Only for registrations. A mark never gets a level. */
 export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
 export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
+/** The node knows topics that were promoted on their own, reversals, and new sources. */
+export const MOVES_MIRRORS = mark('moldau.moves.mirrors')
 /** The node answers pings and requests for committed metadata, and reports its health in heartbeats. */
 export const KNOWS_HEALTH = mark('moldau.knows.health')
 export const KNOWS_CUTS = mark('moldau.knows.cuts')

@@ -8,6 +8,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { mayPass } from '../../remote/remote.ts'
 import { commandText } from '../../shell-command.ts'
+import { checkUpgraded, upgradeWarnings } from './old-nodes.ts'
 import { judge, type Observation, type Quiet, risksOf, warningsOf } from './readiness.ts'
 import { type MirrorCluster, surveyMirrors } from './requests.ts'
 import { type MirrorStatus, partitionsOf, reportsOf, statusOf, type TopicStatus, withoutPromoted } from './status.ts'
@@ -97,7 +98,8 @@ function untilPromoted(run: Run): Promise<Omit<Promotion, 'status'>> {
       return null
     }
     if (findings === null) {
-      findings = { risks: isForced ? risksOf(status) : [], warnings: warningsOf(status) }
+      const warnings = [...warningsOf(status), ...upgradeWarnings(survey, status.mirror, isForced)]
+      findings = { risks: isForced ? risksOf(status) : [], warnings }
       await options.beforeOpening?.(findings, all.status)
     }
     if (options.signal?.aborted) throw new MoldauError('ERR_CLOSED', 'interrupted')
@@ -123,9 +125,7 @@ function isPromoted(
 }
 
 function checkTopics({ survey, status }: Observation, wanted: readonly string[]): void {
-  const old = reportsOf(survey, status.mirror.name).find(each => each.promoted === undefined)
-  if (old)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `broker ${old.nodeId} cannot promote single topics; upgrade it`)
+  checkUpgraded(survey, status.mirror.name, 'promote single topics')
   const known = new Set(status.topics.map(each => each.name))
   const unknown = wanted.filter(each => !known.has(each))
   if (unknown.length > 0)

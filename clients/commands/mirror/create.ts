@@ -10,7 +10,8 @@ import {
   type MirrorSettings
 } from '../../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { askAny } from '../../admin/mirror/requests.ts'
+import { requireUpgraded } from '../../admin/mirror/old-nodes.ts'
+import { askAny, mirrorCluster } from '../../admin/mirror/requests.ts'
 import { type MirrorStatus, partitionsOf, sum } from '../../admin/mirror/status.ts'
 import { plural } from '../../admin/quantities.ts'
 import { addressText, parseAddresses } from '../../remote/addresses.ts'
@@ -167,6 +168,7 @@ async function update(name: string, flags: Flags, command: Command): Promise<voi
     command.error('error: nothing to change: give --topics, --rate, --config or another setting')
   const preview = await withTargetRemote(target, async (remote, ofTarget) => {
     const status = await mirrorNamed(remote, name)
+    if (flags.newSource) await requireUpgraded(mirrorCluster(remote), name, 'follow a new source')
     const movedTopics = flags.newSource ? movableTopics(status) : undefined
     warnOfPlainText(remote, ofTarget, properties)
     return await askAny(remote, { action: 'update', name, settings, properties, movedTopics })
