@@ -42,6 +42,7 @@ import { manual } from './manual/manual.ts'
 import { installedPackage } from './mended/installed.ts'
 import { kafkajsOwnTests } from './mended/own-tests.ts'
 import { mirror } from './mirror/mirror.ts'
+import { mirrorUpgrade } from './mirror/upgrade.ts'
 import { mixed } from './move/mixed/mixed.ts'
 import { move } from './move/move.ts'
 import { moveIn } from './move/move-in.ts'
@@ -83,6 +84,7 @@ export const SUITES: readonly Suite[] = [
   connect,
   mirrorMaker,
   mirror,
+  mirrorUpgrade,
   schemas,
   avroJava,
   protoc,
@@ -139,6 +141,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         container,
         securing,
         javaGroups,
+        mirrorUpgrade,
         upgrade,
         upgradeFromSecond,
         upgradeFromFirst,
@@ -209,6 +212,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     connect: ['connect'],
     'mirror-maker': ['connect'],
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
+    'mirror-upgrade': ['0.3.0'],
     upgrade: ['0.3.0'],
     'upgrade-0.2.0': isFast ? [] : ['0.2.0'],
     'upgrade-0.1.0': ['0.1.0']
