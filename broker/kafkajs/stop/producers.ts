@@ -263,7 +263,7 @@ export class DepartingProducers {
     const { clients, others } = this.#parts
     await this.#waits.until(() => this.#lastWriteCount === 0, HOLD_MS)
     if (this.#notices.holdsResponses && this.#isRefreshing()) await this.#hold(false)
-    await this.#waits.until(() => !this.#isRefreshing(), BACKOFF_MS)
+    await this.#waits.until(() => !this.#isRefreshing(), BACKOFF_MS + REACTION_MS)
     await this.#hold(true)
     const heldMs = this.#waits.nowMs
     const producers = () => clients().filter(each => each.awaitsResponses)
