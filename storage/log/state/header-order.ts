@@ -18,6 +18,8 @@ export interface KnownOffsets {
   readonly nextSegment: Offset | undefined
 }
 
+const SECTOR_BYTES = 512
+
 /** For one segment. */
 export class HeaderOrder {
   readonly #known: KnownOffsets
@@ -25,6 +27,14 @@ export class HeaderOrder {
 
   constructor(known: KnownOffsets) {
     this.#known = known
+  }
+
+  /** Whether a crash has lost the sector with the first bytes of the batch at `position`. Its checksum still holds if
+   *  those are only the base offset and the leading zeros of the length. Such a batch was never synced. */
+  isTorn(buffer: Buffer, at: number, position: number, expected: Offset): boolean {
+    const { recoveryPoint, syncedEnd = 0 } = this.#known
+    if (baseOffset(buffer, at) >= expected || expected < Math.max(recoveryPoint, syncedEnd)) return false
+    return buffer.subarray(at, at + SECTOR_BYTES - (position % SECTOR_BYTES)).every(byte => byte === 0)
   }
 
   /** Corrects the batch in `buffer`. `expected` is where the batch before it ends, or null if that was not read.

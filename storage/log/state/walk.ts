@@ -48,7 +48,8 @@ export async function walkSegment(
     for await (const slice of slicesOf(o.files, fd, position, fileSize, undefined, SMALL_BYTES)) {
       const { buffer } = slice
       for (const at of positionsIn(buffer)) {
-        if (!isValidBatch(buffer, at)) return finish(segment, expected)
+        if (!isValidBatch(buffer, at) || order?.isTorn(buffer, at, slice.position + at, expected))
+          return finish(segment, expected)
         const isResumed = position > 0 && slice.position + at === position
         order?.correct(buffer, at, isResumed ? null : expected, () => headerAfter(o.files, fd, slice, at))
         if (!isInOrder(buffer, at, expected, segment)) return finish(segment, expected)
