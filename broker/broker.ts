@@ -353,6 +353,7 @@ async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
   const { kafkajs } = running.services
   kafkajs.stopBegins()
+  partitions.beginHandOver()
   if (running.services.tiering.access.isNamed) await running.services.backup.takeCutBeforeStop()
   await stopBackgroundWork(running)
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1

@@ -79,7 +79,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
    *  ends. */
   #wait(pass: Pass): void {
     const { results, throttledMs, storeWaits } = pass
-    const { targets, idle, services, context, responseMemory, replicaId, selectsReplicas } = this.#plan
+    const { targets, idle, services, context, responseMemory, replicaId } = this.#plan
     const among = [waitersFor(context.signal)]
     if (idle) among.push(idle.waiters)
     if (storeWaits) for (const each of storeWaits.among) among.push(each)
@@ -87,8 +87,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     for (let index = 0; index < targets.length; index++) {
       const { partition } = locate(targets[index]!, this.#plan)
       if (partition) among.push(replicaId < 0 ? partition.consumers : partition.followers)
-      if (partition && replicaId >= 0 && selectsReplicas) {
-        // This follower may serve consumers, so also wake its fetch when the high watermark advances.
+      if (partition && replicaId >= 0 && needsHighWatermark(this.#plan)) {
         among.push(partition.consumers)
         if (partition.highWatermark !== results[index]?.highWatermark) isNews = true
       }
@@ -161,9 +160,14 @@ function isEnough(pass: Pass): boolean {
     if (replicaId < 0) continue
     const target = targets[index]!
     if (target.toldLogStartOffset >= 0 && target.toldLogStartOffset < result.logStartOffset) return true
-    if (plan.selectsReplicas && raisesHighWatermark(target, result)) return true
+    if (needsHighWatermark(plan) && raisesHighWatermark(target, result)) return true
   }
   return !waitsOnlyForStore(pass) && hasMinBytes(pass)
+}
+
+/** Whether a follower is told a new high watermark at once, because it serves consumers or soon may. */
+function needsHighWatermark({ selectsReplicas, services }: FetchPlan): boolean {
+  return selectsReplicas || services.partitions.isHandingOver
 }
 
 /** Whether the result raises the follower's high watermark, so that the follower can serve more records to its

@@ -77,6 +77,7 @@ export class Partitions {
   #isRegistered = false
   /** True once the metadata contains this process's registration. Only then may this process lead and follow. */
   #hasEntered = false
+  #isHandingOver = false
 
   constructor(options: PartitionsOptions) {
     this.#options = options
@@ -161,6 +162,17 @@ export class Partitions {
   degradedChanged(degraded: ReadonlySet<number>): void {
     this.#roles.degraded = degraded
     for (const partition of this.all()) partition.degradedChanged(degraded)
+  }
+
+  get isHandingOver(): boolean {
+    return this.#isHandingOver
+  }
+
+  /** Called before a controlled shutdown. A successor with fewer than min.insync.replicas cannot advance the high
+   *  watermark (KIP-966), and would hide the acknowledged records above the one that it was told. */
+  beginHandOver(): void {
+    this.#isHandingOver = true
+    for (const partition of this.all()) partition.followers.endWaits()
   }
 
   /** Called while the disk is late. An earlier change of the metadata may be waiting for it, and requests must not wait

@@ -39,6 +39,18 @@ test('an acknowledged record is synced on every in-sync replica', async t => {
   t.ok(two.partition().isFollower)
 })
 
+test('a leader that hands over tells its followers each high watermark at once', async t => {
+  const cluster = await clusterOf(t)
+  const [one, , three] = cluster.nodes as [Node, Node, Node]
+  const told = () => cluster.pass(30).then(() => three.partition().highWatermark)
+  await one.produce('x')
+  t.equal(await told(), 0, 'otherwise it comes with the next response')
+  one.partitions.beginHandOver()
+  t.equal(await told(), 1)
+  await one.produce('y')
+  t.equal(await told(), 2)
+})
+
 test('consumers read committed records only, and diverging followers do not advance the high watermark', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
