@@ -1,6 +1,7 @@
 // Decides whether nodes can be stopped without taking a partition below min.insync.replicas, or the quorum below its
 // majority.
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
+import { pause } from '../pause.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
 import { describeQuorum, type QuorumDescription } from '../remote/quorum.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -16,9 +17,10 @@ export interface StopFacts {
 const MIN_IN_SYNC = 'min.insync.replicas'
 /** A running voter fetches several times in this period. */
 const SILENT_MS = 2000
+const POLL_MS = 100
 
 export async function stopFactsOf(remote: Remote): Promise<StopFacts> {
-  const quorum = await remote.persist(() => describeQuorum(remote))
+  const quorum = await quorumAfterFetches(remote)
   const topics = (await topicsOf(remote, null)).filter(topic =>
     topic.partitions.some(each => each.isr.length < each.replicas.length)
   )
@@ -30,6 +32,28 @@ export async function stopFactsOf(remote: Remote): Promise<StopFacts> {
     ),
     voters: runningVoters(quorum)
   }
+}
+
+/** The last fetch of a voter that was stopped a moment ago is still recent. So this waits until each voter has either
+ *  fetched again or fallen silent. */
+export async function quorumAfterFetches(remote: Remote): Promise<QuorumDescription> {
+  const describe = () => remote.persist(() => describeQuorum(remote))
+  const first = await describe()
+  let last = first
+  for (let waitedMs = 0; waitedMs <= SILENT_MS && awaitsFetch(first, last); waitedMs += POLL_MS) {
+    await pause(POLL_MS)
+    last = await describe()
+  }
+  return last
+}
+
+function awaitsFetch(first: QuorumDescription, last: QuorumDescription): boolean {
+  const fetchMsOf = ({ voters }: QuorumDescription, id: BrokerId) =>
+    voters.find(each => each.nodeId === id)?.lastFetchTimestamp
+  return runningVoters(last).some(
+    ({ nodeId, isRunning }) =>
+      isRunning && nodeId !== last.leaderId && fetchMsOf(first, nodeId) === fetchMsOf(last, nodeId)
+  )
 }
 
 /** A voter whose disk hangs goes on fetching, but stores nothing, and so does not count. */

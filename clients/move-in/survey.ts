@@ -9,10 +9,10 @@ import { describeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import { describeQuorum as describeQuorumApi } from '../../protocol/messages/describe-quorum.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { runningVoters } from '../admin/stop-check.ts'
+import { quorumAfterFetches, runningVoters } from '../admin/stop-check.ts'
 import { ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import { isDenied, unlessDenied } from '../remote/denied.ts'
-import { describeQuorum, type QuorumDescription, type QuorumMember } from '../remote/quorum.ts'
+import type { QuorumDescription, QuorumMember } from '../remote/quorum.ts'
 import { reassignmentsOf } from '../remote/reassignments.ts'
 import type { Remote } from '../remote/remote.ts'
 import { topicsOf } from '../remote/topics.ts'
@@ -54,10 +54,7 @@ export async function survey(remote: Remote, withSettings: boolean): Promise<Clu
     lackingRights: []
   }
   if (mode !== 'kraft') return unseen
-  const quorum = await unlessDenied(
-    remote.persist(() => describeQuorum(remote)),
-    null
-  )
+  const quorum = await unlessDenied(quorumAfterFetches(remote), null)
   if (quorum === null) return { ...unseen, lackingRights: ['Describe on the cluster'] }
 
   const asked = brokers.map(

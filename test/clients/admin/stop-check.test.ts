@@ -1,6 +1,9 @@
 // When nodes can be stopped, and the commands that go before a stop: `cluster can-stop` and `cluster shrink`.
 import { test } from 'tap'
-import { runningVoters, type StopFacts, stopObstacle } from '../../../clients/admin/stop-check.ts'
+import { runningVoters, type StopFacts, stopFactsOf, stopObstacle } from '../../../clients/admin/stop-check.ts'
+import { describeQuorum } from '../../../clients/remote/quorum.ts'
+import { Remote } from '../../../clients/remote/remote.ts'
+import { longOnly } from '../../form.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
 import { run } from '../commands/command-process.ts'
@@ -80,4 +83,17 @@ test('a voter that fetches, but has stored nothing new for seconds, does not cou
     runningVoters(quorum).map(each => each.isRunning),
     [true, true, false]
   )
+})
+
+test('a voter that has stopped a moment ago does not count as running', longOnly, async t => {
+  const cluster = await startCluster()
+  const remote = await Remote.connect({ addresses: cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port })) })
+  t.teardown(() => {
+    remote.close()
+    return cluster.stop()
+  })
+  const follower = ((await describeQuorum(remote)).leaderId % 3) + 1
+  await cluster.node(follower).stop()
+  const silent = (await stopFactsOf(remote)).voters.filter(each => !each.isRunning)
+  t.strictSame(silent, [{ nodeId: follower, isRunning: false }])
 })
