@@ -17,6 +17,8 @@ export interface StopFacts {
 const MIN_IN_SYNC = 'min.insync.replicas'
 /** A running voter fetches several times in this period. */
 const SILENT_MS = 2000
+/** A fetch waits at the leader for up to 500 ms, and counts once more when it is answered. */
+const PARKED_MS = 600
 const POLL_MS = 100
 
 export async function stopFactsOf(remote: Remote): Promise<StopFacts> {
@@ -38,21 +40,19 @@ export async function stopFactsOf(remote: Remote): Promise<StopFacts> {
  *  fetched again or fallen silent. */
 export async function quorumAfterFetches(remote: Remote): Promise<QuorumDescription> {
   const describe = () => remote.persist(() => describeQuorum(remote))
-  const first = await describe()
-  let last = first
-  for (let waitedMs = 0; waitedMs <= SILENT_MS && awaitsFetch(first, last); waitedMs += POLL_MS) {
+  let quorum = await describe()
+  const sinceMs = Math.max(...quorum.voters.map(each => each.lastFetchTimestamp)) + PARKED_MS
+  for (let waitedMs = 0; waitedMs <= PARKED_MS + SILENT_MS && awaitsFetch(quorum, sinceMs); waitedMs += POLL_MS) {
     await pause(POLL_MS)
-    last = await describe()
+    quorum = await describe()
   }
-  return last
+  return quorum
 }
 
-function awaitsFetch(first: QuorumDescription, last: QuorumDescription): boolean {
-  const fetchMsOf = ({ voters }: QuorumDescription, id: BrokerId) =>
-    voters.find(each => each.nodeId === id)?.lastFetchTimestamp
-  return runningVoters(last).some(
-    ({ nodeId, isRunning }) =>
-      isRunning && nodeId !== last.leaderId && fetchMsOf(first, nodeId) === fetchMsOf(last, nodeId)
+function awaitsFetch(quorum: QuorumDescription, sinceMs: number): boolean {
+  return runningVoters(quorum).some(
+    ({ nodeId, isRunning }, index) =>
+      isRunning && nodeId !== quorum.leaderId && quorum.voters[index]!.lastFetchTimestamp <= sinceMs
   )
 }
 
