@@ -316,7 +316,11 @@ class Recovery {
   #handOver(end: Offset): Offset {
     const { recoveryPoint, logStartOffset, syncedEnd = 0 } = this.#o
     const from = Math.min(end, Math.max(recoveryPoint, logStartOffset))
-    this.#unsynced = { segments: this.#segments.slice(-1), from, durableEnd: Math.min(end, Math.max(from, syncedEnd)) }
+    this.#unsynced = {
+      segments: this.#segments.slice(-1),
+      from,
+      durableEnd: Math.min(end, Math.max(recoveryPoint, syncedEnd))
+    }
     this.#isDirectoryDirty = true
     // The files stay open, because the writer will sync them.
     for (const segment of this.#segments) segment.unloadIndexes()

@@ -82,3 +82,8 @@ test('if all recovered data is below the log start offset, the log starts empty 
   t.notOk(found.isOffline)
   t.strictSame(failures, [])
 })
+
+test('deleted records do not count as durable, or a power loss would leave the log below its synced end', async t => {
+  const { found, endAfterPowerLoss } = await recoveredLater({ logStartOffset: 41, policy: 'page-cache' })
+  t.strictSame([found.durableEndOffset, await endAfterPowerLoss()], [40, 40])
+})
