@@ -19,6 +19,7 @@ export interface KnownOffsets {
 }
 
 const SECTOR_BYTES = 512
+const OFFSET_BYTES = 8
 
 /** For one segment. */
 export class HeaderOrder {
@@ -34,7 +35,9 @@ export class HeaderOrder {
   isTorn(buffer: Buffer, at: number, position: number, expected: Offset): boolean {
     const { recoveryPoint, syncedEnd = 0 } = this.#known
     if (baseOffset(buffer, at) >= expected || expected < Math.max(recoveryPoint, syncedEnd)) return false
-    return buffer.subarray(at, at + SECTOR_BYTES - (position % SECTOR_BYTES)).every(byte => byte === 0)
+    const lostBytes = SECTOR_BYTES - (position % SECTOR_BYTES)
+    const isRestRight = baseOffset(buffer, at) === expected % 256 ** Math.max(0, OFFSET_BYTES - lostBytes)
+    return isRestRight && buffer.subarray(at, at + lostBytes).every(byte => byte === 0)
   }
 
   /** Corrects the batch in `buffer`. `expected` is where the batch before it ends, or null if that was not read.
