@@ -151,6 +151,8 @@ export class SourceClients {
         isWell = await producer.endTxn(commits)
         this.#statistics.transactions++
         if (commits && isWell) this.#statistics.committedTransactions++
+        // In the old protocol, a delayed EndTxn would end the next transaction of the same epoch.
+        if (protocol === 1 && producer.hasUnanswered) break
       }
     }
   }
