@@ -28,6 +28,8 @@ export interface MemoryFilesOptions {
   readonly later?: (complete: () => void, operation: FailingOperation) => void
   /** Whether a sync may block now. By default none may. */
   readonly maySyncBlock?: () => boolean
+  /** Quick by default. Has no effect on when syncs complete. */
+  readonly syncSpeed?: { isSlow: boolean }
   readonly totalBytes?: number
   readonly nowMs?: () => number
 }
@@ -50,6 +52,8 @@ export class MemoryFiles implements Files {
   #isDead = false
   /** Directories that are open for a sync, and files that another program has open. */
   readonly #held: Node[] = []
+  /** Can be set, and is shared with the next process. */
+  readonly syncSpeed: { isSlow: boolean }
   system: System
   totalBytes: number
   /** Called for every operation that changes or syncs something, with a text such as `sync /dir/file`, in order of
@@ -57,7 +61,8 @@ export class MemoryFiles implements Files {
   onOperation: ((operation: string, path: string, bytes: number) => void) | null = null
 
   constructor(o: MemoryFilesOptions = {}, root = new MemoryDirectory()) {
-    this.#o = o
+    this.syncSpeed = o.syncSpeed ?? { isSlow: false }
+    this.#o = { ...o, syncSpeed: this.syncSpeed }
     this.#root = root
     this.system = o.system ?? 'linux'
     this.totalBytes = o.totalBytes ?? TERABYTE

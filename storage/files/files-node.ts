@@ -24,6 +24,7 @@ import { Limiter } from './limiter.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
+import { MeasuredSyncSpeed } from './sync-speed.ts'
 import { SyncTimes } from './sync-times.ts'
 
 const fsync = promisify(fs.fsync)
@@ -52,6 +53,7 @@ interface WaitingSync {
 
 class MeasuredSyncs implements BlockingSyncs {
   readonly credit = new SyncCredit()
+  readonly speed = new MeasuredSyncSpeed()
   readonly #times: SyncTimes
   readonly #failure: (fd: number, cause: unknown) => Error
 
@@ -74,6 +76,7 @@ class MeasuredSyncs implements BlockingSyncs {
     const ms = performance.now() - fromMs
     this.#times.add(ms)
     this.credit.blocked(ms)
+    this.speed.add(ms, ms, false)
   }
 }
 
@@ -99,6 +102,8 @@ export class NodeFiles implements Files {
   #closing = 0
   readonly syncTimes = new SyncTimes(() => performance.now())
   readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, (fd, error) => this.#failure('sync', fd, error))
+  /** Judged by the urgent and the blocking syncs, because most of them are small. */
+  readonly syncSpeed = this.blockingSyncs.speed
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
@@ -230,10 +235,13 @@ export class NodeFiles implements Files {
     return new Promise((resolve, reject) => {
       const pending = this.syncTimes.begin()
       if (urgent) {
+        const idleBeforeMs = performance.nodeTiming.idleTime
+        const isCrowded = this.#syncs > 0
         fs.fdatasync(fd, error => {
           const ms = this.syncTimes.end(pending)
           if (error) return reject(this.#failure('sync', fd, error))
           this.blockingSyncs.credit.ranInPool(ms)
+          this.syncSpeed.add(ms, performance.nodeTiming.idleTime - idleBeforeMs, isCrowded)
           resolve()
         })
       } else if (this.#syncs < this.#syncsMax) this.#startSync({ fd, pending, resolve, reject })

@@ -66,6 +66,10 @@ export class WindowsFiles implements Files {
     this.#disk.onShortage?.(relieve)
   }
 
+  get syncSpeed(): Files['syncSpeed'] {
+    return this.#disk.syncSpeed
+  }
+
   get syncTimes(): Files['syncTimes'] {
     return this.#disk.syncTimes
   }

@@ -5,6 +5,7 @@
 import { dirname } from 'node:path'
 import { type FailureCode, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Sendfile } from './sendfile.ts'
+import type { SyncSpeed } from './sync-speed.ts'
 import type { SyncTimes } from './sync-times.ts'
 
 /** read: read-only, the file must exist. write: read and write, the file must exist. create: read and write, a missing
@@ -56,6 +57,7 @@ export interface Files {
    *  file again: the kernel may have lost the unsynced data, and the next sync would still succeed. `urgent` syncs
    *  (metadata log, quorum state) run before others. */
   fdatasync(fd: number, urgent?: boolean): Promise<void>
+  readonly syncSpeed: SyncSpeed
   /** Absent if no sync may block. */
   readonly blockingSyncs?: BlockingSyncs | undefined
   /** Absent if the syncs are not measured. */

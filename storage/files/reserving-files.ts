@@ -17,12 +17,14 @@ export class ReservingFiles implements Files {
   readonly descriptorsMax: number
   readonly reservesDeviceNames: boolean
   readonly blockingSyncs: Files['blockingSyncs']
+  readonly syncSpeed: Files['syncSpeed']
   readonly #files: Files
   readonly #reserves = new Map<string, ReserveFile>()
 
   constructor(files: Files) {
     this.#files = files
     this.blockingSyncs = files.blockingSyncs
+    this.syncSpeed = files.syncSpeed
     this.descriptorsMax = files.descriptorsMax ?? Number.POSITIVE_INFINITY
     this.reservesDeviceNames = files.reservesDeviceNames ?? false
   }

@@ -48,6 +48,7 @@ export class Disk {
       if (!incarnation.isDead) fn()
     }
     return {
+      syncSpeed: real.syncSpeed,
       open: (path, mode) => {
         const fd = real.open(path, incarnation.isDead ? 'read' : mode)
         this.#open.add(fd)

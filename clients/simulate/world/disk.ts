@@ -30,6 +30,9 @@ const TIMES_US: Record<FailingOperation, readonly [least: number, most: number]>
   stat: [2, 15]
 }
 
+/** On a disk whose reported speed changes, it does so after one in this many syncs. */
+const SYNCS_PER_SPEED_CHANGE = 100
+
 export interface DiskParts {
   readonly agenda: Agenda
   readonly trace: Trace
@@ -53,9 +56,16 @@ export class SimDisk {
   #stuckUntilUs = 0
   readonly #flipped = new FlippedBits()
   readonly #toReplace = new Set<string>()
+  /** What the broker is told. It is independent of the real durations, because safety must not depend on it. */
+  readonly syncSpeed: { isSlow: boolean }
+  /** Null if the reported speed stays as it is. */
+  #speedChanges: Dice | null
 
   constructor(parts: DiskParts) {
     this.#o = parts
+    const speedDice = parts.dice.of('speed')
+    this.syncSpeed = { isSlow: !speedDice.isOneIn(4) }
+    this.#speedChanges = speedDice.isOneIn(4) ? speedDice : null
     this.#files = this.#newFiles()
   }
 
@@ -64,6 +74,7 @@ export class SimDisk {
       system: system ?? 'linux',
       later: (complete, operation) => this.#later(complete, operation),
       maySyncBlock: () => this.#maySyncBlock(),
+      syncSpeed: this.syncSpeed,
       nowMs: () => EPOCH_MS + Math.floor(this.#o.agenda.nowUs / 1000)
     })
     this.#listen(files)
@@ -90,9 +101,17 @@ export class SimDisk {
   #later(complete: () => void, operation: FailingOperation): void {
     const { agenda, dice } = this.#o
     const process = this.#process
+    if (operation === 'sync' && this.#speedChanges?.isOneIn(SYNCS_PER_SPEED_CHANGE))
+      this.syncSpeed.isSlow = !this.syncSpeed.isSlow
     const [least, most] = TIMES_US[operation]
     const us = dice.between(least, most) * this.slowness + Math.max(0, this.#stuckUntilUs - agenda.nowUs)
     agenda.after(us + (operation === 'sync' ? this.syncDelayMs * 1000 : 0), () => process?.run('io', complete))
+  }
+
+  /** From now on, the reported speed is not drawn. */
+  reportSpeed(speed: 'slow' | 'quick'): void {
+    this.syncSpeed.isSlow = speed === 'slow'
+    this.#speedChanges = null
   }
 
   /** Gives a new process access to the disk. */
