@@ -2,6 +2,7 @@
 // part of the unsynced data. A sync covers only what was written before the sync began, and takes effect when the sync
 // completes. Any operation can be made to fail. `crash` and `abandon` end the simulated process and return a new object
 // for the next one. After that, operations of the old object have no effect.
+import assert from 'node:assert/strict'
 import path from 'node:path'
 import { isDeviceName } from '../../protocol/file-names.ts'
 import { DiskFaults, type FailingOperation, type Fault } from './disk-faults.ts'
@@ -11,10 +12,12 @@ import {
   type FileStat,
   type Files,
   type OpenMode,
+  type OverlappingSyncs,
   storageFailure,
+  type WriteSizes,
   writeAtomically
 } from './files.ts'
-import { type CrashKind, type Dice, MemoryDirectory, MemoryFile, type Node } from './memory-disk.ts'
+import { type CrashKind, type Dice, MemoryDirectory, MemoryFile, type Node, SECTOR_BYTES } from './memory-disk.ts'
 
 /** Whose rules a disk follows. macOS and Windows ignore case in names. Windows also reserves the names of devices, and
  *  does not rename, replace or delete an open file or a directory that contains one. */
@@ -30,6 +33,7 @@ export interface MemoryFilesOptions {
   readonly maySyncBlock?: () => boolean
   /** Quick by default. Has no effect on when syncs complete. */
   readonly syncSpeed?: { isSlow: boolean }
+  readonly writeSizes?: WriteSizes | undefined
   readonly totalBytes?: number
   readonly nowMs?: () => number
 }
@@ -37,6 +41,7 @@ export interface MemoryFilesOptions {
 interface Descriptor {
   readonly file: MemoryFile
   readonly path: string
+  runningSyncs: number
 }
 
 const TERABYTE = 2 ** 40
@@ -244,7 +249,7 @@ export class MemoryFiles implements Files {
       parent.apply([[name, node]])
     }
     const fd = this.#nextFd++
-    this.#descriptors.set(fd, { file: node, path: file })
+    this.#descriptors.set(fd, { file: node, path: file, runningSyncs: 0 })
     return fd
   }
 
@@ -307,11 +312,28 @@ export class MemoryFiles implements Files {
     }
   }
 
+  get overlappingSyncs(): OverlappingSyncs | undefined {
+    if (this.system !== 'linux') return undefined
+    return {
+      pageBytes: SECTOR_BYTES,
+      hasThread: () => true,
+      fdatasync: fd => this.#later('sync', this.#beginSync(fd, true))
+    }
+  }
+
+  get writeSizes(): WriteSizes | undefined {
+    return this.#o.writeSizes
+  }
+
   /** Returns the function that ends the sync. */
-  #beginSync(fd: number): () => void {
-    const { file, path: name } = this.#descriptor(fd)
-    const sync = file.beginSync()
+  #beginSync(fd: number, isOverlapping = false): () => void {
+    const descriptor = this.#descriptor(fd)
+    const { file, path: name } = descriptor
+    assert(!isOverlapping || descriptor.runningSyncs === 0, 'an overlapping sync has its own descriptor')
+    const sync = file.beginSync(isOverlapping)
+    descriptor.runningSyncs++
     return () => {
+      descriptor.runningSyncs--
       try {
         this.#check('sync', name)
       } catch (error) {

@@ -5,7 +5,7 @@
 // process has no file descriptor left, idle files are closed, then spare descriptors are released. Otherwise this
 // shortage would look like a broken disk.
 import fs from 'node:fs'
-import { tmpdir } from 'node:os'
+import { release, tmpdir } from 'node:os'
 import path from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { promisify } from 'node:util'
@@ -17,6 +17,7 @@ import {
   type FileStat,
   type Files,
   type OpenMode,
+  type OverlappingSyncs,
   storageFailure,
   writeAtomically
 } from './files.ts'
@@ -24,6 +25,7 @@ import { Limiter } from './limiter.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
+import { reportsErrorsToEachOpenFile } from './sync-errors.ts'
 import { MeasuredSyncSpeed } from './sync-speed.ts'
 import { SyncTimes } from './sync-times.ts'
 
@@ -37,6 +39,8 @@ const CLOSING_MAX = 16
 
 /** Number of bytes read by one task of the thread pool. */
 const READ_SLICE_BYTES = 1024 * 1024
+
+const PAGE_BYTES = 4096
 
 const FLAGS: Record<OpenMode, number> = {
   read: fs.constants.O_RDONLY,
@@ -83,6 +87,7 @@ class MeasuredSyncs implements BlockingSyncs {
 export class NodeFiles implements Files {
   readonly #syncsMax: number
   #syncs = 0
+  #urgentSyncs = 0
   /** Data syncs that wait for a thread, in order of arrival; `#waitingFrom` is the index of the first. */
   #waiting: WaitingSync[] = []
   #waitingFrom = 0
@@ -104,12 +109,20 @@ export class NodeFiles implements Files {
   readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, (fd, error) => this.#failure('sync', fd, error))
   /** Judged by the urgent and the blocking syncs, because most of them are small. */
   readonly syncSpeed = this.blockingSyncs.speed
+  readonly overlappingSyncs: OverlappingSyncs | undefined
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
     this.#readsMax = Math.max(1, Math.floor(threadPoolSize / 2))
     this.#directorySyncs = new Limiter(this.#syncsMax)
     if (this.#hasSpares) keepSpares()
+    // Overlapping syncs need further descriptors.
+    if (this.#hasSpares || !reportsErrorsToEachOpenFile(process.platform, release())) return
+    this.overlappingSyncs = {
+      pageBytes: PAGE_BYTES,
+      hasThread: () => this.#syncs + this.#urgentSyncs + this.#reads < this.#syncsMax,
+      fdatasync: fd => this.fdatasync(fd, true)
+    }
   }
 
   onShortage(relieve: () => boolean): void {
@@ -237,7 +250,9 @@ export class NodeFiles implements Files {
       if (urgent) {
         const idleBeforeMs = performance.nodeTiming.idleTime
         const isCrowded = this.#syncs > 0
+        this.#urgentSyncs++
         fs.fdatasync(fd, error => {
+          this.#urgentSyncs--
           const ms = this.syncTimes.end(pending)
           if (error) return reject(this.#failure('sync', fd, error))
           this.blockingSyncs.credit.ranInPool(ms)

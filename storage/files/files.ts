@@ -33,6 +33,26 @@ export interface BlockingSyncs {
   fdatasync(fd: number): void
 }
 
+/** Syncs of a file that begin while other syncs of it are running. */
+export interface OverlappingSyncs {
+  /** The unit in which files are written to the disk. A page that is being written delays the next sync of that page. */
+  readonly pageBytes: number
+  /** Whether a further sync would begin at once, and leave threads for urgent work. */
+  hasThread(): boolean
+  /** Makes durable what was written since the previous sync of the file began; earlier writes are left to their own
+   *  syncs. `fd` must have been opened before those writes, and no other running sync may use it. */
+  fdatasync(fd: number): Promise<void>
+}
+
+/** When it is cheaper for a slow disk to write bytes twice than to sync one more file. */
+export interface WriteSizes {
+  /** Always up to this size. */
+  readonly smallBytes: number
+  /** Up to this size if `manyLogs` write at once. */
+  readonly mediumBytes: number
+  readonly manyLogs: number
+}
+
 export interface Files {
   /** Number of files and sockets that this process may open; absent if there is no limit. */
   readonly descriptorsMax?: number
@@ -58,6 +78,10 @@ export interface Files {
    *  (metadata log, quorum state) run before others. */
   fdatasync(fd: number, urgent?: boolean): Promise<void>
   readonly syncSpeed: SyncSpeed
+  /** Absent if a failed write might be reported to the wrong one of several syncs. */
+  readonly overlappingSyncs?: OverlappingSyncs | undefined
+  /** Absent on real disks. Simulated disks have smaller sizes, as their records do. */
+  readonly writeSizes?: WriteSizes | undefined
   /** Absent if no sync may block. */
   readonly blockingSyncs?: BlockingSyncs | undefined
   /** Absent if the syncs are not measured. */

@@ -19,6 +19,8 @@ export type CrashKind = 'keep' | 'drop' | 'mixed'
 export interface PendingSync {
   /** Counts the syncs of a file in the order in which they began. */
   readonly number: number
+  /** True if the sync covers only what was written since the previous one began. */
+  readonly isPartial: boolean
   readonly sectors: { readonly index: number; readonly version: number; readonly bytes: Buffer }[]
   readonly sizeInBytes: number
   readonly sizeVersion: number
@@ -36,7 +38,11 @@ export class MemoryFile {
   #sizeVersion = 0
   #isSizeDirty = false
   #begunSyncs = 0
+  #versionAtLastSync = 0
   #newestEndedSync = 0
+  #newestEndedWholeSync = 0
+  /** The versions that partial syncs have made durable, by sector. */
+  #partlySynced: Map<number, number> | null = null
 
   read(buffer: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.sizeInBytes - position))
@@ -80,22 +86,35 @@ export class MemoryFile {
     for (let sector = Math.floor(from / SECTOR_BYTES); sector <= last; sector++) this.#dirty.set(sector, version)
   }
 
-  beginSync(): PendingSync {
-    const sectors = [...this.#dirty].map(([index, version]) => {
+  beginSync(isPartial = false): PendingSync {
+    const covered = [...this.#dirty].filter(([, version]) => !isPartial || version > this.#versionAtLastSync)
+    this.#versionAtLastSync = this.#version
+    const sectors = covered.map(([index, version]) => {
       const bytes = Buffer.from(this.#pages.subarray(index * SECTOR_BYTES, (index + 1) * SECTOR_BYTES))
       return { index, version, bytes }
     })
-    return { number: ++this.#begunSyncs, sectors, sizeInBytes: this.sizeInBytes, sizeVersion: this.#sizeVersion }
+    return {
+      number: ++this.#begunSyncs,
+      isPartial,
+      sectors,
+      sizeInBytes: this.sizeInBytes,
+      sizeVersion: this.#sizeVersion
+    }
   }
 
   endSync(sync: PendingSync): void {
     // A disk never goes back to older pages because their sync ends late.
-    if (sync.number < this.#newestEndedSync) return
-    this.#newestEndedSync = sync.number
+    if (sync.number < this.#newestEndedWholeSync) return
+    if (sync.isPartial) this.#partlySynced ??= new Map()
+    else this.#newestEndedWholeSync = sync.number
     for (const { index, version, bytes } of sync.sectors) {
+      if (version < (this.#partlySynced?.get(index) ?? 0)) continue
+      if (sync.isPartial) this.#partlySynced?.set(index, version)
       this.#putDurable(index, bytes)
       if (this.#dirty.get(index) === version) this.#dirty.delete(index)
     }
+    if (sync.number < this.#newestEndedSync) return
+    this.#newestEndedSync = sync.number
     this.#durableSize = sync.sizeInBytes
     // The blocks beyond the durable end are free now. If the file grows again, the old content of those blocks does not
     // return.

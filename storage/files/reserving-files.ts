@@ -18,6 +18,8 @@ export class ReservingFiles implements Files {
   readonly reservesDeviceNames: boolean
   readonly blockingSyncs: Files['blockingSyncs']
   readonly syncSpeed: Files['syncSpeed']
+  readonly overlappingSyncs: Files['overlappingSyncs']
+  readonly writeSizes: Files['writeSizes']
   readonly #files: Files
   readonly #reserves = new Map<string, ReserveFile>()
 
@@ -25,6 +27,8 @@ export class ReservingFiles implements Files {
     this.#files = files
     this.blockingSyncs = files.blockingSyncs
     this.syncSpeed = files.syncSpeed
+    this.overlappingSyncs = files.overlappingSyncs
+    this.writeSizes = files.writeSizes
     this.descriptorsMax = files.descriptorsMax ?? Number.POSITIVE_INFINITY
     this.reservesDeviceNames = files.reservesDeviceNames ?? false
   }

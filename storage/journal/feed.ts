@@ -1,15 +1,13 @@
 // Passes the small appends of one log to the journal. The feed keeps a copy of the batches that the log has written
 // since its last sync round began. Invariant: a commit gets these batches only if they directly follow, in the same
-// file, bytes that are durable in that file or in the journal. So a replay never finds a gap before an entry.
+// file, bytes that are durable in that file or are in an earlier commit. A replay ends at a missing commit, so it never
+// finds a gap before an entry.
 import { MoldauError } from '../../protocol/failure.ts'
+import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import { crc } from '../../protocol/records/batch.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import { type CommitEncoder, type LogName, type Place, TOPIC_ID_BYTES } from './format.ts'
 import type { Journal, Source } from './journal.ts'
-
-/** A log with more unsynced bytes than this syncs its segment itself. The journal writes each byte a second time, which
- *  pays only while the sync costs more than the bytes. */
-export const JOURNALED_BYTES_MAX = 32 * 1024
 
 /** The log's writer, as the feed sees it. */
 export interface FeedOwner {
@@ -31,6 +29,8 @@ export class Feed implements Source {
   /** Where the copied batches begin. Null if there are none. */
   #first: Place | null = null
   #copies: Buffer[] = []
+  /** Keeps the memory of medium writes, which are in `#copies` themselves. */
+  #holds: Holds | null = null
   #copiedBytes = 0
   #writtenEnd: Offset = 0
   /** True if the log has unsynced changes that the copies do not cover. */
@@ -39,8 +39,12 @@ export class Feed implements Source {
   #entriesEnd: Offset | null = null
   #released: Promise<void> = Promise.resolve()
   #pendingReleases = 0
-  #isSubmitted = false
+  /** True while the log is queued for the next commit. */
+  #isWaiting = false
+  /** The number of unacknowledged commits with an entry of this log. */
+  #openCommits = 0
   journaledBytes = 0
+  journaledEntries = 0
 
   constructor(journal: Journal, name: string, topicId: Uuid | null, owner: FeedOwner) {
     this.#journal = journal
@@ -49,14 +53,14 @@ export class Feed implements Source {
     this.#owner = owner
   }
 
-  /** True from `submit` until the owner has received the result. */
+  /** True from `submit` until the owner has received all results. */
   get isSubmitted(): boolean {
-    return this.#isSubmitted
+    return this.#isWaiting || this.#openCommits > 0
   }
 
   /** True if the journal has entries of this log, or is about to get one. */
   get isInJournal(): boolean {
-    return this.#isSubmitted || this.#entriesEnd !== null
+    return this.isSubmitted || this.#entriesEnd !== null
   }
 
   /** True while a start would still restore entries that were released. */
@@ -71,16 +75,29 @@ export class Feed implements Source {
     const follows = place !== null && place.segmentBase === segmentBase && place.position === position
     this.#next = { segmentBase, position: position + sizeInBytes, previousSize: last.length, previousCrc: crc(last, 0) }
     this.#writtenEnd = end
+    const { smallBytes } = this.#journal
+    const unsyncedBytes = this.#copiedBytes + sizeInBytes
+    const fits =
+      unsyncedBytes <= smallBytes || this.#journal.takesMedium(this.#name.partition, sizeInBytes, unsyncedBytes)
     if (this.#isIncomplete) return
-    if (!follows || this.#copiedBytes + sizeInBytes > JOURNALED_BYTES_MAX || !this.#journal.wantsCopies) {
+    if (!follows || !fits || !this.#journal.wantsCopies) {
       this.needsSegmentSync()
       return
     }
-    // The batches are copied, because each of them would keep a large slab of the memory pool from being reused.
-    this.#copies.push(Buffer.concat(batches, sizeInBytes))
+    // Small batches are copied, because each of them would keep a large slab of the memory pool from being reused.
+    if (sizeInBytes <= smallBytes) this.#copies.push(Buffer.concat(batches, sizeInBytes))
+    else this.#hold(batches)
     this.#first ??= place
     this.#copiedBytes += sizeInBytes
     this.#journal.copiedBytes += sizeInBytes
+  }
+
+  #hold(batches: readonly Buffer[]): void {
+    this.#holds ??= new Holds()
+    for (const batch of batches) {
+      memoryPool.hold(batch, this.#holds)
+      this.#copies.push(batch)
+    }
   }
 
   /** Called when a file has changed in a way that only a sync of the segments makes durable. */
@@ -93,7 +110,7 @@ export class Feed implements Source {
   segmentSyncBegan(): void {
     this.#dropCopies()
     this.#isIncomplete = false
-    this.journaledBytes = 0
+    this.journaledBytes = this.journaledEntries = 0
   }
 
   /** Called after a truncation. The batch before the next write is then unknown. */
@@ -101,10 +118,11 @@ export class Feed implements Source {
     this.#next = null
   }
 
-  /** Asks the journal to make the written batches durable. Returns false if the log has to sync its segments. */
-  submit(): boolean {
-    this.#isSubmitted = this.#first !== null && this.#journal.submit(this)
-    return this.#isSubmitted
+  /** Asks the journal to make the written batches durable. Unless `isSubmitted` is true afterwards, the log has to sync
+   *  its segments. */
+  submit(): void {
+    if (this.#isWaiting || this.#first === null) return
+    if (this.#openCommits === 0 || this.#journal.isDiskSlow) this.#isWaiting = this.#journal.submit(this)
   }
 
   /** Called when the segments are synced up to `end`. Resolves when no start will restore a batch below `end`. */
@@ -126,28 +144,31 @@ export class Feed implements Source {
     return this.#released
   }
 
-  addTo(commit: CommitEncoder): boolean {
-    if (this.#first === null) return false
+  addTo(commit: CommitEncoder): Offset | null {
+    if (this.#first === null) return null
     commit.addBatches(this.#name, this.#first, this.#writtenEnd, this.#copies, this.#copiedBytes)
     this.#entriesEnd = this.#writtenEnd
     this.journaledBytes += this.#copiedBytes
+    this.journaledEntries++
+    this.#isWaiting = false
+    this.#openCommits++
     this.#dropCopies()
-    return true
+    return this.#writtenEnd
   }
 
-  committed(): void {
-    this.#isSubmitted = false
-    this.#owner.onCommitted(this.#entriesEnd as Offset)
+  committed(end: Offset): void {
+    this.#openCommits--
+    this.#owner.onCommitted(end)
   }
 
   declined(): void {
-    this.#isSubmitted = false
+    this.#isWaiting = false
     this.needsSegmentSync()
     this.#owner.onDeclined()
   }
 
   failed(error: unknown): void {
-    this.#isSubmitted = false
+    this.#openCommits--
     this.#owner.onFailed(error)
   }
 
@@ -160,6 +181,8 @@ export class Feed implements Source {
     this.#journal.copiedBytes -= this.#copiedBytes
     this.#first = null
     this.#copies = []
+    this.#holds?.letGo()
+    this.#holds = null
     this.#copiedBytes = 0
   }
 }

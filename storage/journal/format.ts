@@ -2,12 +2,16 @@
 //
 //   header    magic (4), version (4), generation (4), salt (8), checksum of the bytes before it (4)
 //   owner     id of the log directory (16), random id of the journal (8); stays when the header is erased
-//   commit    salt (8), size of the entries (4), checksum of the entries (4), entries
+//   commit    salt (8), size of the rest (4), checksum of the rest (4), number of earlier commits in the file (4),
+//             how many of them were known to be durable when this one was written (4), entries
 //   entry     kind (1), size of the name (2), name of the partition, offset (8)
 //             for the kind `batches` also: topic id (16), base offset of the segment (8), position in its file (8),
 //             size (4) and checksum (4) of the batch before that position, size of the batches (4), batches
 //
-// Version 1, which moldau 0.2.0 writes, has no owner and no topic ids.
+// A commit follows the previous one directly, or begins on a new page if that one was not yet durable.
+//
+// Version 2, which moldau 0.3 writes, lacks the two numbers: each commit was durable before the next was written.
+// Version 1, which moldau 0.2.0 writes, also has no owner and no topic ids.
 //
 // A file is overwritten in place when it is used again. Each use has a new random salt, so neither an old commit nor
 // the bytes of a client's record can pass for a commit of the current use.
@@ -22,8 +26,10 @@ export const TOPIC_ID_BYTES = 16
 export const SALT_BYTES = 8
 
 const MAGIC = 0x4d4a4e4c // "MJNL"
-const VERSION = 2
+const VERSION = 3
 const COMMIT_HEADER_BYTES = SALT_BYTES + 8
+const NUMBERS_BYTES = 8
+const ENTRIES_AT = COMMIT_HEADER_BYTES + NUMBERS_BYTES
 const BATCHES = 1
 const RELEASE = 2
 /** The size of an entry without its name and its batches, at most. */
@@ -67,10 +73,10 @@ export function encodeHeader(generation: number, salt: Buffer): Buffer {
 /** Builds one commit after another in the same memory. */
 export class CommitEncoder {
   #bytes = Buffer.allocUnsafeSlow(4096)
-  #end = COMMIT_HEADER_BYTES
+  #end = ENTRIES_AT
 
   get isEmpty(): boolean {
-    return this.#end === COMMIT_HEADER_BYTES
+    return this.#end === ENTRIES_AT
   }
 
   get sizeInBytes(): number {
@@ -116,12 +122,14 @@ export class CommitEncoder {
   }
 
   /** Returns the commit, which is valid until the next entry is added. */
-  finish(salt: Buffer): Buffer {
+  finish(salt: Buffer, earlierCommits: number, durableCommits: number): Buffer {
     const commit = this.#bytes.subarray(0, this.#end)
     commit.set(salt, 0)
+    commit.writeUInt32BE(earlierCommits, COMMIT_HEADER_BYTES)
+    commit.writeUInt32BE(durableCommits, COMMIT_HEADER_BYTES + 4)
     commit.writeUInt32BE(commit.length - COMMIT_HEADER_BYTES, SALT_BYTES)
     commit.writeUInt32BE(crc32c(commit.subarray(COMMIT_HEADER_BYTES)), SALT_BYTES + 4)
-    this.#end = COMMIT_HEADER_BYTES
+    this.#end = ENTRIES_AT
     return commit
   }
 }
@@ -131,7 +139,7 @@ export function generationOf(file: Buffer): number | null {
   if (file.length < HEADER_BYTES || file.readUInt32BE(0) !== MAGIC) return null
   if (file.readUInt32BE(20) !== crc32c(file.subarray(0, 20))) return null
   const version = versionOf(file)
-  if (version === 1 || version === VERSION) return file.readUInt32BE(8)
+  if (version >= 1 && version <= VERSION) return file.readUInt32BE(8)
   throw new MoldauError(
     'ERR_WRONG_DIRECTORY',
     `the journal has version ${version}; start the moldau release that wrote it, and stop it cleanly`
@@ -142,12 +150,37 @@ function versionOf(file: Buffer): number {
   return file.readUInt32BE(4)
 }
 
-/** Whether the file has lost bytes that were synced: its header, or a commit before the last one. A crash cannot do
- *  that, because the header lies within one sector, and a commit is written only when the previous one is synced. */
+/** Whether the file has lost bytes that were synced: its header, or a commit that a later one knew to be durable. A crash
+ *  cannot do that, because the header lies within one sector. */
 export function isDamaged(file: Buffer): boolean {
   if (generationOf(file) === null) return file.subarray(0, HEADER_BYTES).some(byte => byte !== 0)
+  return contentOf(file).isDamaged
+}
+
+interface Content {
+  /** The entries of each valid commit. */
+  readonly commits: readonly Buffer[]
+  /** The commits from this index on follow one that a crash has lost, so they were never acknowledged. */
+  readonly unacknowledgedFrom: number
+  readonly isDamaged: boolean
+}
+
+function contentOf(file: Buffer): Content {
+  const found = [...commitsOf(file)]
+  if (versionOf(file) < 3) return { commits: found, unacknowledgedFrom: found.length, isDamaged: hasGap(file, found) }
+  const missing = found.findIndex((commit, index) => commit.readUInt32BE(0) !== index)
+  const isDamaged = missing >= 0 && found.at(-1)!.readUInt32BE(4) > missing
+  return {
+    commits: found.map(commit => commit.subarray(NUMBERS_BYTES)),
+    unacknowledgedFrom: missing < 0 || isDamaged ? found.length : missing,
+    isDamaged
+  }
+}
+
+/** For the versions 1 and 2. */
+function hasGap(file: Buffer, commits: readonly Buffer[]): boolean {
   let expected = file.byteOffset + HEADER_BYTES + (versionOf(file) === 1 ? 0 : OWNER_BYTES)
-  for (const entries of commitsOf(file)) {
+  for (const entries of commits) {
     if (entries.byteOffset !== expected + COMMIT_HEADER_BYTES) return true
     expected = entries.byteOffset + entries.length
   }
@@ -159,11 +192,15 @@ export function liveEntries(files: readonly Buffer[]): Map<string, Entry[]> {
   const live = new Map<string, Entry[]>()
   const used = files.filter(file => generationOf(file) !== null)
   used.sort((one, other) => (generationOf(one) as number) - (generationOf(other) as number))
-  for (const file of used) for (const entries of commitsOf(file)) applyCommit(entries, versionOf(file), live)
+  for (const file of used) {
+    const { commits, unacknowledgedFrom } = contentOf(file)
+    for (const [index, entries] of commits.entries())
+      applyCommit(entries, versionOf(file), index < unacknowledgedFrom, live)
+  }
   return live
 }
 
-/** Yields the entries of each valid commit. The search continues after a damaged commit, because a later commit may
+/** Yields the checked part of each valid commit. The search continues after a damaged commit, because a later commit may
  *  release entries that must not be restored. */
 function* commitsOf(file: Buffer): Generator<Buffer, void, undefined> {
   const salt = file.subarray(12, 12 + SALT_BYTES)
@@ -172,13 +209,15 @@ function* commitsOf(file: Buffer): Generator<Buffer, void, undefined> {
     const from = at + COMMIT_HEADER_BYTES
     const upto = from + file.readUInt32BE(at + SALT_BYTES)
     const entries = file.subarray(from, upto)
-    const isValid = upto <= file.length && crc32c(entries) === file.readUInt32BE(at + SALT_BYTES + 4)
+    // A torn commit can have zeros after its salt, and zero is the checksum of no bytes.
+    const isValid = upto > from && upto <= file.length && crc32c(entries) === file.readUInt32BE(at + SALT_BYTES + 4)
     if (isValid) yield entries
     at = file.indexOf(salt, isValid ? upto : at + 1)
   }
 }
 
-function applyCommit(bytes: Buffer, version: number, live: Map<string, Entry[]>): void {
+/** A release counts in any commit, because it is written only after the sync of the segments. */
+function applyCommit(bytes: Buffer, version: number, takesBatches: boolean, live: Map<string, Entry[]>): void {
   for (let at = 0; at < bytes.length; ) {
     const kind = bytes[at]
     const nameEnd = at + 3 + bytes.readUInt16BE(at + 1)
@@ -195,7 +234,7 @@ function applyCommit(bytes: Buffer, version: number, live: Map<string, Entry[]>)
     const topicId = bytes.subarray(at, version === 1 ? at : at + TOPIC_ID_BYTES)
     at += topicId.length
     const batches = bytes.subarray(at + 28, at + 28 + bytes.readUInt32BE(at + 24))
-    earlier.push({
+    const entry = {
       topicId: topicId.some(byte => byte !== 0) ? topicId.toString('base64url') : null,
       segmentBase: int64(bytes, at),
       position: int64(bytes, at + 8),
@@ -203,8 +242,10 @@ function applyCommit(bytes: Buffer, version: number, live: Map<string, Entry[]>)
       previousCrc: bytes.readUInt32BE(at + 20),
       end,
       batches
-    })
-    live.set(name, earlier)
+    }
     at += 28 + batches.length
+    if (!takesBatches) continue
+    earlier.push(entry)
+    live.set(name, earlier)
   }
 }

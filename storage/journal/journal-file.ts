@@ -1,4 +1,5 @@
 // One of the two files of a journal. The file is filled from the start, retired, and then overwritten.
+import assert from 'node:assert/strict'
 import path from 'node:path'
 import type { BlockingSyncs, Files } from '../files/files.ts'
 import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
@@ -7,10 +8,14 @@ import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
  *  has to record a new size and new blocks. */
 const STEP_BYTES = 128 * 1024
 const PAGE_BYTES = 4096
+/** Zeros would serve only one or two commits of this size, and cost a slow disk as many bytes again. */
+const LARGE_COMMIT_BYTES = STEP_BYTES / 2
+/** How many commits may wait for their acknowledgement. */
+export const OPEN_COMMITS_MAX = 4
 const ZEROS = Buffer.alloc(PAGE_BYTES)
 
 /** Rounds a position up to a multiple of `unit`, but not beyond `limit`. */
-function roundUp(position: number, unit: number, limit: number): number {
+function roundUp(position: number, unit: number, limit = Number.POSITIVE_INFINITY): number {
   return Math.max(position, Math.min(limit, Math.ceil(position / unit) * unit))
 }
 
@@ -20,11 +25,15 @@ export class JournalFile {
   readonly #owner: Buffer
   readonly #files: Files
   readonly #fd: number
+  /** One for each sync that may be running, beginning with `#fd`. Overlapping syncs use them in turn. */
+  readonly #syncFds: number[] = []
+  #lastSyncFdAt = 0
+  #commits = 0
   #salt: Buffer = Buffer.alloc(0)
   /** The header of the current use, until the first commit has written it. */
   #header: Buffer | null = null
   #sizeInBytes = 0
-  /** Where the next commit is written. 0 if the file is not in use. */
+  /** Where the last commit ends. 0 if the file is not in use. */
   position = 0
 
   /** The file must exist (journal-directory.ts). */
@@ -32,7 +41,14 @@ export class JournalFile {
     this.name = name
     this.#owner = owner
     this.#files = files
-    this.#fd = files.open(path.join(directory, name), 'write')
+    const count = files.overlappingSyncs ? OPEN_COMMITS_MAX : 1
+    try {
+      while (this.#syncFds.length < count) this.#syncFds.push(files.open(path.join(directory, name), 'write'))
+    } catch (error) {
+      this.close()
+      throw error
+    }
+    this.#fd = this.#syncFds[0]!
   }
 
   get isInUse(): boolean {
@@ -41,14 +57,18 @@ export class JournalFile {
 
   begin(generation: number, salt: Buffer): void {
     this.#salt = salt
+    this.#commits = 0
     this.#header = Buffer.concat([encodeHeader(generation, salt), this.#owner])
     this.position = this.#header.length
   }
 
   /** Writes the encoder's commit. Adds no zeros beyond `fullBytes`. Returns the number of bytes by which the file has
-   *  grown. */
-  write(encoder: CommitEncoder, fullBytes: number): number {
-    const commit = encoder.finish(this.#salt)
+   *  grown. `openCommits` earlier commits are not known to be durable, and their pages are left alone. */
+  write(encoder: CommitEncoder, fullBytes: number, openCommits: number): number {
+    assert(openCommits < this.#syncFds.length && openCommits <= this.#commits)
+    const commit = encoder.finish(this.#salt, this.#commits, this.#commits - openCommits)
+    this.#commits++
+    if (openCommits > 0) this.position = roundUp(this.position, this.#files.overlappingSyncs!.pageBytes)
     const buffers = this.#header === null ? [commit] : [this.#header, commit]
     const end = this.position + commit.length
     const pageEnd = roundUp(end, PAGE_BYTES, fullBytes)
@@ -58,7 +78,9 @@ export class JournalFile {
     this.#files.writev(this.#fd, buffers, this.#header === null ? this.position : 0)
     this.#header = null
     this.position = end
-    return end > this.#sizeInBytes ? this.#grow(end, roundUp(end, STEP_BYTES, fullBytes)) : 0
+    if (end <= this.#sizeInBytes) return 0
+    const savesBytes = commit.length >= LARGE_COMMIT_BYTES && this.#files.syncSpeed.isSlow
+    return this.#grow(end, savesBytes ? pageEnd : roundUp(end, STEP_BYTES, fullBytes))
   }
 
   /** Writes one page at a time. A larger write would make the kernel cache the range as one large folio, all of which
@@ -76,7 +98,14 @@ export class JournalFile {
 
   /** The sync is urgent, because the appends of all logs wait for it. */
   sync(): Promise<void> {
+    this.#lastSyncFdAt = 0
     return this.#files.fdatasync(this.#fd, true)
+  }
+
+  /** Syncs the last commit while earlier ones are open. */
+  syncOverlapping(): Promise<void> {
+    this.#lastSyncFdAt = (this.#lastSyncFdAt + 1) % this.#syncFds.length
+    return this.#files.overlappingSyncs!.fdatasync(this.#syncFds[this.#lastSyncFdAt]!)
   }
 
   syncBlocking(syncs: BlockingSyncs): void {
@@ -92,6 +121,6 @@ export class JournalFile {
   }
 
   close(): void {
-    this.#files.close(this.#fd, true)
+    for (const fd of this.#syncFds) this.#files.close(fd, true)
   }
 }

@@ -1,16 +1,21 @@
 // The journal of a log directory. It makes the small appends of all logs durable with one write and one sync, where
-// each log would otherwise need a sync of its own. One commit runs at a time, and the next one takes what has arrived
-// in the meantime. When a file is full, the commits continue in the other file, and the logs with entries in the full
-// file sync their segments. The journal may decline any append; the log then syncs its segment itself.
+// each log would otherwise need a sync of its own. A commit takes what has arrived since the previous one began. On a
+// quick disk one commit runs at a time; on a slow disk several may, and they are acknowledged in order. When a file is
+// full, the commits continue in the other file, and the logs with entries in the full file sync their segments. The
+// journal may decline any append; the log then syncs its segment itself.
+import assert from 'node:assert/strict'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import { type BlockingSyncs, type Files, isOutOfSpace } from '../files/files.ts'
 import { Limiter } from '../files/limiter.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
+import { CommitOrder } from './commit-order.ts'
 import { CommitEncoder, SALT_BYTES } from './format.ts'
 import { createJournal, deleteJournal, JOURNAL_FILES, ownerOf } from './journal-directory.ts'
-import { JournalFile } from './journal-file.ts'
+import { JournalFile, OPEN_COMMITS_MAX } from './journal-file.ts'
+import { MediumWrites, WRITE_SIZES } from './medium-writes.ts'
+import { OverlapPolicy } from './overlap-policy.ts'
 
 /** A commit takes no further logs once it has this size. */
 const COMMIT_BYTES = 1024 * 1024
@@ -23,6 +28,11 @@ const DISK_SHARE = 0.01
 /** A log with this many bytes in the journal syncs its segments without waiting for the file to be full. A commit waits
  *  for all data that the disk is writing, so many short syncs delay it less than a few long ones. */
 const EARLY_SYNC_BYTES = 256 * 1024
+/** On a slow disk, the log also waits for this many entries or bytes, or medium writes would save few syncs. */
+const SLOW_EARLY_SYNC = { entries: 64, bytes: 2 * 1024 * 1024 }
+/** Overlapping commits take a page each, so the file is full sooner, and each log in it then needs a sync. With more
+ *  logs than this, those syncs would use up the disk's operations. */
+const OVERLAP_LOGS_MAX = 2000
 /** Number of logs that sync their segments concurrently for a full file. More would delay the commits. */
 const RETIRED_AT_ONCE = 4
 
@@ -30,10 +40,11 @@ const RETIRED_AT_ONCE = 4
 export interface Source {
   /** The size of the batches that the log has added to commits since the last sync of its segments. */
   readonly journaledBytes: number
-  /** Adds the log's waiting batches to the commit. Returns false if there are none. */
-  addTo(commit: CommitEncoder): boolean
-  /** The commit with the batches is durable. */
-  committed(): void
+  readonly journaledEntries: number
+  /** Adds the log's waiting batches to the commit. Returns their end offset, or null if there are none. */
+  addTo(commit: CommitEncoder): Offset | null
+  /** The commit with the batches up to `end` is durable, and so are all earlier commits. */
+  committed(end: Offset): void
   /** The batches are in no commit. */
   declined(): void
   /** The commit with the batches has failed. */
@@ -64,6 +75,19 @@ interface Release {
   readonly reject: (error: unknown) => void
 }
 
+interface Taken {
+  readonly source: Source
+  readonly end: Offset
+}
+
+interface Commit {
+  readonly taken: readonly Taken[]
+  readonly releases: readonly Release[]
+  readonly sizeInBytes: number
+  /** Whether earlier commits were open when this one was written. */
+  readonly overlaps: boolean
+}
+
 export class Journal {
   readonly #o: JournalOptions
   readonly #encoder = new CommitEncoder()
@@ -77,8 +101,15 @@ export class Journal {
   #sources = new Set<Source>()
   #waiting: Source[] = []
   #releases: Release[] = []
-  /** True from the scheduling of a commit until no log waits any more. */
-  #isBusy = false
+  readonly #open = new CommitOrder<Commit>()
+  readonly #overlap = new OverlapPolicy(OPEN_COMMITS_MAX)
+  readonly #medium: MediumWrites
+  /** After a failure, syncs can still run although no commit is open. */
+  #runningSyncs = 0
+  #newestSyncFromMs = 0
+  /** True from the scheduling of a commit until it is written. */
+  #isScheduled = false
+  #spacing: { cancel(): void } | null = null
   readonly #onIdle: (() => void)[] = []
   /** The creation of the files, or the retirement of the other file. */
   #background: Promise<void> | null = null
@@ -93,6 +124,21 @@ export class Journal {
   constructor(o: JournalOptions) {
     this.#o = o
     this.#fileBytes = Math.ceil(o.bytes / 2)
+    this.#medium = new MediumWrites(o.files.writeSizes ?? WRITE_SIZES)
+  }
+
+  get isDiskSlow(): boolean {
+    return this.#o.files.syncSpeed.isSlow
+  }
+
+  /** The journal takes this many bytes of a log without asking `takesMedium`. */
+  get smallBytes(): number {
+    return (this.#o.files.writeSizes ?? WRITE_SIZES).smallBytes
+  }
+
+  /** Called for each write after which a log has more than `smallBytes` that no sync or commit covers. */
+  takesMedium(name: Buffer, bytes: number, unsyncedBytes: number): boolean {
+    return this.isDiskSlow && this.#medium.wrote(name, bytes, unsyncedBytes, this.#o.clock.monotonicMs())
   }
 
   /** False if the logs have copied as much as a file can take. This bounds their memory while the disk is stalled. */
@@ -167,15 +213,45 @@ export class Journal {
   }
 
   async #inBackground(work: Promise<void>): Promise<void> {
-    await work.catch(error => this.#fail(error, [], []))
+    await work.catch(error => this.#fail(error))
     this.#background = null
   }
 
+  get #isBusy(): boolean {
+    return this.#isScheduled || this.#runningSyncs > 0
+  }
+
+  /** How long the next commit waits, or null if it waits for the end of a sync. */
+  #waitMs(): number | null {
+    if (this.#open.size === 0) return 0
+    if (!this.isDiskSlow || this.#waiting.length === 0 || this.#sources.size > OVERLAP_LOGS_MAX) return null
+    const { files, clock } = this.#o
+    const [current, other] = this.#files as [JournalFile, JournalFile]
+    // Space is saved if the retirement of the other file is late.
+    const limit = other.isInUse ? this.#fileBytes / 2 : this.#fileBytes
+    if (current.position >= limit || !files.overlappingSyncs?.hasThread()) return null
+    return this.#overlap.waitMs(this.#open.size, clock.monotonicMs() - this.#newestSyncFromMs)
+  }
+
+  readonly #spaced = (): void => {
+    this.#spacing = null
+    this.#next()
+  }
+
   #schedule(): void {
-    if (this.#isBusy) return
-    this.#isBusy = true
+    if (this.#isScheduled) return
     const { clock, blockingSyncs } = this.#o
-    this.#mayBlock = blockingSyncs?.isAllowed === true
+    const waitMs = this.#waitMs()
+    if (waitMs === null) return
+    // Timers count whole milliseconds, so any other event that comes after the wait begins the commit too.
+    if (waitMs > 0) {
+      this.#spacing ??= clock.after(Math.max(1, Math.round(waitMs)), this.#spaced)
+      return
+    }
+    this.#spacing?.cancel()
+    this.#spacing = null
+    this.#isScheduled = true
+    this.#mayBlock = this.#open.size === 0 && blockingSyncs?.isAllowed === true
     if (this.#mayBlock && clock.nextTurn) clock.endOfTurn(() => this.#collect(clock.monotonicMs() + COLLECT_MS))
     else clock.endOfTurn(this.#commit)
   }
@@ -198,45 +274,71 @@ export class Journal {
     this.#releases = []
     for (const { name, end } of releases) this.#encoder.addRelease(name, end)
     const taken = this.#takeBatches(file)
-    if (this.#encoder.isEmpty) {
-      this.#next()
-      return
-    }
-    const blocks = this.#mayBlock && this.#encoder.sizeInBytes <= BLOCKING_BYTES_MAX
-    try {
-      this.#o.diskSpace.note(file.write(this.#encoder, this.#fileBytes))
-      if (blocks) file.syncBlocking(this.#o.blockingSyncs as BlockingSyncs)
-    } catch (error) {
-      this.#commitFailed(error, taken, releases)
-      return
-    }
-    if (blocks) this.#committed(taken, releases)
-    else this.#syncInPool(file, taken, releases)
+    const { isEmpty, sizeInBytes } = this.#encoder
+    if (!isEmpty) this.#store(file, { taken, releases, sizeInBytes, overlaps: this.#open.size > 0 })
+    this.#isScheduled = false
+    this.#next()
   }
 
-  #syncInPool(file: JournalFile, taken: readonly Source[], releases: readonly Release[]): void {
-    file.sync().then(
-      () => this.#committed(taken, releases),
-      error => this.#commitFailed(error, taken, releases)
+  #store(file: JournalFile, commit: Commit): void {
+    const blocks = this.#mayBlock && commit.sizeInBytes <= BLOCKING_BYTES_MAX
+    const earlier = this.#open.size
+    this.#open.add(commit)
+    try {
+      this.#o.diskSpace.note(file.write(this.#encoder, this.#fileBytes, earlier))
+      if (blocks) file.syncBlocking(this.#o.blockingSyncs as BlockingSyncs)
+    } catch (error) {
+      this.#fail(error)
+      return
+    }
+    if (blocks) this.#synced(commit)
+    else this.#syncInPool(file, commit)
+  }
+
+  #syncInPool(file: JournalFile, commit: Commit): void {
+    const fromMs = this.#o.clock.monotonicMs()
+    const sync = commit.overlaps ? file.syncOverlapping() : file.sync()
+    this.#newestSyncFromMs = fromMs
+    this.#runningSyncs++
+    sync.then(
+      () => {
+        this.#runningSyncs--
+        if (this.isDiskSlow) this.#measure(commit, fromMs)
+        this.#synced(commit)
+        this.#next()
+      },
+      error => {
+        this.#runningSyncs--
+        this.#fail(error)
+        this.#next()
+      }
     )
   }
 
-  #committed(taken: readonly Source[], releases: readonly Release[]): void {
-    for (const { resolve } of releases) resolve()
-    this.#syncEarly(taken)
-    for (const source of taken) source.committed()
-    this.#next()
+  #measure({ overlaps, sizeInBytes }: Commit, fromMs: number): void {
+    const nowMs = this.#o.clock.monotonicMs()
+    if (overlaps) this.#overlap.overlapped(nowMs - fromMs)
+    else this.#overlap.ranAlone(nowMs - fromMs)
+    this.#medium.committed(sizeInBytes, fromMs, nowMs)
   }
 
-  #commitFailed(error: unknown, taken: readonly Source[], releases: readonly Release[]): void {
-    this.#fail(error, taken, releases)
-    this.#next()
+  #synced(commit: Commit): void {
+    for (const { taken, releases } of this.#open.synced(commit)) {
+      for (const { resolve } of releases) resolve()
+      this.#syncEarly(taken)
+      for (const { source, end } of taken) source.committed(end)
+    }
+  }
+
+  #isDueEarly({ journaledBytes, journaledEntries }: Source): boolean {
+    if (journaledBytes < EARLY_SYNC_BYTES) return false
+    return !this.isDiskSlow || journaledEntries >= SLOW_EARLY_SYNC.entries || journaledBytes >= SLOW_EARLY_SYNC.bytes
   }
 
   /** One log at a time, because logs with the same rate reach the limit together. */
-  #syncEarly(sources: readonly Source[]): void {
+  #syncEarly(taken: readonly Taken[]): void {
     if (this.#isSyncingEarly) return
-    const due = sources.find(source => source.journaledBytes >= EARLY_SYNC_BYTES)
+    const due = taken.find(({ source }) => this.#isDueEarly(source))?.source
     if (due === undefined) return
     this.#isSyncingEarly = true
     // The log reports a failure itself.
@@ -248,9 +350,8 @@ export class Journal {
 
   /** The next commit starts at the end of the turn, so that it includes the appends of this turn. */
   #next(): void {
-    this.#isBusy = false
     if (this.#waiting.length > 0 || this.#releases.length > 0) this.#schedule()
-    else for (const resume of this.#onIdle.splice(0)) resume()
+    else if (!this.#isBusy) for (const resume of this.#onIdle.splice(0)) resume()
   }
 
   /** Switches to the other file if the current one is full. While the other file is still in use, the current one grows
@@ -259,6 +360,7 @@ export class Journal {
     const [current, other] = this.#files as [JournalFile, JournalFile]
     const mayContinue = this.#background === null && this.#failure === null && !this.#isClosed
     if (current.position < this.#fileBytes || other.isInUse || !mayContinue) return current
+    assert(this.#open.size === 0, 'a replay finds a missing commit only within one file')
     this.#files = [other, current]
     this.#begin(other)
     this.#background = this.#inBackground(this.#retire(current, this.#sources))
@@ -266,18 +368,22 @@ export class Journal {
     return other
   }
 
-  #takeBatches(file: JournalFile): Source[] {
+  #takeBatches(file: JournalFile): Taken[] {
     const room = this.#o.diskSpace.isLow || this.#failure !== null ? 0 : this.#fileBytes - file.position
     const waiting = this.#waiting
-    const taken: Source[] = []
+    const taken: Taken[] = []
     this.#waiting = []
     for (const source of waiting) {
       const size = this.#encoder.isEmpty ? 0 : this.#encoder.sizeInBytes
-      if (room > 0 && size >= Math.min(room, COMMIT_BYTES)) this.#waiting.push(source)
-      else if (room > 0 && source.addTo(this.#encoder)) taken.push(source)
-      else source.declined()
+      if (room > 0 && size >= Math.min(room, COMMIT_BYTES)) {
+        this.#waiting.push(source)
+        continue
+      }
+      const end = room > 0 ? source.addTo(this.#encoder) : null
+      if (end === null) source.declined()
+      else taken.push({ source, end })
     }
-    for (const source of taken) this.#sources.add(source)
+    for (const { source } of taken) this.#sources.add(source)
     return taken
   }
 
@@ -290,11 +396,14 @@ export class Journal {
 
   /** A failed write or sync is never retried (rule 5 in storage/README.md). It needs no mark on the disk, because the
    *  next start never counts the journal as durable: it syncs the segments and deletes the journal. */
-  #fail(error: unknown, taken: readonly Source[], releases: readonly Release[]): void {
+  #fail(error: unknown): void {
     const isFirst = this.#failure === null
     this.#failure ??= { error }
-    for (const source of taken) source.failed(error)
-    for (const { reject } of [...releases, ...this.#releases.splice(0)]) reject(error)
+    for (const { taken, releases } of this.#open.fail()) {
+      for (const { source } of taken) source.failed(error)
+      for (const { reject } of releases) reject(error)
+    }
+    for (const { reject } of this.#releases.splice(0)) reject(error)
     if (isFirst) this.#o.onFailed(error)
   }
 }

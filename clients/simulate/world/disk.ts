@@ -6,7 +6,7 @@ import { dirname } from 'node:path'
 import { isFailure } from '../../../protocol/failure.ts'
 import { MemoryKeyStores, type OpenKeyStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import type { FailingOperation, Fault } from '../../../storage/files/disk-faults.ts'
-import type { Files } from '../../../storage/files/files.ts'
+import type { Files, WriteSizes } from '../../../storage/files/files.ts'
 import { MemoryFiles, type System, unixPath } from '../../../storage/files/files-memory.ts'
 import { WindowsFiles } from '../../../storage/files/files-windows.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
@@ -32,6 +32,9 @@ const TIMES_US: Record<FailingOperation, readonly [least: number, most: number]>
 
 /** On a disk whose reported speed changes, it does so after one in this many syncs. */
 const SYNCS_PER_SPEED_CHANGE = 100
+
+/** With these sizes, many of the simulated clients' writes are medium, and some are large. */
+const TINY_WRITES: WriteSizes = { smallBytes: 150, mediumBytes: 1500, manyLogs: 2 }
 
 export interface DiskParts {
   readonly agenda: Agenda
@@ -60,12 +63,14 @@ export class SimDisk {
   readonly syncSpeed: { isSlow: boolean }
   /** Null if the reported speed stays as it is. */
   #speedChanges: Dice | null
+  readonly #writeSizes: WriteSizes | undefined
 
   constructor(parts: DiskParts) {
     this.#o = parts
     const speedDice = parts.dice.of('speed')
     this.syncSpeed = { isSlow: !speedDice.isOneIn(4) }
     this.#speedChanges = speedDice.isOneIn(4) ? speedDice : null
+    this.#writeSizes = speedDice.isOneIn(3) ? TINY_WRITES : undefined
     this.#files = this.#newFiles()
   }
 
@@ -75,6 +80,7 @@ export class SimDisk {
       later: (complete, operation) => this.#later(complete, operation),
       maySyncBlock: () => this.#maySyncBlock(),
       syncSpeed: this.syncSpeed,
+      writeSizes: this.#writeSizes,
       nowMs: () => EPOCH_MS + Math.floor(this.#o.agenda.nowUs / 1000)
     })
     this.#listen(files)

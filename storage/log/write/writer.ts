@@ -1,6 +1,7 @@
 // Writes the appends of a log to its files and syncs them. Appends are queued, and soon written together. With the
 // flush policy group-commit, a new sync starts when the previous one returns, and covers everything written since. It
-// is a commit of the directory's journal if little was written, and otherwise an fdatasync of the segments.
+// is a commit of the directory's journal if little was written, and otherwise an fdatasync of the segments. Only commits
+// may overlap each other.
 // An end offset is published only when all files with data below that offset are synced, as well as the directory if a
 // file is new. So after a new segment has begun, nothing is published before the previous segment is durable. A failed
 // write or sync is final: it is never repeated, it is reported once, and nothing is published afterwards.
@@ -325,11 +326,12 @@ export class LogWriter {
     return this.#syncs.isRunning || this.#feed?.isSubmitted === true
   }
 
-  /** Makes everything durable that is written. If a sync is running, the new sync starts when the running sync ends. */
+  /** Makes everything durable that is written. A sync of the segments overlaps no other sync or commit of this log. */
   #sync(): void {
-    if (this.#isSyncing || this.#failure || this.#make !== null || this.#shortage !== null) return
+    if (this.#syncs.isRunning || this.#failure || this.#make !== null || this.#shortage !== null) return
     if (this.#wantedEnd <= this.#durableEnd && this.#waiters.isEmpty) return
-    if (this.#waiters.isEmpty && !this.#isDirectoryDirty && !this.#isJournalPaused && this.#feed?.submit()) return
+    if (this.#waiters.isEmpty && !this.#isDirectoryDirty && !this.#isJournalPaused) this.#feed?.submit()
+    if (this.#feed?.isSubmitted) return
     this.#waiters.roundBegan()
     this.#feed?.segmentSyncBegan()
     this.#syncingEnd = this.#writtenEnd

@@ -90,7 +90,29 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a commit of the journal is not synced',
     expected: ['enough-copies'],
-    changes: one('storage/journal/journal.js', 'file.sync().then(', 'Promise.resolve().then(')
+    changes: one('storage/journal/journal.js', 'file.sync();', 'Promise.resolve();')
+  },
+  {
+    name: 'commits of the journal are acknowledged out of order',
+    expected: ['enough-copies'],
+    changes: one(
+      'storage/journal/commit-order.js',
+      'own.isSynced = true;',
+      'return this.#open.splice(this.#open.indexOf(own), 1).map(each => each.commit);'
+    ).concat(
+      // Otherwise the disk would notice a shared descriptor first.
+      one('storage/files/files-memory.js', 'descriptor.runningSyncs === 0', 'true')
+    )
+  },
+  {
+    name: 'a failed sync of the journal is ignored if another one overlaps it',
+    expected: ['enough-copies'],
+    changes: one(
+      'storage/journal/journal.js',
+      'this.#runningSyncs--;\n            this.#fail(error);',
+      'this.#runningSyncs--; if (commit.overlaps || this.#open.size > 1) this.#synced(commit); else this.#fail(error);'
+    ),
+    kinds: ['failed-sync', 'slow-disk']
   },
   {
     name: 'a blocking commit of the journal is not synced',

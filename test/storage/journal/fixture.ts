@@ -4,7 +4,7 @@ import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { Catalog, type CatalogOptions } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
-import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { MemoryFiles, type MemoryFilesOptions } from '../../../storage/files/files-memory.ts'
 import type { CrashKind, Dice } from '../../../storage/files/memory-disk.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { TestClock } from '../../harness/clock.ts'
@@ -31,13 +31,14 @@ export class Machine {
   readonly #options: Partial<CatalogOptions>
   #ids = 0
 
-  constructor(options: Partial<CatalogOptions> = {}, seed = 1) {
+  constructor(options: Partial<CatalogOptions> = {}, seed = 1, disk: MemoryFilesOptions = {}) {
     this.#options = options
     this.dice = seededRandom(seed)
     this.agenda = new Agenda(this.dice)
     this.files = new MemoryFiles({
       later: complete => this.agenda.add(complete),
-      maySyncBlock: () => this.maySyncBlock()
+      maySyncBlock: () => this.maySyncBlock(),
+      ...disk
     })
     this.clock.endOfTurn = fn => this.agenda.add(fn)
   }

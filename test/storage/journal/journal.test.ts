@@ -5,8 +5,8 @@ import { runInNewContext } from 'node:vm'
 import { test } from 'tap'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { Catalogs } from '../../../storage/catalog/catalogs.ts'
-import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
 import { generationOf, HEADER_BYTES } from '../../../storage/journal/format.ts'
+import { WRITE_SIZES } from '../../../storage/journal/medium-writes.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
 import { settings, topicId } from '../catalog/fixture.ts'
@@ -111,7 +111,7 @@ test('a node with several directories never blocks', async t => {
 
 test('a large append syncs its segment, and the next small one uses the journal again', async t => {
   const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
-  await machine.append([log], 'x'.repeat(JOURNALED_BYTES_MAX))
+  await machine.append([log], 'x'.repeat(WRITE_SIZES.smallBytes))
   await machine.append([log], 'fourth')
   t.strictSame(machine.synced, [segmentOf(0), JOURNAL])
   t.equal((await machine.valuesAfter('drop')).at(-1), 'fourth')

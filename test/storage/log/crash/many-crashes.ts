@@ -1,6 +1,8 @@
 // Runs random operations on a log whose disk crashes (test/storage/log/crash/crash-run.ts), for many seeds or for one.
+// Each seed also runs several logs with a journal (test/storage/journal/crash-story.ts).
 //   node build/test/storage/log/crash/many-crashes.js --seeds 10000 | --seed 4711
 import { parseArgs } from 'node:util'
+import { Story } from '../../journal/crash-story.ts'
 import { crashRun } from './crash-run.ts'
 
 const { values } = parseArgs({
@@ -17,14 +19,18 @@ npm run crash -- --seed N                     one of them again, and its figures
   process.exit(0)
 }
 
-if (values.seed !== undefined) console.log(await crashRun(Number(values.seed)))
+if (values.seed !== undefined) console.log(await one(Number(values.seed)))
 else await many(Number(values.from ?? 1), Number(values.seeds ?? 10000))
+
+async function one(seed: number): Promise<object> {
+  return { log: await crashRun(seed), journalRestores: await new Story(seed).tell() }
+}
 
 async function many(from: number, count: number): Promise<void> {
   const broken: number[] = []
   for (let seed = from; seed < from + count; seed++) {
     try {
-      await crashRun(seed)
+      await one(seed)
     } catch (error) {
       broken.push(seed)
       console.log(`seed ${seed}: ${(error as Error).message.split('\n')[0]}`)
