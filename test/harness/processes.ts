@@ -77,3 +77,6 @@ export class NodeProgram extends TestProgram {
 export function startMoldau(args: readonly string[], options: NodeOptions = {}): NodeProgram {
   return new NodeProgram([CLI, ...args], { ...options, env: { PATH: process.env.PATH ?? '', ...options.env } })
 }
+
+/** The options of Node.js with which a broker's disk counts as slow. */
+export const LATE_SYNCS = ['--import', new URL('../process/late-syncs.js', import.meta.url).href]

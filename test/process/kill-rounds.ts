@@ -29,6 +29,9 @@ export interface KillOptions extends ProcessOptions {
   readonly producers: number
   /** 0 <= random() < 1 */
   readonly random: () => number
+  /** The least size of a record's value. */
+  readonly valueBytes?: number
+  readonly afterKill?: () => Promise<void>
   readonly onRound?: (round: number, acked: number) => void
 }
 
@@ -56,9 +59,9 @@ class Producer {
   /** The records of this producer are numbered. All records below this number were acknowledged. */
   #answeredTo = 0
 
-  constructor(partition: number) {
+  constructor(partition: number, valueBytes = 0) {
     this.partition = partition
-    this.name = `p${partition}`
+    this.name = `p${partition}`.padEnd(valueBytes, '.')
   }
 
   get sent(): number {
@@ -110,7 +113,7 @@ class Group {
 }
 
 export async function killRounds(o: KillOptions): Promise<KillReport> {
-  const producers = Array.from({ length: o.producers }, (_, partition) => new Producer(partition))
+  const producers = Array.from({ length: o.producers }, (_, partition) => new Producer(partition, o.valueBytes))
   const group = new Group()
   const violations: string[] = []
   for (let round = 0; round < o.rounds; round++) {
@@ -130,6 +133,7 @@ export async function killRounds(o: KillOptions): Promise<KillReport> {
     } finally {
       await broker.kill()
     }
+    await o.afterKill?.()
     o.onRound?.(
       round,
       producers.reduce((sum, each) => sum + each.acked.length, 0)

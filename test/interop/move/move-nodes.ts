@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { end, launch, run } from '../../../scripts/kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
 import { freePorts } from '../../harness/ports.ts'
-import { CLI } from '../../harness/processes.ts'
+import { CLI, LATE_SYNCS } from '../../harness/processes.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 
@@ -23,6 +23,8 @@ export interface Layout {
   readonly metadataDirectory?: string
   /** The log names the voters (kraft.version 1), and the settings do not. */
   readonly hasDynamicVoters?: boolean
+  /** The disks of moldau's nodes count as slow. */
+  readonly hasSlowSyncs?: boolean
   /** Further arguments of kafka-storage format. */
   readonly format?: readonly string[]
 }
@@ -163,10 +165,11 @@ export class MovedNodes {
   startNode(nodeId: number, program: Program): void {
     const file = this.#fileOf(nodeId)
     const output = `${file}.${program}.out`
+    const nodeOptions = this.#layout.hasSlowSyncs ? LATE_SYNCS : []
     const child =
       program === 'kafka'
         ? launch(this.#program, ['kafka.Kafka', file], { env: this.#env, output })
-        : launch(process.execPath, [CLI, 'start', file], { output })
+        : launch(process.execPath, [...nodeOptions, CLI, 'start', file], { output })
     this.#running.set(nodeId, { program, child, ended: once(child, 'exit'), output })
   }
 

@@ -25,6 +25,8 @@ export class Machine {
   readonly synced: string[] = []
   /** Whether the disk allows a sync to block. The catalog needs the option `mayBlockOnSync` too. */
   maySyncBlock = (): boolean => this.dice.below(2) === 0
+  /** While it is set, syncs are added to this list, and end only when the test calls them. */
+  heldSyncs: (() => void)[] | null = null
   files: MemoryFiles
   catalog!: Catalog
   readonly #stores = new MemoryKeyStores()
@@ -36,7 +38,10 @@ export class Machine {
     this.dice = seededRandom(seed)
     this.agenda = new Agenda(this.dice)
     this.files = new MemoryFiles({
-      later: complete => this.agenda.add(complete),
+      later: (complete, operation) => {
+        if (operation === 'sync' && this.heldSyncs !== null) this.heldSyncs.push(complete)
+        else this.agenda.add(complete)
+      },
       maySyncBlock: () => this.maySyncBlock(),
       ...disk
     })

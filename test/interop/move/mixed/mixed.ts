@@ -47,6 +47,7 @@ const VARIANTS: Record<string, Variant> = {
   'kill -9': { ...NEWEST, kafkaVersion: '3.9.1', scene: kills },
   'cut links': { ...NEWEST, hasLinks: true, scene: cutLinks },
   'power loss': { ...NEWEST, hasDisks: true, scene: powerLosses },
+  'slow disks': { ...NEWEST, hasDisks: true, hasSlowSyncs: true, scene: powerLosses },
   'controllers first': { ...SEPARATE, scene: byRoles('controller', 'broker') },
   'brokers first': {
     ...SEPARATE,

@@ -1,0 +1,117 @@
+// The journal on a slow disk: overlapping commits whose syncs the test ends in any order, and medium writes.
+import { test } from 'tap'
+import { crc32c } from '../../../protocol/records/crc32c.ts'
+import { reportsErrorsToEachOpenFile } from '../../../storage/files/sync-errors.ts'
+import { HEADER_BYTES, isDamaged, OWNER_BYTES } from '../../../storage/journal/format.ts'
+import type { Log } from '../../../storage/log/log.ts'
+import { Machine } from './fixture.ts'
+
+const JOURNAL = '/data/unreplayed-journal/journal-a'
+const BEFORE = ['first', 'second', 'third']
+const MEDIUM = 'x'.repeat(40_000)
+
+/** Appends the values one by one while no sync ends. */
+async function withHeldSyncs(values: readonly string[], isSlow = true) {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  machine.files.syncSpeed.isSlow = isSlow
+  await machine.append([log], 'third')
+  const syncs: (() => void)[] = []
+  machine.heldSyncs = syncs
+  for (const value of values) await machine.append([log], value)
+  machine.heldSyncs = null
+  const syncedEndAfter = async (...order: number[]): Promise<number> => {
+    for (const index of order) {
+      syncs[index]!()
+      await machine.agenda.drain()
+    }
+    return log.syncedEndOffset
+  }
+  return { machine, log, syncs, syncedEndAfter }
+}
+
+function alarmsOf({ events }: Machine): string[] {
+  return events.map(each => each.event).filter(event => /^journal-(lost|entries-skipped)/.test(event))
+}
+
+test('four commits of one log overlap on a slow disk, and none on a quick one', async t => {
+  t.equal((await withHeldSyncs([...'abcdef'])).syncs.length, 4)
+  t.equal((await withHeldSyncs([...'abcdef'], false)).syncs.length, 1)
+})
+
+test('commits are acknowledged in order', async t => {
+  const { machine, syncedEndAfter } = await withHeldSyncs([...'abcd'])
+  t.strictSame([await syncedEndAfter(3, 1), await syncedEndAfter(0), await syncedEndAfter(2)], [3, 5, 7])
+  t.strictSame(await machine.valuesAfter('drop'), [...BEFORE, ...'abcd'])
+})
+
+test('a failed sync fails the commits before and after it', async t => {
+  const { machine, log, syncedEndAfter } = await withHeldSyncs([...'abcd'])
+  machine.files.inject({ operation: 'sync', path: 'journal', code: 'EIO', after: 1, times: 1 })
+  t.strictSame([await syncedEndAfter(2, 1, 0, 3), log.isOffline, machine.offline.length], [3, true, 1])
+})
+
+test('a crash that keeps a commit and loses the one before it is no damage', async t => {
+  const { machine, syncedEndAfter } = await withHeldSyncs([...'abc'])
+  await syncedEndAfter(0, 2)
+  t.strictSame([await machine.valuesAfter('drop'), alarmsOf(machine)], [[...BEFORE, 'a'], []])
+})
+
+test('the loss of a commit that a later one knew to be durable is damage', async t => {
+  const { machine, syncedEndAfter } = await withHeldSyncs(['damaged', ...'bcde'])
+  await syncedEndAfter(0, 1, 2, 3)
+  machine.files.flipBit(JOURNAL, 8 * machine.files.readFileSync(JOURNAL)!.indexOf('damaged'))
+  await machine.valuesAfter('drop')
+  t.ok(alarmsOf(machine).includes('journal-lost'))
+})
+
+/** The same commits as moldau 0.3 wrote them. */
+function asVersion2(journal: Buffer): Buffer {
+  const start = Buffer.from(journal.subarray(0, HEADER_BYTES + OWNER_BYTES))
+  start.writeUInt32BE(2, 4)
+  start.writeUInt32BE(crc32c(start.subarray(0, 20)), 20)
+  const salt = start.subarray(12, 20)
+  const parts: Buffer[] = [start]
+  for (let at = start.length; at >= 0; at = journal.indexOf(salt, at + 1)) {
+    const entries = journal.subarray(at + 24, at + 16 + journal.readUInt32BE(at + 8))
+    const sums = Buffer.alloc(8)
+    sums.writeUInt32BE(entries.length, 0)
+    sums.writeUInt32BE(crc32c(entries), 4)
+    parts.push(salt, sums, entries)
+  }
+  return Buffer.concat(parts)
+}
+
+test('a journal of moldau 0.3 is replayed, and its damage is found', async t => {
+  const { machine } = await withHeldSyncs([...'ab'])
+  const journal = asVersion2(machine.files.readFileSync(JOURNAL)!)
+  machine.end('drop')
+  await machine.agenda.settled(machine.files.writeFileAtomically(JOURNAL, journal))
+  t.strictSame([await machine.valuesAfter('drop'), alarmsOf(machine)], [[...BEFORE, ...'ab'], []])
+  journal.write('T', journal.indexOf('third'))
+  t.equal(isDamaged(journal), true)
+})
+
+test('medium writes share a sync only if many logs write to a slow disk', async t => {
+  const syncsOfTenRounds = async (count: number, isSlow: boolean): Promise<number> => {
+    const [machine, ...logs] = await Machine.withLogs(count, { journalBytes: 1 << 24 })
+    machine.files.syncSpeed.isSlow = isSlow
+    await machine.append(logs, MEDIUM)
+    machine.synced.length = 0
+    for (let round = 0; round < 10; round++) await machine.append(logs, MEDIUM)
+    const syncs = machine.synced.length
+    t.equal((await machine.valuesAfter('drop')).length, 13)
+    return syncs
+  }
+  t.equal(await syncsOfTenRounds(8, true), 10)
+  t.equal(await syncsOfTenRounds(8, false), 80)
+  t.equal(await syncsOfTenRounds(3, true), 30)
+})
+
+test('syncs overlap only from Linux 4.13 on', async t => {
+  const releases = ['3.16.0', '4.9.0-8-amd64', '4.13.0', '6.1.0']
+  t.strictSame(
+    releases.map(each => reportsErrorsToEachOpenFile('linux', each)),
+    [false, false, true, true]
+  )
+  t.equal(reportsErrorsToEachOpenFile('darwin', '24.1.0'), false)
+})
