@@ -158,11 +158,11 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     measures.connections = listeners.connections
     health.onIsolation(() => sendProducersAway(listeners.connections, health.isolation))
     const dispatch = new Dispatch(running.services, parts.handlers)
-    gates.broker.open((frame, connection) =>
-      isEnvelope(frame)
-        ? actFor(frame, connection, running.services)
-        : (answerBroker(frame, connection, running.services) ?? dispatch.handle(frame, connection))
-    )
+    gates.broker.open((frame, connection) => {
+      if (isEnvelope(frame)) return actFor(frame, connection, running.services)
+      const response = answerBroker(frame, connection, running.services)
+      return response === undefined ? dispatch.handle(frame, connection) : response
+    })
     return broker
   } catch (error) {
     security.close()

@@ -1,7 +1,7 @@
 // The follower's side of one partition: what to fetch from the leader, and how to handle the response. This file only
 // computes: it takes inputs and returns effects, which broker/partitions/partition/following.ts performs on the log. Invariants:
 // (1) The fetch offset is the end of the synced records, because the leader counts all records before that offset as
-// replicated.
+// replicated. In a continued session, later responses go on at the log end without another fetch offset.
 // (2) The log is truncated only where epochs prove a difference from the leader's log, and never just to the high
 // watermark (KIP-101, KIP-279, KIP-595). (3) The high watermark never exceeds the log end offset.
 import assert from 'node:assert/strict'
@@ -140,8 +140,13 @@ export function follow(options: FollowerOptions): Follower {
 
 /** Returns the next fetch; null while the log is busy or has unsynced records, because the fetch offset tells the
  *  leader that everything before it is synced. */
-export function fetchPositionOf({ status, leaderEpoch, log }: Follower): FetchPosition | null {
-  if (status !== 'fetching' || log.syncedEndOffset < log.logEndOffset) return null
+export function fetchPositionOf(follower: Follower): FetchPosition | null {
+  return follower.log.syncedEndOffset < follower.log.logEndOffset ? null : endPositionOf(follower)
+}
+
+/** Where the next records have to begin, whether or not the log is synced. Null while the log is busy. */
+export function endPositionOf({ status, leaderEpoch, log }: Follower): FetchPosition | null {
+  if (status !== 'fetching') return null
   const { logEndOffset: fetchOffset, lastEpoch: lastFetchedEpoch, logStartOffset } = log
   return { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
 }
@@ -239,7 +244,9 @@ export function checkInvariants(
 }
 
 function answered(follower: Follower, input: Input & { kind: 'answered' }, effects: Effect[]): void {
-  const now = fetchPositionOf(follower)
+  // Only a synced log is truncated or emptied. The leader repeats its objection when such a log fetches again.
+  const isAgreed = input.errorCode === ErrorCode.NONE && input.divergingEpoch === null
+  const now = isAgreed ? endPositionOf(follower) : fetchPositionOf(follower)
   if (now === null || !isSame(now, input.position)) return
   if (input.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
     follower.status = 'locating'

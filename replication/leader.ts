@@ -16,7 +16,8 @@ interface Follower {
   /** False while the follower's disk is full: its fetches ask for no bytes. */
   takesRecords: boolean
   /** The leader's log end offset at the time of the follower's last fetch. Once the follower has all records before
-   *  this offset, the follower counts as caught up at the time of that fetch. */
+   *  this offset, the follower counts as caught up at the time of that fetch. Fetches do not count as the last one while
+   *  the follower is syncing these records. */
   leaderEndAtLastFetch: Offset
   lastCaughtUpMs: TimestampMs
 }
@@ -65,11 +66,13 @@ export type Input =
   | { readonly kind: 'appended'; readonly logEndOffset: Offset }
   /** Up to this offset, this broker's log is as durable as the flush policy requires. */
   | { readonly kind: 'synced'; readonly syncedEndOffset: Offset }
-  /** A follower has fetched from this offset. So the follower has synced everything before this offset. */
+  /** A follower has synced everything before `from`, according to its fetch offset or its report. */
   | {
       readonly kind: 'fetched'
       readonly by: BrokerId
       readonly from: Offset
+      /** The end of what the follower was sent. Above `from` only in a continued fetch session. */
+      readonly sentEndOffset?: Offset | undefined
       readonly logStartOffset: Offset
       readonly brokerEpoch: number
       readonly takesRecords: boolean
@@ -332,13 +335,23 @@ function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Ef
   follower.logStartOffset = input.logStartOffset
   follower.brokerEpoch = input.brokerEpoch
   follower.takesRecords = input.takesRecords
-  follower.lastFetchMs = input.nowMs
-  follower.leaderEndAtLastFetch = leader.logEndOffset
+  if (!isSyncingLastFetch(follower, input)) {
+    follower.lastFetchMs = input.nowMs
+    follower.leaderEndAtLastFetch = leader.logEndOffset
+  }
   if (!input.takesRecords) removeFullFollower(leader, input.by, effects)
   if (leader.proposal || leader.isr.has(input.by) || !mayJoin(leader, input.by, follower)) return
   if (leader.nowMs < leader.proposeFromMs) return
   if (input.from < leader.highWatermark || input.from < leader.epochStartOffset) return
   propose(leader, [...leader.isr, input.by], effects)
+}
+
+/** A follower that fetches while it syncs has never synced what the leader had at its latest fetch. It is measured by
+ *  an earlier fetch, but only by one that gave it all records: a follower that is steadily behind is not caught up. */
+function isSyncingLastFetch(follower: Follower, { from, sentEndOffset = from }: Input & { kind: 'fetched' }): boolean {
+  return (
+    follower.lastFetchMs >= 0 && from < follower.leaderEndAtLastFetch && follower.leaderEndAtLastFetch <= sentEndOffset
+  )
 }
 
 /** Whether the follower has restarted or lost records since its last fetch. If so, the follower no longer counts as

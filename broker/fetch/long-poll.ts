@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CONSUMER } from '../partitions/local-replica.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
+import { isWaitEnded } from '../runtime/ended-waits.ts'
 import { Later } from '../runtime/later.ts'
 import { type PacedWaiters, type Waiters, type Waiting, waitersFor } from '../runtime/waiters.ts'
 import { type FetchPlan, locate, type Pass, readAll, readableEnd, storeDeadlineMs } from './read.ts'
@@ -93,6 +94,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
       }
       // This partition may have received records while the pass was reading another partition from disk.
       if (partition === null || readableEnd(this.#plan, partition) !== results[index]?.readableEnd) isNews = true
+      if (results[index]?.isWindowFull && !targets[index]!.window?.isFull) isNews = true
     }
     if (isNews) {
       services.wokenFetches.add(this)
@@ -134,6 +136,7 @@ export function isDone(pass: Pass): boolean {
   const { services, context, responseMemory, maxBytes } = pass.plan
   // A fetch that has no memory for its first batch waits beyond its time limit, or it would lose its place in the line.
   if (responseMemory.isLacking && pass.leftBytes === maxBytes) return context.signal.aborted
+  if (pass.plan.request.isContinued && isWaitEnded(context)) return true
   return isEnough(pass) || services.clock.monotonicMs() >= deadlineOf(pass) || context.signal.aborted
 }
 

@@ -29,6 +29,7 @@ import type { ByteLimit, ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { PacedWaiters } from '../runtime/waiters.ts'
 import { isRemote, type RemoteReads } from '../tiering/reads/reads.ts'
+import { noteFollower } from './follower-progress.ts'
 import type { IdleTargets } from './idle-targets.ts'
 import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
 import { failed, movedToStore, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
@@ -244,7 +245,13 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   if (isOutside || diverging) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
   const isInStore = fetchOffset < partition.log.localStartOffset
   if (isInStore && plan.replicaId >= 0) return movedToStore(partition)
-  if (pass.isFirst && plan.replicaId >= 0) noteFollower(plan, target, partition)
+  // Before the read, because records that are appended during the read would make the follower appear to lag.
+  if (pass.isFirst && plan.replicaId >= 0) {
+    noteFollower(partition, target, plan.replicaId, plan.request.replicaState.replicaEpoch)
+  }
+  // Pretend that the read has reached the end, so that the unread records do not count towards fetch.min.bytes.
+  if (target.window?.isFull)
+    return { ...resultOf(partition, leaderId, upto, nothingFrom(upto), null), isWindowFull: true }
   const nothing = (): Result => resultOf(partition, leaderId, upto, nothingFrom(fetchOffset), null)
   const preferredReadReplica = preferredReplica(plan, partition, fetchOffset)
   if (preferredReadReplica !== NO_REPLICA) {
@@ -486,15 +493,6 @@ function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition):
   if (replicaId < 0) return true
   if (leadership === null || !leadership.followers.has(replicaId)) return false
   return !isStaleBrokerEpoch(leadership, replicaId, request.replicaState.replicaEpoch)
-}
-
-/** Reports to the partition that the follower has synced the leader's records up to the fetch offset. This must happen
- *  before the read. Otherwise records that are appended during the read would make the follower appear to lag. */
-function noteFollower({ request, replicaId }: FetchPlan, target: FetchTarget, partition: Partition): void {
-  const { fetchOffset: from, logStartOffset, partitionMaxBytes } = target
-  const { replicaEpoch: brokerEpoch } = request.replicaState
-  // A follower with a full disk asks for 0 bytes (broker/partitions/fetchers/replica-fetcher.ts).
-  partition.followerFetched({ by: replicaId, from, logStartOffset, brokerEpoch, takesRecords: partitionMaxBytes > 0 })
 }
 
 export function readableEnd({ request, replicaId }: FetchPlan, partition: Partition): Offset {

@@ -32,6 +32,8 @@ export interface Result extends FetchedPartition {
   readonly divergingEpoch: { epoch: number; endOffset: number } | null
   /** Set if the error is that the records at the fetch offset are damaged. */
   readonly damage?: DamagedRange
+  /** Set if records were held back until the follower has synced earlier ones. */
+  readonly isWindowFull?: boolean
 }
 
 export function resultOf(

@@ -7,6 +7,7 @@ import { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { INT64_MAX } from '../../protocol/schema.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { IdleTargets } from './idle-targets.ts'
+import { SendWindow } from './send-window.ts'
 
 /** A session that was unused for this long may be evicted (KafkaBroker.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS). */
 const EVICTION_MS = 120_000
@@ -33,6 +34,9 @@ export interface FetchTarget {
   toldHighWatermark: number
   toldLastStableOffset: number
   toldLogStartOffset: number
+  windowBytes: number
+  /** Set once a continued session has sent records. `fetchOffset` is then their end, and not the follower's synced end. */
+  window: SendWindow | null
   /** True while fetches skip this partition (idle-targets.ts). */
   isIdle: boolean
   /** Partitions are served in ascending order of this number. A partition that has returned records gets the highest
@@ -49,6 +53,8 @@ export interface FetchedPartition {
    *  (storage/log/state/consumer-read.ts). */
   readonly sizeInBytes: number
   readonly records?: readonly Buffer[]
+  /** The end offset of the records. */
+  readonly readEnd?: number
   /** Null or absent if the log of the fetching client does not diverge from the leader's. */
   readonly divergingEpoch?: object | null
   /** The follower to which the consumer is sent. Negative or absent if there is none. */
@@ -60,6 +66,7 @@ interface Session {
   readonly usesTopicIds: boolean
   readonly isFollower: boolean
   readonly principal: string
+  readonly continuedOn: number | undefined
   readonly createdMs: number
   lastUsedMs: number
   epoch: number
@@ -78,6 +85,9 @@ export interface SessionRequest {
   readonly isFollower: boolean
   readonly principal: string
   readonly targets: FetchTarget[]
+  /** For a continued session: the id of the connection. The session serves no other, because responses and reports may
+   *  have been lost with the first. */
+  readonly continuedOn?: number | undefined
   /** The end offset of the broker's metadata. */
   readonly metadataOffset?: number
   readonly forgotten: readonly { topic: string | null; topicId: Uuid; partition: number }[]
@@ -113,6 +123,12 @@ export class FetchSessions {
     return this.#sessions.get(sessionId)?.targets.values() ?? []
   }
 
+  continuedTarget(sessionId: number, connectionId: number, topicId: Uuid, partition: number): FetchTarget | undefined {
+    const session = this.#sessions.get(sessionId)
+    if (session?.continuedOn !== connectionId) return undefined
+    return session.targets.get(keyOf({ topic: null, topicId, partition }))
+  }
+
   open(request: SessionRequest, nowMs: number): FetchContext | { errorCode: number } {
     const { sessionId, sessionEpoch } = request
     const found = this.#sessions.get(sessionId)
@@ -123,7 +139,9 @@ export class FetchSessions {
       return sessionEpoch === FINAL_EPOCH ? sessionless(request.targets) : this.#full(request, nowMs)
     }
     if (session === undefined) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
-    if (session.epoch !== sessionEpoch) return { errorCode: ErrorCode.INVALID_FETCH_SESSION_EPOCH }
+    if (session.epoch !== sessionEpoch || session.continuedOn !== request.continuedOn) {
+      return { errorCode: ErrorCode.INVALID_FETCH_SESSION_EPOCH }
+    }
     if (session.usesTopicIds !== request.usesTopicIds) return { errorCode: ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR }
     return this.#incremental(session, request, nowMs)
   }
@@ -138,7 +156,10 @@ export class FetchSessions {
         const hasRoom =
           bytes > 0 && this.#freeMemory(request.isFollower, bytes, nowMs) && this.#makeRoom(request, nowMs)
         if (!hasRoom) return { sessionId: 0, include }
-        for (const [index, target] of targets.entries()) remember(target, results[index]!)
+        for (const [index, target] of targets.entries()) {
+          remember(target, results[index]!)
+          if (request.continuedOn !== undefined) continueAfter(target, results[index]!)
+        }
         return { sessionId: this.#create(request, nowMs), include }
       }
     }
@@ -152,6 +173,7 @@ export class FetchSessions {
       usesTopicIds: request.usesTopicIds,
       isFollower: request.isFollower,
       principal: request.principal,
+      continuedOn: request.continuedOn,
       createdMs: nowMs,
       lastUsedMs: nowMs,
       epoch: 1,
@@ -248,6 +270,7 @@ export function newTarget(
     readonly lastFetchedEpoch: number
     readonly logStartOffset: number
     readonly highWatermark?: number
+    readonly windowBytes?: number
   }
 ): FetchTarget {
   return {
@@ -264,6 +287,8 @@ export function newTarget(
     toldHighWatermark: -1,
     toldLastStableOffset: -1,
     toldLogStartOffset: -1,
+    windowBytes: wanted.windowBytes ?? 0,
+    window: null,
     isIdle: false,
     place: 0
   }
@@ -324,7 +349,23 @@ function update(session: Session, wanted: FetchTarget): number {
   // watermark is sent again. This happens because a follower ignores the high watermark in a response that makes it
   // truncate.
   if (wanted.reportedHighWatermark < known.toldHighWatermark) known.toldHighWatermark = wanted.reportedHighWatermark
+  if (session.continuedOn === undefined) return 0
+  known.windowBytes = wanted.windowBytes
+  known.window = null
+  // The follower has ignored the responses that were on their way, and may know no more than its own log start offset.
+  known.toldHighWatermark = Math.min(known.toldHighWatermark, wanted.logStartOffset)
+  known.toldLogStartOffset = Math.min(known.toldLogStartOffset, wanted.logStartOffset)
   return 0
+}
+
+/** Lets the next fetch of a continued session go on after the records of this response. */
+function continueAfter(target: FetchTarget, { sizeInBytes, readEnd = -1 }: FetchedPartition): void {
+  if (sizeInBytes === 0 || readEnd <= target.fetchOffset) return
+  target.window ??= new SendWindow(target.fetchOffset, target.windowBytes)
+  target.window.sent(readEnd, sizeInBytes)
+  target.fetchOffset = readEnd
+  // The logs agreed before these records, and a leader does not truncate within its epoch.
+  target.lastFetchedEpoch = -1
 }
 
 function remember(target: FetchTarget, result: FetchedPartition): boolean {
@@ -341,6 +382,7 @@ function remember(target: FetchTarget, result: FetchedPartition): boolean {
 /** Stores a result in the session, and returns whether the response must include the partition. */
 function report(session: Session, target: FetchTarget, result: FetchedPartition): boolean {
   const changed = remember(target, result)
+  if (session.continuedOn !== undefined) continueAfter(target, result)
   if (result.sizeInBytes > 0) target.place = ++session.lastPlace
   const { errorCode, records = [], sizeInBytes, divergingEpoch = null, preferredReadReplica = -1 } = result
   if (preferredReadReplica >= 0) return true

@@ -10,7 +10,7 @@ import type { Offers } from '../../protocol/offers.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import { FEATURES } from '../../replication/controller/features.ts'
 import { KRAFT_VERSION } from '../../replication/quorum/voters.ts'
-import { waitersFor } from '../runtime/waiters.ts'
+import { endEarlierWaits } from '../runtime/ended-waits.ts'
 import { type Handler, handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 
@@ -23,8 +23,8 @@ export function apiVersionsOf(handlers: () => readonly Pick<Handler, 'api' | 'fo
     api: apiVersions,
     rights: {},
     guard: null,
-    handle: (request, { apiVersion, listener, signal }, services) => {
-      if (request.endsWaits) waitersFor(signal).endWaits()
+    handle: (request, { apiVersion, listener, signal, correlationId }, services) => {
+      if (request.endsWaits) endEarlierWaits({ signal, correlationId })
       const isNamed = SOFTWARE.test(request.clientSoftwareName) && SOFTWARE.test(request.clientSoftwareVersion)
       if (apiVersion >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST }
       const refusal = listener === 'broker' ? addresseeRefusal(request, services) : null

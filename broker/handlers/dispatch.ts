@@ -289,6 +289,7 @@ function contextOf(
     localPort: connection.localPort,
     isForwarded: false,
     connectionId: connection.id,
+    arrivedMs: connection.receivedMs,
     signal: connection.signal,
     canSendFiles: connection.canSendFiles,
     holds,

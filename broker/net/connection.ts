@@ -72,6 +72,8 @@ export class Connection {
   mayBeKafkajs = true
   /** True after a write to a partition that another broker could take over. */
   hasReplicatedWrites = false
+  /** True after a fetch that claims to come from another broker. */
+  isOfFollower = false
   /** If true, this side stays open after the peer has closed its side, until the broker stops. */
   staysHalfOpen = false
   /** The client id of the latest request. */
@@ -364,7 +366,7 @@ export class Connection {
       this.#memory.passed()
       if (describes) this.#described(response)
       if (this.#slots.length === 0) this.#queue(response)
-      else this.#slots.push(this.#queued({ ...DONE, buffers: response }))
+      else if (response !== null) this.#slots.push(this.#queued({ ...DONE, buffers: response }))
       return
     }
     const bytes = frame.length
@@ -384,7 +386,8 @@ export class Connection {
     this.#pendingBytes += slot.bytes
     if (describes) this.#describing = slot
     if (isDeferred) {
-      this.#hasRead = this.#hasFetched && this.#slots.length === 1 && this.#outlet.isEmpty
+      this.isOfFollower = response.reader === 'follower'
+      this.#hasRead = this.#hasFetched && (this.#slots.length === 1 || this.isOfFollower) && this.#outlet.isEmpty
       this.#deferred.add(slot, response)
       this.#beginNextDeferred()
     } else this.#await(slot, response)
@@ -486,7 +489,8 @@ export class Connection {
       this.#slots.length >= MAX_PENDING_REQUESTS ||
       this.#pendingBytes >= MAX_PENDING_BYTES ||
       this.#isUnread(this.#memory.queuedBytes) ||
-      (this.#slots.length > 0 && this.#options.budget.isTight)
+      // The reports of a follower, which let Produce requests end, come behind its waiting fetches.
+      (this.#slots.length > (this.isOfFollower ? USUAL_IN_FLIGHT : 0) && this.#options.budget.isTight)
     )
   }
 

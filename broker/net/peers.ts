@@ -184,6 +184,11 @@ export class PeerLink {
     return this.#start(new Call(api, version, undefined, this.#deadlines), request, version, this.#o.timeoutMs())
   }
 
+  /** Sends a request without a response over the current connection. If there is none, the request is dropped. */
+  sendOneWay<A extends Api>(api: A, version: number, request: RequestDraft<A>): void {
+    this.#exchange?.sendOneWay(api, version, request)
+  }
+
   #start<A extends Api>(
     call: Call<A>,
     request: RequestDraft<A>,

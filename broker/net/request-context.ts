@@ -46,6 +46,8 @@ export interface RequestContext extends Caller {
   isRepeated?: boolean
   /** Identifies the connection within this process. */
   readonly connectionId: number
+  /** The monotonic time at which the request was received. */
+  readonly arrivedMs?: number
   /** Aborted when the connection has ended or the broker stops. A waiting request can then be dropped. */
   readonly signal: AbortSignal
   /** Keeps the pooled memory of the response's records from being reused until the records are sent. */

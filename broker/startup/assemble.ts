@@ -150,6 +150,7 @@ export async function assemble(
     replication: countedReplication(measures, metadata, {
       brokerEpoch: () => registration.brokerEpoch,
       openLink: brokerId => linkTo(brokerId, { metadata, network: toBrokers, clock, config }),
+      hasSlowSyncs: () => o.files.syncSpeed.isSlow,
       throttle: new ReplicationThrottle('follower', { nodeId, config, metadata, clock }),
       alterPartition: request => channel.alterPartition(request),
       lagMs: stalls.awakeMs

@@ -22,6 +22,8 @@ export const fetch = api({
     /** moldau's own: any controller answers with the metadata that it knows to be committed
      *  (broker/quorum/read-ahead.ts). */
     readsCommittedMetadata: bool.tag(1000, 18),
+    /** moldau's own: a follower asks for a continued session, or fetches in one (broker/fetch/README.md). */
+    isContinued: bool.tag(1001, 18),
     maxWaitMs: i32,
     minBytes: i32,
     maxBytes: i32.default(2147483647),
@@ -39,7 +41,9 @@ export const fetch = api({
         logStartOffset: i64.since(5).default(-1),
         partitionMaxBytes: i32,
         replicaDirectoryId: uuid.tag(0, 17),
-        highWatermark: i64max.tag(1, 18).default(INT64_MAX)
+        highWatermark: i64max.tag(1, 18).default(INT64_MAX),
+        /** moldau's own. In a continued session: the leader stops sending when this much is not reported as synced. */
+        windowBytes: i32.tag(1000, 18)
       })
     }),
     forgottenTopicsData: array({
@@ -82,7 +86,9 @@ export const fetch = api({
         records: records,
         /** moldau's own. With KAFKA_STORAGE_ERROR: the records from the first offset to before the second are damaged. */
         damageStartOffset: i64.tag(1000, 12).default(-1),
-        damageEndOffset: i64.tag(1001, 12).default(-1)
+        damageEndOffset: i64.tag(1001, 12).default(-1),
+        /** moldau's own. With records in a continued session: the offset at which the next response will go on. */
+        nextOffset: i64.tag(1002, 18).default(-1)
       })
     }),
     nodeEndpoints: array({
@@ -90,6 +96,8 @@ export const fetch = api({
       host: text,
       port: i32,
       rack: text.orNull().default(null)
-    }).tag(0, 16)
+    }).tag(0, 16),
+    /** moldau's own: the session is a continued one. */
+    isContinued: bool.tag(1000, 18)
   }
 })

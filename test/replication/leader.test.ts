@@ -25,6 +25,19 @@ test('a leader without followers commits the records that it has synced', async 
   t.equal(effectiveMinIsr(leader), 1)
 })
 
+test('a follower that is always syncing stays in sync, unless it is also behind in what it receives', async t => {
+  for (const [unsent, stays] of [[1, true], [3, false]] as const) {
+    const leader = leaderOf([1, 2])
+    for (let end = 10; end < 100; end++) {
+      const nowMs = (end * LAG_MS) / 30
+      step(leader, { kind: 'synced', syncedEndOffset: end })
+      step(leader, { ...fetched(2, end - 5), sentEndOffset: end - unsent, nowMs } as Input)
+      step(leader, { kind: 'ticked', nowMs })
+    }
+    t.equal(leader.proposal === null, stays)
+  }
+})
+
 test('min.insync.replicas is capped at the replication factor', async t => {
   const leader = leaderOf([1], { min: 3 })
   t.equal(effectiveMinIsr(leader), 1)

@@ -1,5 +1,5 @@
 // Replicas, elections, and connections between brokers. Names, types, defaults and bounds are Kafka's.
-import { boolean, int, list, long, NEVER, text } from './setting.ts'
+import { boolean, int, list, long, NEVER, text, word } from './setting.ts'
 
 const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
@@ -38,6 +38,12 @@ export const replicationSettings = {
     1500,
     'A broker is degraded if its disk or a link to it does not respond for this long while the other brokers are well. It then hands over its leaderships and leaves the in-sync replicas. 0: no broker is degraded, not even for a slow disk.',
     { min: 0, update: 'cluster-wide' }
+  ),
+  'moldau.replica.fetch.continued': word(
+    'slow-disk',
+    ['slow-disk', 'always', 'never'],
+    'When a follower goes on receiving records while it syncs earlier ones. That shortens the wait of producers, and costs processor time. slow-disk: while its syncs take about a millisecond or more. always also suits quick disks with a long way between the brokers.',
+    { update: 'cluster-wide' }
   ),
   'replica.fetch.backoff.ms': int(1000, 'How long a follower waits after a failed fetch.', {
     min: 0

@@ -1,22 +1,29 @@
-// Answers the requests that brokers send each other for their kafkajs clients, and pings. The sender needs ClusterAction. A
+// Answers the requests that brokers send each other for their kafkajs clients, pings, and the reports of followers. The sender needs ClusterAction. A
 // refusal closes the connection, so that no forwarded request runs with the rights of its sender.
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import * as messages from '../../../protocol/cluster/kafkajs-messages.ts'
+import { syncedEnds } from '../../../protocol/cluster/synced-ends.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
 import { ping } from '../../../protocol/health.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import { takeSyncedEnds } from '../../fetch/follower-progress.ts'
 import type { Connection } from '../../net/connection.ts'
+import type { Response } from '../../net/slot.ts'
 import type { Services } from '../base/services.ts'
 
-type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups' | 'health'>
-type Answer<A extends Api> = (request: RequestOf<A>, services: Needs, connection: Connection) => ResponseDraft<A>
+type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups' | 'health' | 'fetchSessions' | 'partitions'>
+type Answer<A extends Api> = (request: RequestOf<A>, services: Needs, connection: Connection) => ResponseDraft<A> | null
 
 const entry = <A extends Api>(api: A, answer: Answer<A>) =>
   [api.key, { api, answer } as unknown as { api: Api; answer: Answer<Api> }] as const
 
 const ANSWERS = new Map([
   entry(ping, (request, { health }) => health.answer(request)),
+  entry(syncedEnds, (request, services, connection) => {
+    takeSyncedEnds(request, connection.id, services)
+    return null
+  }),
   entry(messages.forwardFor, ({ principal, clientHost, groupId }, { kafkajs }, connection) => {
     // `isDelegated` keeps the connection from creating or reading the user's delegation tokens.
     connection.forwardedFor = { principal, clientHost, isDelegated: true }
@@ -45,16 +52,17 @@ const ANSWERS = new Map([
 const FIXED_HEADER_BYTES = 10
 const REQUEST_BYTES_MAX = 1024 * 1024
 
-/** Returns null for any other request. The keys of Kafka's APIs all begin with a zero byte. */
-export function answerBroker(frame: Buffer, connection: Connection, services: Needs): readonly Buffer[] | null {
-  if (frame[0] === 0 || frame.length < FIXED_HEADER_BYTES || frame.length > REQUEST_BYTES_MAX) return null
+/** Returns undefined for any other request. The keys of Kafka's APIs all begin with a zero byte. */
+export function answerBroker(frame: Buffer, connection: Connection, services: Needs): Response | undefined {
+  if (frame[0] === 0 || frame.length < FIXED_HEADER_BYTES || frame.length > REQUEST_BYTES_MAX) return undefined
   const { apiKey, apiVersion, correlationId } = parseRequestHeader(frame)
   const found = ANSWERS.get(apiKey)
-  if (!found || apiVersion !== 0) return null
+  if (!found || apiVersion !== 0) return undefined
   const { api, answer } = found
   if (!services.authorizer.allows(connection.requester, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME, api.name)) {
     throw new MoldauError('ERR_CLOSED', `${api.name} needs ClusterAction on the cluster`)
   }
   const position = FIXED_HEADER_BYTES + Math.max(0, frame.readInt16BE(FIXED_HEADER_BYTES - 2))
-  return encodeResponse(api, 0, correlationId, answer(decodeRequest(api, 0, frame, position), services, connection))
+  const response = answer(decodeRequest(api, 0, frame, position), services, connection)
+  return response && encodeResponse(api, 0, correlationId, response)
 }

@@ -109,7 +109,8 @@ function answer(
     maxBytes: Math.min(request.maxBytes, services.config.get('fetch.max.bytes')),
     responseMemory: context.responseMemory ?? WITHOUT_ACCOUNT,
     replicaId: replicaOf(request),
-    deadlineMs: nowMs + request.maxWaitMs,
+    // The fetches of a continued session queue behind each other, and their waits must not add up.
+    deadlineMs: (isContinued(request) ? (context.arrivedMs ?? nowMs) : nowMs) + request.maxWaitMs,
     isKafkajs: context.kafkajs !== undefined,
     sendsFiles: context.canSendFiles === true && services.config.get('moldau.sendfile'),
     selectsReplicas: selectsReplicas(services.config.get('replica.selector.class'))
@@ -159,11 +160,16 @@ function openSession(
     usesTopicIds: byId,
     isFollower,
     principal: context.principal,
+    continuedOn: isContinued(request) ? context.connectionId : undefined,
     metadataOffset: services.metadata.endOffset,
     targets,
     forgotten
   }
   return services.fetchSessions.open(asked, nowMs)
+}
+
+function isContinued(request: Request): boolean {
+  return request.isContinued && replicaOf(request) >= 0
 }
 
 export function replicaOf(request: Request): number {
@@ -212,8 +218,9 @@ function respond(
     if (hasMoved && result.leaderId >= 0) leaders.add(result.leaderId)
     last.partitions.push(partitionResponse(target, result, hasMoved, request, apiVersion))
   }
-  if (leaders.size === 0) return { sessionId, responses }
-  return { sessionId, responses, nodeEndpoints: [...leaders].flatMap(id => endpointOf(id, context, services) ?? []) }
+  const response = { sessionId, responses, isContinued: sessionId !== 0 && isContinued(request) }
+  if (leaders.size === 0) return response
+  return { ...response, nodeEndpoints: [...leaders].flatMap(id => endpointOf(id, context, services) ?? []) }
 }
 
 function partitionResponse(
@@ -232,6 +239,7 @@ function partitionResponse(
     abortedTransactions:
       request.isolationLevel === READ_COMMITTED || isUnknown(result.errorCode) ? result.aborted : null,
     preferredReadReplica: result.preferredReadReplica,
+    nextOffset: target.window !== null && result.sizeInBytes > 0 ? target.fetchOffset : -1,
     // A file span can stand in for a Buffer: the encoder only reads its length and passes it on to net/outlet.ts.
     records: result.span ? [result.span as unknown as Buffer] : result.records
   }

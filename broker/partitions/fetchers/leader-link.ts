@@ -1,5 +1,6 @@
 // The connection of a replica fetcher to a leader: sends the requests and enforces their timeouts. If the fetcher gets
 // new partitions while a fetch waits at the leader, the leader is asked to end the wait.
+import { syncedEnds } from '../../../protocol/cluster/synced-ends.ts'
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -27,9 +28,13 @@ export interface ReplicaLink {
   close(): void
 }
 
+export interface FetcherLink extends ReplicaLink {
+  sendOneWay<A extends Api>(api: A, version: number, request: RequestDraft<A>): void
+}
+
 export interface LeaderLinkOptions {
   readonly nodeId: BrokerId
-  readonly openLink: () => ReplicaLink
+  readonly openLink: () => FetcherLink
   readonly config: BrokerConfig
   readonly clock: Clock
 }
@@ -66,9 +71,12 @@ const INTERRUPT_ATTEMPTS = 3
 
 export class LeaderLink {
   readonly #o: LeaderLinkOptions
-  #link: ReplicaLink | null = null
+  #link: FetcherLink | null = null
   /** True while a fetch may be waiting at the leader for new records. */
   #isWaiting = false
+  #inFlight = 0
+  /** The time until which the fetches in flight may wait at the leader. */
+  #waitsUntilMs = 0
   #interrupt: Timer | null = null
   #interruptedMs = Number.NEGATIVE_INFINITY
   /** Number of timeouts since the last successful fetch. */
@@ -80,21 +88,45 @@ export class LeaderLink {
 
   /** Calls one method of `receiver`. The records in the response are valid until `holds` is released. */
   fetch(request: RequestDraft<typeof fetch>, holds: Holds, receiver: FetchReceiver): void {
-    this.#isWaiting = (request.maxWaitMs ?? 0) > SHORT_WAIT_MS
+    const { maxWaitMs = 0, topics = [], isContinued } = request
+    if (isContinued || this.#inFlight > 0) this.#shortenEarlierWaits(maxWaitMs, topics.length > 0)
+    this.#inFlight++
+    this.#isWaiting = maxWaitMs > SHORT_WAIT_MS
     this.#open()
       .send(fetch, FETCH_VERSION, request, this.#limitMs(), holds)
       .then(
         response => {
-          this.#isWaiting = false
+          if (--this.#inFlight === 0) this.#isWaiting = false
           if (response.errorCode === ErrorCode.NONE) this.#timeOuts = 0
           receiver.answered(response)
         },
         error => {
-          this.#isWaiting = false
+          if (--this.#inFlight === 0) this.#isWaiting = false
           if (isFailure(error, 'ERR_TIMEOUT')) this.#timeOuts++
           receiver.failed(error)
         }
       )
+  }
+
+  /** The leader begins a fetch only when it has answered the earlier ones. */
+  #shortenEarlierWaits(maxWaitMs: number, namesPartitions: boolean): void {
+    const untilMs = this.#o.clock.monotonicMs() + maxWaitMs
+    if (this.#inFlight === 0) this.#waitsUntilMs = 0
+    else if (namesPartitions || untilMs + SHORT_WAIT_MS < this.#waitsUntilMs) this.#endWaits()
+    this.#waitsUntilMs = Math.max(this.#waitsUntilMs, untilMs)
+  }
+
+  #endWaits(): void {
+    this.#waitsUntilMs = 0
+    // If the connection fails, the fetch reports it.
+    this.#open()
+      .send(apiVersions, END_WAITS_VERSION, END_WAITS, this.#o.config.get('replica.socket.timeout.ms'))
+      .catch(error => isFailure(error) || Promise.reject(error))
+  }
+
+  /** A report is lost only with the connection, and the leader then refuses the session. */
+  report(request: RequestDraft<typeof syncedEnds>): void {
+    this.#link?.sendOneWay(syncedEnds, 0, request)
   }
 
   /** Asks the leader where its log begins and ends. Returns null if the leader refuses the request. */
@@ -133,10 +165,7 @@ export class LeaderLink {
       this.#interrupt = null
       if (!this.#isWaiting || !isNeeded()) return
       this.#interruptedMs = this.#o.clock.monotonicMs()
-      // If the connection fails, the fetch reports it.
-      this.#open()
-        .send(apiVersions, END_WAITS_VERSION, END_WAITS, this.#o.config.get('replica.socket.timeout.ms'))
-        .catch(error => isFailure(error) || Promise.reject(error))
+      this.#endWaits()
       if (attempt < INTERRUPT_ATTEMPTS) this.interruptSoon(isNeeded, attempt + 1)
     })
   }
@@ -146,7 +175,7 @@ export class LeaderLink {
     this.#link?.close()
   }
 
-  #open(): ReplicaLink {
+  #open(): FetcherLink {
     this.#link ??= this.#o.openLink()
     return this.#link
   }

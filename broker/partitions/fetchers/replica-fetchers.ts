@@ -8,7 +8,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { IsrUpdatesOptions } from '../partition/isr-updates.ts'
 import type { Partition } from '../partition/partition.ts'
-import type { ReplicaLink } from './leader-link.ts'
+import type { FetcherLink } from './leader-link.ts'
 import { ReplicaFetcher } from './replica-fetcher.ts'
 
 /** What a broker needs to replicate partitions from and to other brokers. */
@@ -16,9 +16,11 @@ export interface ReplicationOptions {
   /** The epoch of this broker's registration, or -1 until the broker is registered. */
   readonly brokerEpoch: () => number
   /** Opens a connection to the broker's inter-broker endpoint according to the current metadata. */
-  readonly openLink: (brokerId: number) => ReplicaLink
+  readonly openLink: (brokerId: number) => FetcherLink
   /** Called with the size of the records that a fetch has returned for one partition. */
   readonly onFetched?: (bytes: number) => void
+  /** Whether a sync takes so long that a follower should receive meanwhile. */
+  readonly hasSlowSyncs?: () => boolean
   /** Limits what this broker fetches for replicas that are out of sync. */
   readonly throttle: ReplicationThrottle
   /** Sends the request to the active controller (broker/controller/channel.ts). */
@@ -34,8 +36,9 @@ export interface ReplicaFetchersOptions {
    *  then. */
   readonly brokerEpoch: () => number
   /** Opens a connection to the broker's inter-broker endpoint according to the current metadata. */
-  readonly openLink: (brokerId: BrokerId) => ReplicaLink
+  readonly openLink: (brokerId: BrokerId) => FetcherLink
   readonly onFetched?: ReplicationOptions['onFetched']
+  readonly hasSlowSyncs?: ReplicationOptions['hasSlowSyncs']
   readonly throttle: ReplicationThrottle
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -87,6 +90,14 @@ export class ReplicaFetchers {
     this.#fetcherOf.clear()
   }
 
+  /** With quick syncs, the additional requests cost more than the waits that they save. */
+  #asksToContinue(): boolean {
+    const { config, hasSlowSyncs } = this.#o
+    const when = config.get('moldau.replica.fetch.continued')
+    if (when !== 'slow-disk') return when === 'always'
+    return hasSlowSyncs?.() === true && config.get('moldau.log.flush.policy') === 'group-commit'
+  }
+
   #fetcherFor(leaderId: BrokerId, index: number): ReplicaFetcher {
     const key = `${leaderId}/${index % this.#o.config.get('num.replica.fetchers')}`
     const known = this.#fetchers.get(key)
@@ -101,6 +112,7 @@ export class ReplicaFetchers {
       clock,
       logger,
       leaderId,
+      asksToContinue: () => this.#asksToContinue(),
       openLink: () => openLink(leaderId)
     })
     this.#fetchers.set(key, fetcher)

@@ -14,6 +14,7 @@ import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import {
   type Effect,
+  endPositionOf,
   type FetchPosition,
   type Follower,
   type FollowerStatus,
@@ -54,7 +55,7 @@ export class Following {
   readonly #follower: Follower
   /** Number of consecutive responses without progress. If it is 0, the next fetch is sent at once. */
   backoffFailures = 0
-  /** Called when the result of `ask` may have changed. Set by the replica fetcher. */
+  /** Called when the result of `position` may have changed. Set by the replica fetcher. */
   onChange: () => void = () => {}
   #hasEnded = false
   #hasWrongEpoch = false
@@ -81,6 +82,10 @@ export class Following {
     return this.#follower.highWatermark
   }
 
+  get syncedEndOffset(): Offset {
+    return this.#follower.log.syncedEndOffset
+  }
+
   get status(): FollowerStatus {
     return this.#follower.status
   }
@@ -104,7 +109,12 @@ export class Following {
     return this.#hasEnded || this.#startsUnderWay > 0 ? null : fetchPositionOf(this.#follower)
   }
 
-  /** Called with the leader's response to `ask`. The response is ignored if the log has changed since the request. */
+  /** Like `position`, but also while records are unsynced. It must not be sent as a fetch offset. */
+  endPosition(): FetchPosition | null {
+    return this.#hasEnded || this.#startsUnderWay > 0 ? null : endPositionOf(this.#follower)
+  }
+
+  /** Called with the leader's response to `position`. The response is ignored if the log has changed since the request. */
   answered(position: FetchPosition, answer: FetchedPartition): void {
     if (this.#hasEnded || this.#cutting !== null) return
     const { log } = this.#o

@@ -217,11 +217,12 @@ export class Partition {
     return this.#leader
   }
 
-  /** Called for each fetch of a follower. The follower has synced everything before the fetch offset, and its log
+  /** Called for each fetch or report of a follower. The follower has synced everything before `from`, and its log
    *  agrees with this log up to there. */
   followerFetched(fetched: Omit<Extract<Input, { kind: 'fetched' }>, 'kind' | 'nowMs'>): void {
-    const { by, from, logStartOffset, brokerEpoch, takesRecords } = fetched
-    this.#step({ kind: 'fetched', by, from, logStartOffset, brokerEpoch, takesRecords, nowMs: this.#o.lagMs() })
+    const { by, from, sentEndOffset, logStartOffset, brokerEpoch, takesRecords } = fetched
+    const nowMs = this.#o.lagMs()
+    this.#step({ kind: 'fetched', by, from, sentEndOffset, logStartOffset, brokerEpoch, takesRecords, nowMs })
     if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
   }
 

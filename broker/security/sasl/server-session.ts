@@ -2,6 +2,7 @@
 // SaslHandshake and SaslAuthenticate are allowed. If the session has a lifetime, the client must log in again before
 // the session ends (KIP-368). Any other request closes the connection; in the middle of a login, it first gets the
 // error ILLEGAL_SASL_STATE.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
@@ -13,6 +14,7 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { Connection, OnFrame } from '../../net/connection.ts'
 import type { Response } from '../../net/slot.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { endEarlierWaits } from '../../runtime/ended-waits.ts'
 import { type Identity, LoginFailure, type SaslServer } from './mechanism.ts'
 import { refuseUnexpected } from './unexpected-request.ts'
 
@@ -112,6 +114,8 @@ export class ServerSession {
 
   #handshake(frame: Buffer, connection: Connection): Response | Promise<Response> {
     const { request, version, respond } = decode(saslHandshake, frame)
+    // A follower holds back its reports during a login, whose responses would wait behind its fetches.
+    if (connection.isOfFollower) endEarlierWaits({ signal: connection.signal, correlationId: parseRequestHeader(frame).correlationId })
     const { mechanism } = request
     const mechanisms = [...this.#o.mechanisms().keys()]
     const offered = this.#o.mechanisms().get(mechanism)

@@ -19,7 +19,7 @@ import { onProduce } from '../../../broker/handlers/records/produce.ts'
 import { onDescribeTopicPartitions } from '../../../broker/handlers/topics/describe-topic-partitions.ts'
 import { limitsOf } from '../../../broker/limits/limits.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
-import type { ReplicaLink } from '../../../broker/partitions/fetchers/leader-link.ts'
+import type { FetcherLink } from '../../../broker/partitions/fetchers/leader-link.ts'
 import type { Partition } from '../../../broker/partitions/partition/partition.ts'
 import { Partitions } from '../../../broker/partitions/partitions.ts'
 import { ReplicationThrottle } from '../../../broker/quotas/replication.ts'
@@ -46,7 +46,7 @@ import { seededRandom } from '../../harness/random.ts'
 import { type ControllerState, cluster, heartbeat, register, run } from '../../replication/controller/cluster.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
 import { HeldSyncs } from './held-syncs.ts'
-import { Link, type SentRequest } from './link.ts'
+import { type Arrival, Link, type SentRequest } from './link.ts'
 
 const HANDLERS = new Map<Api, Handler>(
   [onFetch, onListOffsets, onProduce, onDeleteRecords, onOffsetForLeaderEpoch, onDescribeTopicPartitions].map(each => [
@@ -70,6 +70,7 @@ export class Node {
   brokerEpoch = -1
   /** If true, this broker receives no new metadata. */
   isDeaf = false
+  hasSlowSyncs = false
   isUp = false
   lines: { level: string; msg: string }[] = []
   catalog!: Catalogs
@@ -120,6 +121,7 @@ export class Node {
       replication: {
         brokerEpoch: () => this.brokerEpoch,
         throttle: new ReplicationThrottle('follower', throttled),
+        hasSlowSyncs: () => this.hasSlowSyncs,
         openLink: to => this.#open(to),
         onFetched: bytes => {
           this.fetchedBytes += bytes
@@ -191,11 +193,11 @@ export class Node {
     api: A,
     version: number,
     request: RequestDraft<A>,
-    signal: AbortSignal
+    signal: AbortSignal,
+    arrival: Arrival = { connectionId: 0, correlationId: 1 }
   ): Promise<ResponseOf<A>> {
     const context = {
       apiVersion: version,
-      correlationId: 1,
       clientId: 'test',
       principal: '',
       clientHost: '',
@@ -204,7 +206,7 @@ export class Node {
       listener: 'broker',
       localAddress: '',
       localPort: 1,
-      connectionId: 1
+      ...arrival
     } as RequestContext
     const decoded = completed(api.request, version, request) as RequestOf<Api>
     const response = await HANDLERS.get(api)?.handle(decoded, context, this.services)
@@ -220,7 +222,7 @@ export class Node {
     )
   }
 
-  #open(to: number): ReplicaLink {
+  #open(to: number): FetcherLink {
     const link = new Link(this, to)
     this.#links.add(link)
     return link

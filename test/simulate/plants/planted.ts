@@ -108,9 +108,19 @@ export const PLANTS: readonly Plant[] = [
     expected: ['enough-copies'],
     changes: one(
       'replication/follower.js',
-      "if (status !== 'fetching' || log.syncedEndOffset < log.logEndOffset)",
-      "if (status !== 'fetching')"
+      'follower.log.syncedEndOffset < follower.log.logEndOffset ? null : endPositionOf(follower)',
+      'endPositionOf(follower)'
     )
+  },
+  {
+    name: 'a continued session counts what was sent as synced',
+    expected: ['enough-copies'],
+    changes: one('broker/fetch/follower-progress.js', 'window?.syncedEndOffset ?? fetchOffset', 'fetchOffset')
+  },
+  {
+    name: 'a continued session reports the log end as the synced end',
+    expected: ['enough-copies'],
+    changes: one('broker/partitions/partition/following.js', 'this.#follower.log.syncedEndOffset', 'this.#follower.log.logEndOffset')
   },
   {
     name: 'keep a fenced broker in the in-sync set',
