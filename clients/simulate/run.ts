@@ -159,7 +159,8 @@ class Run {
     }
     this.#frame.watchFaults(injector, () => {
       const isWhole = this.#lack() === null
-      if (injector.damaged >= 0 && isWhole) injector.recovered()
+      // A node with a slow disk can still be in sync while it records that its directory has failed.
+      if (injector.damaged >= 0 && isWhole && !this.#arena.hasOfflineDirectory(injector.damaged)) injector.recovered()
       this.#arena.checkDirectories(injector.damaged)
       injector.repair()
       this.#workload.voterChanger?.tick(isWhole && injector.isQuiet)

@@ -9,6 +9,8 @@ export interface Fault {
   readonly operation: FailingOperation
   readonly path: string
   readonly code: 'EIO' | 'ENOSPC' | 'EMFILE' | 'EACCES' | 'EROFS'
+  /** Only calls of `Files.overlappingSyncs` fail. */
+  readonly needsOverlap?: boolean
   /** How many calls fail. If omitted, all calls fail. */
   times?: number
   /** How many calls succeed before the first one fails. */
@@ -28,9 +30,10 @@ export class DiskFaults {
   }
 
   /** Throws if an injected fault matches. */
-  check(operation: FailingOperation, file: string): void {
+  check(operation: FailingOperation, file: string, isOverlapping = false): void {
     for (const fault of this.#refusals) {
       if (fault.operation !== operation || !file.includes(fault.path)) continue
+      if (fault.needsOverlap && !isOverlapping) continue
       if (fault.after !== undefined && fault.after > 0) {
         fault.after--
         continue

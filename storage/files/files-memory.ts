@@ -153,9 +153,9 @@ export class MemoryFiles implements Files {
     return this.#descriptors.size
   }
 
-  #check(operation: FailingOperation, file: string): void {
+  #check(operation: FailingOperation, file: string, isOverlapping = false): void {
     if (this.#isDead) throw storageFailure(operation, file, { code: 'crashed' })
-    this.#refusals.check(operation, unixPath(file))
+    this.#refusals.check(operation, unixPath(file), isOverlapping)
   }
 
   /** Simulates another program that opens a file. The returned function closes it. */
@@ -335,7 +335,7 @@ export class MemoryFiles implements Files {
     return () => {
       descriptor.runningSyncs--
       try {
-        this.#check('sync', name)
+        this.#check('sync', name, isOverlapping)
       } catch (error) {
         file.loseSync(sync)
         throw error

@@ -166,7 +166,9 @@ export class WorldArena implements Arena {
   failSync(index: number): () => boolean {
     const { disk } = this.#node(index)
     const path = this.#dice.pick(['.log', 'journal', '', DATA_DIRECTORY])
-    const fault: DiskFault = { operation: 'sync', path, code: 'EIO', times: 1 }
+    // The next sync is seldom one that overlaps another. The last two paths also match the journal's other syncs.
+    const needsOverlap = path === 'journal' && disk.syncSpeed.isSlow
+    const fault: DiskFault = { operation: 'sync', path, code: 'EIO', times: 1, needsOverlap }
     this.#faulty.push(WHOLE_DISK)
     disk.inject(fault)
     return () => disk.withdraw(fault)
