@@ -15,7 +15,9 @@ const OVERDUE_FACTOR = 2
 /** The segments need as much of the disk's time again. */
 const OVERDUE_SHARE_MAX = 0.4
 /** The segments keep the writes while they reach this share of the journal's rate. */
-const RATE_SHARE_MIN = 0.9
+const RATE_SHARE_MIN = 0.75
+/** The start of a trial is not judged, because the segments first sync what went to the journal before. */
+const SETTLING_MS = 2000
 /** How long a choice between segments and journal lasts at most. */
 const CHOICE_MS = 20_000
 const QUICKEST_MS_MIN = 2
@@ -70,7 +72,8 @@ export class MediumWrites {
     const ms = nowMs - this.#periodFromMs
     const bytesPerMs = this.#periodBytes / ms
     if (this.#periodFromMs < this.#segmentsUntilMs) {
-      if (bytesPerMs < RATE_SHARE_MIN * this.#journalBytesPerMs) this.#segmentsUntilMs = 0
+      const hasSettled = this.#periodFromMs >= this.#segmentsUntilMs - CHOICE_MS + SETTLING_MS
+      if (hasSettled && bytesPerMs < RATE_SHARE_MIN * this.#journalBytesPerMs) this.#segmentsUntilMs = 0
     } else if (this.#overdueMs > OVERDUE_SHARE_MAX * ms && nowMs >= this.#noTrialUntilMs) {
       this.#journalBytesPerMs = bytesPerMs
       this.#segmentsUntilMs = this.#noTrialUntilMs = nowMs + CHOICE_MS

@@ -55,6 +55,6 @@ function journalShare(journalMs: number, segmentsMs: number, pauseMs: number, by
 test('medium writes go where the disk has room', async t => {
   t.ok(journalShare(10, 10, 100) > 0.99, 'mostly idle')
   t.ok(journalShare(16, 8, 0) < 0.1, 'short of bytes')
-  t.ok(journalShare(16, 40, 0) > 0.9, 'shorter of operations')
+  t.ok(journalShare(16, 40, 0) > 0.8, 'shorter of operations')
   t.equal(journalShare(10, 10, 100, 300_000), 0, 'large writes')
 })
