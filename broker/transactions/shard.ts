@@ -4,6 +4,7 @@
 import { backoffMs } from '../../protocol/backoff.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import type { Offset } from '../../protocol/types.ts'
 import { pause } from '../../storage/files/pause.ts'
 import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
@@ -45,6 +46,8 @@ export class TransactionShard extends Shard<TransactionRecord> {
   /** The time, by `awakeMs`, at which each ongoing transaction times out. */
   readonly #timeouts = new Map<string, number>()
   #checkAtMs = Infinity
+  /** The log end offset when this broker became the coordinator. */
+  #loadedEnd: Offset = 0
 
   constructor(parts: TransactionParts & ShardPlace, counts: TransactionCounts, commitHold: () => CommitHold | null) {
     const state = new TransactionsState(counts)
@@ -120,7 +123,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
 
   #store(id: string, next: Transaction): Promise<Outcome<Transaction>> {
     const current = this.state.all.get(id) ?? null
-    if (next === current) return this.submit(() => ({ records: [], response: next }))
+    if (next === current) return this.#confirm(id, next)
     const reason = exceededLimit(id, current, next, this.#counts, this.#parts.settings)
     if (reason !== null) {
       this.#parts.onRefused(id, reason)
@@ -130,6 +133,16 @@ export class TransactionShard extends Shard<TransactionRecord> {
     // Continue only if the append has succeeded; a failed append leaves the state unchanged.
     if (this.state.all.get(id) === next) this.#continue(id, next)
     return outcome
+  }
+
+  /** Resolves when the current state of an id is committed. If it is already, the records of other ids do not delay the
+   *  response. `committedValue` takes loaded records for committed, which they are only below the high watermark. */
+  #confirm(id: string, current: Transaction): Promise<Outcome<Transaction>> {
+    const isLoadCommitted = this.status === 'active' && this.log.highWatermark >= this.#loadedEnd
+    if (isLoadCommitted && this.state.committedValue(id) === current) {
+      return Promise.resolve({ errorCode: 0, response: current })
+    }
+    return this.submit(() => ({ records: [], response: current }))
   }
 
   /** Starts the work that the coordinator does by itself for a transaction in this state. */
@@ -198,6 +211,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
   protected activated(load: Load | null): void {
     const { all, open } = this.state
     const { index: partition, logger } = this.#parts
+    this.#loadedEnd = this.log.logEndOffset
     if (load) logger.info({ partition, ids: all.size, open: open.size, ...load }, 'transactions-loaded')
     for (const [id, transaction] of open) this.#continue(id, transaction)
   }
