@@ -1,6 +1,8 @@
 // The kafkajs clients of this broker, and the parts that work for them.
 import type { findProducer } from '../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestHeader } from '../../protocol/frame.ts'
+import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
+import { produce } from '../../protocol/messages/produce.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { Connection } from '../net/connection.ts'
 import { Client, NEVER } from './clients/client.ts'
@@ -65,7 +67,14 @@ export class Kafkajs {
     const isForwarded = connection.forwardedFor !== null
     const sender = this.#isEnabled ? senderOf(header, isForwarded) : 'other'
     if (sender === 'other' && !isForwarded) connection.mayBeKafkajs = false
-    return sender === 'kafkajs' ? this.clientOf(connection) : undefined
+    if (sender !== 'kafkajs') return undefined
+    // kafkajs leaves Nagle's algorithm on, so its next request waits for the ACK that would come with the response.
+    if (!isForwarded && this.#waitsForSlowSync(header)) connection.quickAck()
+    return this.clientOf(connection)
+  }
+
+  #waitsForSlowSync({ apiKey }: RequestHeader): boolean {
+    return this.#broker.syncSpeed.isSlow && (apiKey === produce.key || apiKey === offsetCommit.key)
   }
 
   clientOf(connection: Connection): Client {

@@ -197,6 +197,11 @@ export class Connection {
     }
   }
 
+  /** Lets a peer with Nagle's algorithm send its next request before it has a response. False if that is not possible. */
+  quickAck(): boolean {
+    return this.#stream.quickAck?.() ?? false
+  }
+
   /** Changes the maximum size of later requests. */
   limitFrames(maxBytes: number): void {
     this.#reader.maxBytes = maxBytes

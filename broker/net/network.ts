@@ -25,6 +25,8 @@ export interface ByteStream {
   /** Written bytes that the operating system has not accepted yet. */
   readonly writableLength: number
   setNoDelay(noDelay?: boolean): unknown
+  /** Sends TCP's ACK for the received bytes now. Returns false if the system cannot. */
+  quickAck?(): boolean
   /** `done` is called when the operating system has accepted the bytes, or with the error that ended the stream. */
   write(bytes: Uint8Array | string, done?: (error?: Error | null) => void): boolean
   /** The file descriptor; only plain TCP sockets have one. It is -1 after the socket closes. Do not cache it, because

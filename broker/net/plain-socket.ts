@@ -1,6 +1,7 @@
 // A net.Socket without TLS that reads and writes with little work for each call.
 import fs from 'node:fs'
 import net from 'node:net'
+import { quickAck } from './quick-ack.ts'
 
 /** All sockets receive into this one buffer. Sharing is safe, because each chunk is handled before the next read.
  *  Without a shared buffer, Node would allocate 64 KiB for each read, which keeps the garbage collector busy. */
@@ -20,6 +21,10 @@ class PlainSocket extends net.Socket {
 
   get descriptor(): number {
     return this._handle?.fd ?? -1
+  }
+
+  quickAck(): boolean {
+    return quickAck(this)
   }
 
   /** Passes a small write straight to the system if no earlier bytes wait in the stream. The stream takes the rest, and

@@ -7,6 +7,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { lookupOption } from '../../storage/files/name-look-ups.ts'
 import { RECORD_BYTES_MAX } from './client-hello.ts'
 import { type ByteStream, type FindAddresses, opened, systemCode } from './network.ts'
+import { quickAck } from './quick-ack.ts'
 
 export type { SecureContext, SecureContextOptions }
 
@@ -211,7 +212,7 @@ function transportOf(plain: ByteStream): Duplex {
  *  socket. TLS over an in-process stream has no addresses, so the addresses are copied from `plain`. */
 function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
   socket.resetAndDestroy = () => socket.destroy()
-  if (plain instanceof Socket) return withOwnBuffer(socket)
+  if (plain instanceof Socket) return Object.assign(withOwnBuffer(socket), { quickAck: () => quickAck(plain) })
   for (const name of ['remoteAddress', 'remotePort', 'localAddress', 'localPort'] as const) {
     Object.defineProperty(socket, name, { value: plain[name] })
   }

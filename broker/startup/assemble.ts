@@ -166,7 +166,8 @@ export async function assemble(
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
   const copies = copiesOf(o, parts, () => registration.brokerEpoch)
-  return { ...parts, services: withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers), registration }
+  const services = withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers, files)
+  return { ...parts, services, registration }
 }
 
 function healthOf(
@@ -193,11 +194,11 @@ function healthOf(
 }
 
 /** The workarounds for kafkajs call handlers, which in turn use all services. */
-function withKafkajs(others: Omit<Services, 'kafkajs'>, network: Network): Services {
+function withKafkajs(others: Omit<Services, 'kafkajs'>, network: Network, { syncSpeed }: Files): Services {
   const handlers = new Map(HANDLERS.map(each => [each.api, each]))
   const handle: Surroundings['handle'] = (api, request, context) =>
     handlers.get(api)?.handle(request, context, services) as ReturnType<Surroundings['handle']>
-  const services: Services = Object.assign(others, { kafkajs: new Kafkajs({ ...others, network, handle }) })
+  const services: Services = Object.assign(others, { kafkajs: new Kafkajs({ ...others, network, syncSpeed, handle }) })
   return services
 }
 

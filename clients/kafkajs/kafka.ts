@@ -1,5 +1,14 @@
 // The client: kafkajs's class, whose producers, consumers and admins work on the mended cluster.
-import type { Admin, AdminConfig, Consumer, ConsumerConfig, KafkaConfig, Producer, ProducerConfig } from 'kafkajs'
+import type {
+  Admin,
+  AdminConfig,
+  Consumer,
+  ConsumerConfig,
+  ISocketFactory,
+  KafkaConfig,
+  Producer,
+  ProducerConfig
+} from 'kafkajs'
 import { Cluster } from './cluster/cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
 import { Emitter, kafkajs, plainAdmin, plainSockets } from './internals.ts'
@@ -8,6 +17,11 @@ import { createProducer } from './producer/producer.ts'
 /** The defaults of kafkajs. */
 const CONNECTION_TIMEOUT_MS = 1000
 const METADATA_MAX_AGE_MS = 300_000
+
+/** With Nagle's algorithm, a small request waits for the ACK of the one before it, which usually comes with its response. */
+function withoutNagle(connect: ISocketFactory): ISocketFactory {
+  return options => connect(options).setNoDelay(true)
+}
 
 export class Kafka extends kafkajs.Kafka {
   readonly #config: KafkaConfig
@@ -42,7 +56,7 @@ export class Kafka extends kafkajs.Kafka {
       ...this.#config,
       ...common,
       connectionTimeout: this.#config.connectionTimeout ?? CONNECTION_TIMEOUT_MS,
-      socketFactory: this.#config.socketFactory ?? plainSockets(),
+      socketFactory: this.#config.socketFactory ?? withoutNagle(plainSockets()),
       allowAutoTopicCreation: own.allowAutoTopicCreation,
       maxInFlightRequests: own.maxInFlightRequests,
       offsets: this.#offsets

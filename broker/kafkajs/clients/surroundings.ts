@@ -4,6 +4,7 @@ import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, TopicPartition } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { hasMark, KNOWS_KAFKAJS } from '../../../replication/metadata/programs.ts'
+import type { SyncSpeed } from '../../../storage/files/sync-speed.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Controller } from '../../controller/controller.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
@@ -29,6 +30,7 @@ export interface Surroundings {
   readonly hostGateway: string | null
   /** Connects to the inter-broker listeners. */
   readonly network: Network
+  readonly syncSpeed: SyncSpeed
   readonly metadata: MetadataCache
   readonly authorizer: Authorizer
   readonly quotas: Quotas

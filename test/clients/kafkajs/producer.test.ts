@@ -1,5 +1,6 @@
 // The producer of `moldau/kafkajs`, with refused requests and lost responses.
 // Runs alone: its brokers stop when the last test of the process has ended.
+import { Socket } from 'node:net'
 import plain from 'kafkajs'
 import tap, { test } from 'tap'
 import * as mended from '../../../clients/kafkajs/index.ts'
@@ -19,6 +20,15 @@ test('it exports what kafkajs does, and leaves the codecs of kafkajs alone', asy
     ['Kafka', 'CompressionCodecs']
   )
   t.throws(plain.CompressionCodecs[plain.CompressionTypes.LZ4], /not implemented/)
+})
+
+test("its sockets do not use Nagle's algorithm", async t => {
+  const calls = t.capture(Socket.prototype, 'setNoDelay', Socket.prototype.setNoDelay)
+  const producer = new mended.Kafka({ brokers: [broker.bootstrap], connectionTimeout: 120_000 }).producer()
+  t.teardown(() => producer.disconnect())
+  await producer.connect()
+  const own = calls().filter(({ target }) => broker.bootstrap.endsWith(`:${(target as Socket).remotePort}`))
+  t.strictSame(own[0]?.args, [true])
 })
 
 test('idempotent sends at once are stored once and in order after a lost response, and get their own offsets', async t => {
