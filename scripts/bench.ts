@@ -1,6 +1,6 @@
 // `npm run bench`: compares the cost of several brokers. A separate process (bench/load/load.ts) sends the requests. This
 // process starts all other processes, decides which broker is measured next, and prints the results. `--help` lists the
-// options. `-- goals`, `-- cluster`, `-- half-broken` and `-- profile` run other benchmarks.
+// options. `-- goals`, `-- cluster`, `-- half-broken`, `-- rented` and `-- profile` run other benchmarks.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -10,6 +10,7 @@ import { restartWithReno } from './bench/congestion-control.ts'
 import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { profile } from './bench/profile.ts'
+import { benchRented } from './bench/rented/command.ts'
 import { reportOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows/index.ts'
 import type { RunOptions } from './bench/run.ts'
@@ -31,6 +32,7 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
 }
 
 if (process.argv[2] === 'half-broken') process.exit(await benchHalfBroken(process.argv.slice(3)))
+if (process.argv[2] === 'rented') process.exit(await benchRented(process.argv.slice(3)))
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -63,6 +65,7 @@ const HELP = `npm run bench -- [options]             measure a single broker
 npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 npm run bench -- half-broken [options]  measure three brokers of which one is half broken; see half-broken --help
+npm run bench -- rented [options]       measure three brokers with the disks and links of rented machines; see rented --help
 npm run bench -- goals [options]        measure moldau's goals beside Apache Kafka's defaults; see goals --help
 
   --only NAME,NAME      run only these rows or groups; "table" selects the rows with goals

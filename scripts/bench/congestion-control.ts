@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { restartInNamespace } from './namespace.ts'
 
 const SETTING = '/proc/sys/net/ipv4/tcp_congestion_control'
+export const SET_RENO = `echo reno > ${SETTING}`
 
 export function congestionControl(): string {
   return existsSync(SETTING) ? readFileSync(SETTING, 'utf8').trim() : 'unknown'
@@ -14,6 +15,6 @@ export function congestionControl(): string {
  *  system allows no namespace. `kafka` is the program that starts Apache Kafka, if that is a subject. */
 export async function restartWithReno(kafka: string | undefined): Promise<void> {
   if (congestionControl() === 'reno') return
-  await restartInNamespace(`echo reno > ${SETTING}`, kafka)
+  await restartInNamespace(SET_RENO, kafka)
   console.error(`bench: no network namespace could be made, so the congestion control is ${congestionControl()}`)
 }

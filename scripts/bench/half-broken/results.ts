@@ -1,4 +1,5 @@
 // The figures of the scenes, and their table. Pure.
+import { linesOf } from '../table.ts'
 
 export interface Figures {
   readonly struck: readonly number[]
@@ -58,16 +59,7 @@ function cellsOf(result: Result): string[] {
 }
 
 export function tableOf(results: readonly Result[], isMarkdown: boolean): string {
-  const rows = [HEAD, ...results.map(cellsOf)]
-  const widths = HEAD.map((_, column) => Math.max(...rows.map(row => row[column]?.length ?? 0)))
-  const lines = isMarkdown
-    ? rows.map(row => `| ${row.join(' | ')} |`).toSpliced(1, 0, `${'|---'.repeat(HEAD.length)}|`)
-    : rows.map(row =>
-        row
-          .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-          .join('  ')
-          .trimEnd()
-      )
+  const lines = linesOf(HEAD, results.map(cellsOf), isMarkdown)
   const notes = results.flatMap(each =>
     'notes' in each ? each.notes.map(note => `${each.scene}, ${each.subject}: ${note}`) : []
   )

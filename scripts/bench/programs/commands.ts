@@ -1,15 +1,24 @@
-// The commands that start the programs of this folder, which use the clients of other languages.
+// The commands that start the programs of this folder, which are written in other languages.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
 import { kafkaJars } from '../../kafka/java-program.ts'
+import { which } from '../../kafka/process.ts'
 import { freshDirectory, KAFKA_PROGRAM } from '../subjects/launch.ts'
 import { CannotRun } from '../workload.ts'
 
 const SOURCES = resolve(import.meta.dirname, '../../../../scripts/bench/programs')
 
 export type Command = [program: string, ...words: string[]]
+
+/** Returns the path of the compiled program or library. */
+export function compileC(file: string, flags: readonly string[] = []): string {
+  if (which('cc') === undefined) throw new CannotRun('a C compiler (cc) is missing')
+  const output = join(freshDirectory(tmpdir()), 'compiled')
+  execFileSync('cc', ['-O2', join(SOURCES, file), ...flags, '-o', output], { stdio: 'pipe' })
+  return output
+}
 
 export async function goProgram(folder: string): Promise<Command> {
   const program = join(freshDirectory(tmpdir()), 'franz')

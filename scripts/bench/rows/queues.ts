@@ -39,9 +39,9 @@ interface Tally {
 
 const RECORD_BYTES = 100
 const BATCHES = 20_000
-const ACCEPT_ALL = [1]
+export const ACCEPT_ALL = [1]
 
-function check(...errorCodes: (number | undefined)[]): void {
+export function check(...errorCodes: (number | undefined)[]): void {
   if (errorCodes.some(Boolean)) throw new Error(`a request of a worker failed with the error codes ${errorCodes}`)
 }
 
@@ -87,7 +87,12 @@ async function work(pipe: Pipe, memberId: string, pass: Pass, shape: QueueShape,
 }
 
 /** Creates a share group that starts at offset 0. Returns the id of the topic. */
-async function createGroup(cluster: ClusterAdmin, groupId: string, topicName: string, count: number): Promise<Uuid> {
+export async function createGroup(
+  cluster: ClusterAdmin,
+  groupId: string,
+  topicName: string,
+  count: number
+): Promise<Uuid> {
   await cluster.coordinator(groupId)
   const partitions = Array.from({ length: count }, (_, partitionIndex) => ({ partitionIndex, startOffset: 0 }))
   return await untilDone(`offsets of ${groupId}`, async () => {

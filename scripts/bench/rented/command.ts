@@ -1,0 +1,151 @@
+// `npm run bench -- rented`: its options and subjects.
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { which } from '../../kafka/process.ts'
+import { findTools } from '../../kafka/tools.ts'
+import { elapsed, failWith, progress } from '../command.ts'
+import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
+import { OWN_PROGRAM } from '../subjects/cluster.ts'
+import type { Launch } from '../subjects/launch.ts'
+import { withCluster } from './cluster.ts'
+import { LINK_SET_UP } from './link.ts'
+import { DISKS, ROUND_TRIP_MS, STRETCH, SYNC_MS } from './machine.ts'
+import { KAFKA_FLUSH, measureRow, type Plan, warmNewCluster } from './measure.ts'
+import { type Result, tableOf } from './results.ts'
+import { ROWS, type Row } from './rows.ts'
+
+const OPTIONS = {
+  only: { type: 'string' },
+  subjects: { type: 'string', default: 'moldau,page-cache,kafka,kafka-flush' },
+  disks: { type: 'string' },
+  warm: { type: 'string', default: '2' },
+  rounds: { type: 'string', default: '2' },
+  seconds: { type: 'string', default: '2' },
+  proxy: { type: 'boolean', default: false },
+  markdown: { type: 'boolean', default: false },
+  help: { type: 'boolean', short: 'h', default: false }
+} as const
+
+const JVM_FACTOR = 6
+const TIMES = `Time is stretched ${STRETCH} times: a sync takes ${SYNC_MS} ms, and a round trip ${ROUND_TRIP_MS} ms.`
+
+const HELP = `npm run bench -- rented [options]
+
+  --only NAME,NAME      run only these rows
+  --subjects NAME,NAME  moldau, page-cache (moldau without syncs), kafka, kafka-flush (flush.messages=1), or a directory
+                        with another build of moldau (the first four)
+  --disks NAME,NAME     unlimited, gp3 (both); gp3 takes 3,000 operations and 125 MiB in a stretched second
+  --warm N              seconds of load before each row (2); ${JVM_FACTOR} times as long for Apache Kafka
+  --rounds N            rounds of each row, subject and disk (2)
+  --seconds N           duration of a round (2)
+  --proxy               delay streams in a TCP proxy instead of packets; needs no network namespace
+  --markdown            print Markdown instead of a table
+
+${TIMES}
+Needs Linux, a C compiler and 4 GB in /dev/shm. A whole run takes about 10 minutes.
+
+  floors                the median, divided by the floor: two measured round trips and one sync
+  to kafka              the median, divided by that of Apache Kafka with its defaults
+  syncs                 of all three nodes, for each send
+  disk/B                the bytes that a node writes for each byte of the values
+
+${ROWS.map(({ name, what }) => `  ${name.padEnd(21)} ${what}`).join('\n')}`
+
+/** A cluster, and the subjects that it plays. */
+interface Run {
+  readonly launch: Launch
+  readonly plan: Plan
+}
+
+function valuesOf(args: string[]) {
+  try {
+    return parseArgs({ args, options: OPTIONS }).values
+  } catch (error) {
+    return failWith(`${(error as Error).message}; --help lists the options`)
+  }
+}
+
+function chosen<T extends { readonly name: string }>(kind: string, all: readonly T[], list: string | undefined): T[] {
+  const names = list?.split(',') ?? all.map(each => each.name)
+  const unknown = names.find(name => !all.some(each => each.name === name))
+  if (unknown !== undefined) failWith(`no ${kind} is called ${unknown}; --help lists them`)
+  return all.filter(each => names.includes(each.name))
+}
+
+function planOf(values: ReturnType<typeof valuesOf>): Plan {
+  const numberOf = (flag: 'warm' | 'rounds' | 'seconds', least: number) => {
+    const number = Number(values[flag])
+    if (Number.isFinite(number) && number >= least) return number
+    return failWith(`--${flag} takes a number of at least ${least}, not ${values[flag]}`)
+  }
+  return {
+    subjects: [...new Set(values.subjects.split(','))],
+    disks: chosen('disk', DISKS, values.disks),
+    warmSeconds: numberOf('warm', 0),
+    rounds: numberOf('rounds', 1),
+    seconds: numberOf('seconds', 0.1)
+  }
+}
+
+function moldauOf(name: string): Launch {
+  const program = name === 'moldau' || name === 'page-cache' ? OWN_PROGRAM : resolve(name, 'bin/moldau.cjs')
+  if (!existsSync(program)) failWith(`no subject or directory with a build is called ${name}; --help lists them`)
+  const policy = name === 'page-cache' ? ['moldau.log.flush.policy=page-cache'] : []
+  return { kind: 'moldau', program, settings: ['moldau.http.listener=off', ...policy], flags: [] }
+}
+
+/** Both subjects of Apache Kafka share a cluster, because its warm-up is long. */
+function runsOf(plan: Plan): Run[] {
+  const subjects = plan.subjects.filter(name => ['kafka', KAFKA_FLUSH].includes(name))
+  const others = plan.subjects.filter(name => !subjects.includes(name))
+  const runs = others.map(name => ({ launch: moldauOf(name), plan: { ...plan, subjects: [name] } }))
+  if (subjects.length === 0) return runs
+  const program =
+    findTools() ??
+    failWith(
+      'Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it; or use --subjects moldau'
+    )
+  const launch: Launch = { kind: 'kafka', program, settings: [], flags: [] }
+  return [...runs, { launch, plan: { ...plan, subjects, warmSeconds: plan.warmSeconds * JVM_FACTOR } }]
+}
+
+async function measureAll(runs: readonly Run[], rows: readonly Row[], isProxy: boolean) {
+  const results: Result[] = []
+  const failures: string[] = []
+  for (const { launch, plan } of runs) {
+    const names = plan.subjects.join(' and ')
+    progress(`${names}: the cluster starts and warms up`)
+    await withCluster(launch, isProxy, async cluster => {
+      await warmNewCluster(cluster, plan)
+      for (const row of rows) {
+        await measureRow(cluster, row, plan).then(
+          measured => results.push(...measured),
+          error => failures.push(`${row.name} failed for ${names}: ${error.message}`)
+        )
+        console.error(`${process.stderr.isTTY ? '\r\x1b[K' : ''}${elapsed()}: ${row.name} is done for ${names}`)
+      }
+    }).catch(error => failures.push(`${names} failed: ${error.message}`))
+  }
+  return { results, failures }
+}
+
+/** Returns the exit status. */
+export async function benchRented(args: string[]): Promise<number> {
+  const values = valuesOf(args)
+  if (values.help) {
+    console.log(HELP)
+    return 0
+  }
+  const rows = chosen('row', ROWS, values.only)
+  const runs = runsOf(planOf(values))
+  if (process.platform !== 'linux' || which('cc') === undefined) failWith('rented needs Linux and a C compiler (cc)')
+  if (!values.proxy && !isInOwnNamespace()) {
+    await restartInNamespace(LINK_SET_UP, runs.find(({ launch }) => launch.kind === 'kafka')?.launch.program)
+    failWith('this system allows no network namespace with a TUN device (it needs unshare and ip); --proxy needs none')
+  }
+  const { results, failures } = await measureAll(runs, rows, values.proxy)
+  const method = `${TIMES} ${values.proxy ? 'A TCP proxy delays the streams.' : 'The link delays packets.'}`
+  console.log([tableOf(results, values.markdown), '', method, ...failures].join('\n'))
+  return failures.length > 0 ? 1 : 0
+}

@@ -1,0 +1,101 @@
+// Nodes of moldau or Apache Kafka, each with a file of settings and an environment of its own.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { kafkaJars } from '../../kafka/java-program.ts'
+import { run } from '../../kafka/process.ts'
+import { SHORT_LIVED_JVM } from '../../kafka/tools.ts'
+import { atWorst, ended, type Launch } from './launch.ts'
+
+const CLUSTER_ID = 'aGFsZi1icm9rZW4tbm9kZQ'
+/** As in Kafka's own start script. */
+const JVM = ['-Xmx1g', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-XX:InitiatingHeapOccupancyPercent=35']
+
+export interface NodeProcessesOptions {
+  readonly launch: Launch
+  readonly ids: readonly number[]
+  readonly directory: string
+  /** For the output of the nodes. */
+  readonly logs: string
+  readonly settingsOf: (id: number) => string[]
+  readonly environmentOf: (id: number) => Record<string, string>
+  /** Returns the command that runs `command` on the machine of a node. */
+  readonly commandOn: (id: number, command: string[]) => readonly string[]
+}
+
+export class NodeProcesses {
+  readonly #o: NodeProcessesOptions
+  readonly #processes = new Map<number, ChildProcess>()
+  #classPath = ''
+
+  constructor(options: NodeProcessesOptions) {
+    this.#o = options
+  }
+
+  get pids(): number[] {
+    return [...this.#processes.values()].flatMap(({ pid }) => pid ?? [])
+  }
+
+  async startAll(): Promise<void> {
+    const { launch, logs, ids, settingsOf } = this.#o
+    mkdirSync(logs, { recursive: true })
+    for (const id of ids) writeFileSync(this.#fileOf(id), settingsOf(id).join('\n'))
+    if (launch.kind === 'kafka') {
+      this.#classPath = (await kafkaJars(launch)).join(delimiter)
+      await Promise.all(ids.map(id => this.#format(id)))
+    }
+    for (const id of ids) this.start(id)
+  }
+
+  start(id: number): void {
+    const { launch, commandOn, environmentOf } = this.#o
+    const command =
+      launch.kind === 'kafka'
+        ? ['java', ...JVM, '-cp', this.#classPath, 'kafka.Kafka']
+        : [process.execPath, launch.program, 'start']
+    const [program = '', ...words] = commandOn(id, [...command, this.#fileOf(id)])
+    const output = openSync(this.#logOf(id), 'a')
+    const env = { ...process.env, ...environmentOf(id) }
+    const child = spawn(program, words, { env, stdio: ['ignore', output, output] })
+    closeSync(output)
+    child.once(
+      'exit',
+      atWorst(() => child.kill('SIGKILL'))
+    )
+    this.#processes.set(id, child)
+  }
+
+  async kill(id: number): Promise<void> {
+    const child = this.#processes.get(id)
+    this.#processes.delete(id)
+    if (child !== undefined) await ended(child, 'SIGKILL')
+  }
+
+  /** Returns the function that resumes the node. */
+  freeze(id: number): () => void {
+    const child = this.#processes.get(id)
+    child?.kill('SIGSTOP')
+    return () => child?.kill('SIGCONT')
+  }
+
+  /** One line for each node that has ended by itself. */
+  get deaths(): string[] {
+    return [...this.#processes]
+      .filter(([, child]) => child.exitCode !== null || child.signalCode !== null)
+      .map(([id]) => `node ${id} has ended: ${readFileSync(this.#logOf(id), 'utf8').trim().split('\n').at(-1)}`)
+  }
+
+  #fileOf(id: number): string {
+    return join(this.#o.directory, `${id}.properties`)
+  }
+
+  #logOf(id: number): string {
+    return join(this.#o.logs, `${id}.log`)
+  }
+
+  async #format(id: number): Promise<void> {
+    const tool = [...SHORT_LIVED_JVM.split(' '), '-cp', this.#classPath, 'kafka.tools.StorageTool']
+    const { code, stdout, stderr } = await run('java', [...tool, 'format', '-t', CLUSTER_ID, '-c', this.#fileOf(id)])
+    if (code !== 0) throw new Error(`node ${id} was not formatted: ${stdout}${stderr}`)
+  }
+}
