@@ -1,11 +1,14 @@
 // The requests for which the broker sends TCP's ACK ahead of the response.
+import net from 'node:net'
+import tls from 'node:tls'
 import { test } from 'tap'
-import type { Connection } from '../../../broker/net/connection.ts'
+import type { Connection as Accepted } from '../../../broker/net/connection.ts'
+import { Connection } from '../../../clients/connection.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { openCLibrary } from '../../../protocol/records/c-library.ts'
-import { connectWith, keyStoreOf, ofBroker, secureWorld, TRUST } from '../security/login-fixture.ts'
+import { authority, keyStoreOf, ofBroker, secureWorld, TRUST } from '../security/login-fixture.ts'
 
 const WRITE = { acks: -1, timeoutMs: 1000, topicData: [] }
 
@@ -14,9 +17,11 @@ for (const protocol of ['PLAINTEXT', 'SSL']) {
     const world = await secureWorld(t, protocol, { ...keyStoreOf(ofBroker), ...TRUST })
     let isSlow = true
     Object.defineProperty(world.files.syncSpeed, 'isSlow', { get: () => isSlow })
-    const client = await connectWith(world, { 'security.protocol': protocol, ...TRUST })
+    const address = { host: '127.0.0.1', port: world.portOf('SECURE') }
+    const socket = protocol === 'SSL' ? tls.connect({ ...address, ca: authority.certificate }) : net.connect(address)
+    const client = new Connection(socket)
     await client.send(metadata, 6, { topics: [] })
-    const [accepted] = [...world.broker.services.measures.connections] as [Connection]
+    const [accepted] = [...world.broker.services.measures.connections] as [Accepted]
     const calls = t.capture(accepted, 'quickAck', accepted.quickAck)
     const acksFor = (response: Promise<unknown>) =>
       response.then(() => calls().map(each => Reflect.get(each, 'returned')))

@@ -23,12 +23,16 @@ test('it exports what kafkajs does, and leaves the codecs of kafkajs alone', asy
 })
 
 test("its sockets do not use Nagle's algorithm", async t => {
-  const calls = t.capture(Socket.prototype, 'setNoDelay', Socket.prototype.setNoDelay)
+  const withoutDelay: Socket[] = []
+  const { setNoDelay } = Socket.prototype
+  t.capture(Socket.prototype, 'setNoDelay', function (this: Socket, isOn?: boolean) {
+    if (isOn) withoutDelay.push(this)
+    return setNoDelay.call(this, isOn)
+  })
   const producer = new mended.Kafka({ brokers: [broker.bootstrap], connectionTimeout: 120_000 }).producer()
   t.teardown(() => producer.disconnect())
   await producer.connect()
-  const own = calls().filter(({ target }) => broker.bootstrap.endsWith(`:${(target as Socket).remotePort}`))
-  t.strictSame(own[0]?.args, [true])
+  t.ok(withoutDelay.some(each => broker.bootstrap.endsWith(`:${each.remotePort}`)))
 })
 
 test('idempotent sends at once are stored once and in order after a lost response, and get their own offsets', async t => {
