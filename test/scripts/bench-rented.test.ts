@@ -25,11 +25,12 @@ test('a subject is compared with its floor, and with Apache Kafka on the same di
 
 const skip = (process.platform !== 'linux' || which('cc') === undefined) && 'needs Linux and a C compiler'
 
-test('the disk counts each kind of write and sync of Node.js', { skip }, async t => {
+test('the disk counts each kind of write and sync of Node.js, but no sync of an unwritten file', { skip }, async t => {
   const directory = temporaryDirectory()
   const disks = new Disks(directory)
   const program = `
     const fd = fs.openSync('file', 'w')
+    fs.fsyncSync(fd)
     const bytes = Buffer.alloc(100)
     for (const position of [null, 0]) {
       fs.writeSync(fd, bytes, 0, 100, position)

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PAGE_BYTES = 4096, OPERATION_BYTES = 256 * 1024 };
+enum { PAGE_BYTES = 4096, OPERATION_BYTES = 256 * 1024, INODES = 1 << 22 };
 // An idle disk saves up its limits for this long.
 static const double BURST_MS = 200;
 // A write waits only if the disk is further behind than this.
@@ -24,6 +24,7 @@ static volatile struct {
   double sync_ms, ms_per_operation, ms_per_byte, syncs, bytes;
 } *shared;
 static dev_t file_system;
+static volatile char was_written[INODES];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 // When each limit has allowed all that was asked of it.
 static double operations_end_ms, bytes_end_ms;
@@ -60,21 +61,25 @@ static double charge(double syncs, double bytes) {
   return fmax(0, behind_ms);
 }
 
-static int synced(int result) {
-  if (result == 0) wait_for(charge(1, 0) + shared->sync_ms);
+// Apache Kafka syncs its mapped indexes with each flush. They are mostly unchanged, and then a real disk has no work.
+static int synced(int fd, int result) {
+  struct stat status;
+  if (result < 0 || fstat(fd, &status) < 0) return result;
+  if (S_ISDIR(status.st_mode) || was_written[status.st_ino % INODES]) wait_for(charge(1, 0) + shared->sync_ms);
   return result;
 }
 
 static ssize_t written(int fd, ssize_t bytes) {
   struct stat status;
   if (bytes <= 0 || fd <= STDERR_FILENO || fstat(fd, &status) < 0 || status.st_dev != file_system) return bytes;
+  was_written[status.st_ino % INODES] = 1;
   wait_for(charge(0, bytes) - CACHED_MS);
-  if (fcntl(fd, F_GETFL) & O_DSYNC) synced(0);
+  if (fcntl(fd, F_GETFL) & O_DSYNC) synced(fd, 0);
   return bytes;
 }
 
-int fsync(int fd) { return synced(syscall(SYS_fsync, fd)); }
-int fdatasync(int fd) { return synced(syscall(SYS_fdatasync, fd)); }
+int fsync(int fd) { return synced(fd, syscall(SYS_fsync, fd)); }
+int fdatasync(int fd) { return synced(fd, syscall(SYS_fdatasync, fd)); }
 ssize_t write(int fd, const void *from, size_t size) { return written(fd, syscall(SYS_write, fd, from, size)); }
 ssize_t writev(int fd, const struct iovec *list, int size) { return written(fd, syscall(SYS_writev, fd, list, size)); }
 
