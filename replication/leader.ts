@@ -75,6 +75,8 @@ export type Input =
       readonly takesRecords: boolean
       readonly nowMs: TimestampMs
     }
+  /** A follower had the whole log at its fetch at `untilMs`, which skipped this partition as idle. */
+  | { readonly kind: 'idled'; readonly by: BrokerId; readonly untilMs: TimestampMs }
   | { readonly kind: 'ticked'; readonly nowMs: TimestampMs }
   /** The committed metadata of the partition has changed. */
   | {
@@ -177,6 +179,9 @@ export function step(leader: Leader, input: Input): Effect[] {
       break
     case 'fetched':
       fetched(leader, input, effects)
+      break
+    case 'idled':
+      idled(leader, input)
       break
     case 'ticked':
       recover(leader, effects)
@@ -345,6 +350,12 @@ function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Ef
  *  caught up. */
 function hasRestartedOrLostRecords(follower: Follower, input: Input & { kind: 'fetched' }): boolean {
   return follower.lastFetchMs >= 0 && (input.brokerEpoch > follower.brokerEpoch || input.from < follower.logEndOffset)
+}
+
+/** A follower that has left the in-sync set meanwhile counts as caught up only after a new fetch. */
+function idled(leader: Leader, { by, untilMs }: Input & { kind: 'idled' }): void {
+  const follower = leader.followers.get(by)
+  if (follower && leader.isr.has(by)) follower.lastCaughtUpMs = Math.max(follower.lastCaughtUpMs, untilMs)
 }
 
 /** Proposes to remove a follower with a full disk from the in-sync set at once, without waiting for

@@ -1,21 +1,13 @@
 // Lets the fetches of a session skip the partitions in which nothing happens. Without this, each batch would cost time
 // for every partition in the session. A partition is skipped only after a response has told the follower or consumer
 // that it has all records and that they are committed. The partition is read again after any event that would wake a
-// waiting fetch, after a request that names it, and at the latest after a limited time. Retention wakes no fetch, so a
-// log start offset that retention has moved can reach the client that much later.
+// waiting fetch, and after a request that names it. A consumer's partitions are also read again after a limited time.
 import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import { Waiters, type Waiting } from '../runtime/waiters.ts'
 
-const IDLE_PART_OF_LAG = 1 / 100
-const IDLE_MS_MAX = 300
 const CONSUMER_IDLE_MS = 10_000
-
-/** The time for which a follower's fetches skip an idle partition: a part of replica.lag.time.max.ms, with a cap. */
-export function idleMsOf(lagMaxMs: number): number {
-  return Math.min(lagMaxMs * IDLE_PART_OF_LAG, IDLE_MS_MAX)
-}
 
 interface Target {
   readonly fetchOffset: Offset
@@ -30,8 +22,6 @@ interface Target {
 interface Reported {
   readonly partition: Partition | null
   readonly leaderEpoch: LeaderEpoch
-  readonly highWatermark: Offset
-  readonly logStartOffset: Offset
   readonly divergingEpoch: object | null
 }
 
@@ -44,6 +34,9 @@ export class IdleTargets<T extends Target> {
   #woken: T[] = []
   #timer: Timer | null = null
   #metadataOffset: Offset = -1
+  /** -1 in the session of a consumer. */
+  #followerId: BrokerId = -1
+  #lastFetchMs = 0
 
   /** The number of idle partitions. */
   get size(): number {
@@ -59,19 +52,22 @@ export class IdleTargets<T extends Target> {
     return this.#woken.splice(0)
   }
 
-  /**
-   * Marks the idle partitions of a response. The fetch must have reported `targets` to their leaders. Only such a
-   * report shows that the follower is alive, so `untilMs` must be well within replica.lag.time.max.ms of the report.
-   */
-  mark(targets: readonly T[], results: readonly Reported[], replicaId: BrokerId, clock: Clock, untilMs: number): void {
-    const leftMs = untilMs - clock.monotonicMs()
-    if (leftMs <= 0) return
-    for (const [index, target] of targets.entries()) {
+  /** A fetch confirms the positions of the partitions that it does not name. A leader needs to know that only when its
+   *  log grows, so it is told when the partition stops being idle. `lagMs` is the time by which leaders measure lag. */
+  followerFetched(replicaId: BrokerId, lagMs: number): void {
+    this.#followerId = replicaId
+    this.#lastFetchMs = lagMs
+  }
+
+  /** Marks the idle partitions of a follower, after the session has recorded what the response contains. The fetch must
+   *  have reported `targets` to their leaders. */
+  markForFollower(targets: readonly T[], results: readonly Reported[]): void {
+    for (let index = 0; index < targets.length; index++) {
+      const target = targets[index]!
       const result = results[index]!
-      if (target.isIdle || result.partition === null || !isIdle(target, result, result.partition, replicaId)) continue
-      this.#watch(target, result.partition.followers)
+      if (result.partition === null || !isIdle(target, result, result.partition, this.#followerId)) continue
+      this.#watch(target, result.partition, result.partition.followers)
     }
-    this.#wakeAllAfter(leftMs, clock)
   }
 
   /** Marks the idle partitions of a consumer, after the session has recorded what the response contains. */
@@ -81,9 +77,9 @@ export class IdleTargets<T extends Target> {
       const target = targets[index]!
       const result = results[index]!
       if (result.partition === null || !isIdleForConsumer(target, result, result.partition)) continue
-      this.#watch(target, result.partition.consumers)
+      this.#watch(target, result.partition, result.partition.consumers)
     }
-    this.#wakeAllAfter(CONSUMER_IDLE_MS, clock)
+    if (this.size > 0) this.#timer ??= clock.after(CONSUMER_IDLE_MS, () => this.wakeAll())
   }
 
   /** Reads all partitions again if the metadata has changed, because it may have taken a right from the consumer. */
@@ -93,14 +89,10 @@ export class IdleTargets<T extends Target> {
     this.wakeAll()
   }
 
-  #wakeAllAfter(ms: number, clock: Clock): void {
-    if (this.size > 0) this.#timer ??= clock.after(ms, () => this.wakeAll())
-  }
-
-  #watch(target: T, among: Waiters): void {
+  #watch(target: T, partition: Partition, among: Waiters): void {
     // The partition is idle already, or has left the session while the fetch waited.
     if (!this.active.delete(target)) return
-    const watcher = new Watcher(this, target, among)
+    const watcher = new Watcher(this, target, partition, among)
     among.add(watcher)
     target.isIdle = true
     this.#watchers.set(target, watcher)
@@ -111,6 +103,7 @@ export class IdleTargets<T extends Target> {
     target.isIdle = false
     const watcher = this.#watchers.get(target)
     watcher?.among.delete(watcher)
+    if (this.#followerId >= 0) watcher?.partition.followerIdled(this.#followerId, this.#lastFetchMs)
     this.#watchers.delete(target)
     this.active.add(target)
     this.#woken.push(target)
@@ -132,13 +125,15 @@ export class IdleTargets<T extends Target> {
 
 /** Waits in a partition in the place of a fetch. */
 class Watcher<T extends Target> implements Waiting {
+  readonly partition: Partition
   readonly among: Waiters
   readonly #idle: IdleTargets<T>
   readonly #target: T
 
-  constructor(idle: IdleTargets<T>, target: T, among: Waiters) {
+  constructor(idle: IdleTargets<T>, target: T, partition: Partition, among: Waiters) {
     this.#idle = idle
     this.#target = target
+    this.partition = partition
     this.among = among
   }
 
@@ -178,8 +173,9 @@ function isIdle(target: Target, result: Reported, partition: Partition, replicaI
     result.leaderEpoch === partition.leaderEpoch &&
     target.partitionMaxBytes > 0 &&
     target.fetchOffset === partition.logEndOffset &&
-    result.highWatermark === partition.logEndOffset &&
-    result.logStartOffset === partition.logStartOffset &&
-    partition.leadership?.isr.has(replicaId) === true
+    target.toldHighWatermark === partition.logEndOffset &&
+    target.toldLogStartOffset === partition.logStartOffset &&
+    partition.leadership?.isr.has(replicaId) === true &&
+    partition.leadership.followers.get(replicaId)?.logEndOffset === partition.logEndOffset
   )
 }

@@ -59,6 +59,8 @@ export class Partitions {
   readonly deadlines: Deadlines
   readonly directories: ReplicaDirectories
   readonly moves: DirectoryMoves
+  /** The time by which leaders measure the lag of followers. */
+  readonly lagMs: () => number
   readonly #options: PartitionsOptions
   readonly #open: OpenPartitions
   readonly #damaged: DamagedLogs
@@ -88,7 +90,7 @@ export class Partitions {
       this.#isrUpdates = new IsrUpdates({ nodeId, clock, logger, ...replication })
       this.#tick()
     }
-    const lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
+    this.lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
     const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
     this.#damaged = new DamagedLogs(withOpen)
     this.#kept = new KeptReplicas(withOpen)
@@ -101,7 +103,7 @@ export class Partitions {
       ...options,
       homeOf,
       mayHaveKeptLog,
-      lagMs,
+      lagMs: this.lagMs,
       onFailedAssertion,
       isrUpdates: this.#isrUpdates
     })

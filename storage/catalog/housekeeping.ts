@@ -9,7 +9,6 @@ import { Periodic } from '../files/periodic.ts'
 import { expiryMs, type StorageClock } from '../files/storage-clock.ts'
 import { checkpoint } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
-import { deleteOldSegments } from '../log/retention.ts'
 import { CHEAP_TO_WALK_BYTES } from '../log/state/recovery.ts'
 import type { CatalogSettings } from './catalog-options.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
@@ -161,7 +160,7 @@ export class Housekeeping {
       // leader. That needs no trust in any clock, also beside Apache Kafka. A tiered log deletes only what the store has.
       const timeOf = () => (log.isLed || log.config.tiering || clock.expiryMs === undefined ? expiryMs(clock) : 0)
       await checkAges(log, files.highWatermarkOf(name), timeOf())
-      deleteOldSegments(log.state, files.highWatermarkOf(name), clock.nowMs(), timeOf())
+      log.deleteOldSegments(files.highWatermarkOf(name), clock.nowMs(), timeOf())
     })
   }
 

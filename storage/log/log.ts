@@ -52,6 +52,8 @@ export class Log {
   readonly name: string
   /** False while this broker does not lead the partition. Records then do not expire by age. */
   isLed = true
+  /** Called when retention has removed segments, which may have moved the log start offset. */
+  onRetention: (() => void) | null = null
   readonly #truncation: Truncation
   #syncedListeners: OffsetListener[] = []
   readonly #writtenListeners: OffsetListener[] = []
@@ -343,8 +345,10 @@ export class Log {
   }
 
   /** Removes the oldest segments by log start offset, size and age, and returns how many were removed. */
-  deleteOldSegments(highWatermark: Offset, nowMs: TimestampMs): number {
-    return deleteOldSegments(this.state, highWatermark, nowMs)
+  deleteOldSegments(highWatermark: Offset, nowMs: TimestampMs, expiryMs = nowMs): number {
+    const count = deleteOldSegments(this.state, highWatermark, nowMs, expiryMs)
+    if (count > 0) this.onRetention?.()
+    return count
   }
 
   /** The segment that retention deletes next; null if the log has no records. */

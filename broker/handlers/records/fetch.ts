@@ -7,7 +7,6 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { selectsReplicas } from '../../config/settings/replication.ts'
-import { idleMsOf } from '../../fetch/idle-targets.ts'
 import { isDone, LongPoll } from '../../fetch/long-poll.ts'
 import { type FetchPlan, readAll, type TopicRefusal } from '../../fetch/read.ts'
 import type { Result } from '../../fetch/result.ts'
@@ -114,6 +113,7 @@ function answer(
     sendsFiles: context.canSendFiles === true && services.config.get('moldau.sendfile'),
     selectsReplicas: selectsReplicas(services.config.get('replica.selector.class'))
   }
+  if (plan.replicaId >= 0) session.idle?.followerFetched(plan.replicaId, services.partitions.lagMs())
   const reportedCount = session.targets.length
   const respondWith = (results: readonly Result[]): Response<typeof fetch> => {
     const response = respond(request, context, session, results, services)
@@ -121,11 +121,7 @@ function answer(
       // Whether a consumer is sent to its rack also depends on the followers, whose progress wakes no consumer.
       const mayBeSentAway = plan.selectsReplicas && request.rackId !== ''
       if (!mayBeSentAway) session.idle?.markForConsumer(session.targets, results, services.clock)
-    } else if (session.idle && response.responses.length > 0) {
-      // An empty response follows a timeout or an exceeded quota. In the second case the follower lacks the results.
-      const untilMs = nowMs + idleMsOf(services.config.get('replica.lag.time.max.ms'))
-      session.idle.mark(session.targets.slice(0, reportedCount), results, plan.replicaId, services.clock, untilMs)
-    }
+    } else session.idle?.markForFollower(session.targets.slice(0, reportedCount), results)
     return response
   }
   const pass = readAll(plan, true)

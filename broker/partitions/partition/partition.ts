@@ -105,6 +105,7 @@ export class Partition {
       if (this.#following) this.#following.synced(syncedEndOffset)
       else this.#step({ kind: 'synced', syncedEndOffset })
     })
+    this.log.onRetention = () => this.followers.wake()
     this.log.onWritten(() => {
       if (!this.#written.isEmpty) this.#written.release(this.log.writtenEndOffset)
     })
@@ -350,6 +351,11 @@ export class Partition {
     this.#step({ kind: 'degraded-changed', degraded })
     this.followers.wake()
     if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
+  }
+
+  /** Called when a follower's fetches stop skipping this partition. The last one that skipped it came at `untilMs`. */
+  followerIdled(by: BrokerId, untilMs: number): void {
+    this.#step({ kind: 'idled', by, untilMs })
   }
 
   /** Removes followers with too much lag from the in-sync set. */

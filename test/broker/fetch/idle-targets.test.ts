@@ -22,8 +22,13 @@ async function produce(cluster: ReplicatingBrokers, index: number): Promise<void
     .then(response => {
       errorCode = response.errorCode
     })
-  // The limit is far below the time for which a fetch waits or a partition is skipped.
+  // The limit is far below the time for which a fetch waits.
   await cluster.until(() => errorCode === ErrorCode.NONE, 'the record is acknowledged within 50 ms', 50)
+}
+
+/** Passes the time in steps, so that no fetch times out. */
+async function idleFor(cluster: ReplicatingBrokers, ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 100) await cluster.pass(100)
 }
 
 /** Partition 0 gets records, and all other partitions are idle. */
@@ -34,15 +39,48 @@ async function busyCluster(t: Test): Promise<ReplicatingBrokers> {
   return cluster
 }
 
-test('the fetches of a follower skip an idle partition, but read it again within the time limit', async t => {
+test('the fetches of a follower skip an idle partition, however long it is idle', async t => {
   const cluster = await busyCluster(t)
   const before = lastFetchMs(cluster, SKIPPED)
   for (let round = 0; round < 5; round++) await produce(cluster, 0)
   t.equal(lastFetchMs(cluster, SKIPPED), before)
   t.ok(lastFetchMs(cluster, 0) > before)
-  await cluster.pass(LAG_MS / 100)
-  await produce(cluster, 0)
-  t.ok(lastFetchMs(cluster, SKIPPED) > before)
+  await idleFor(cluster, 2 * LAG_MS)
+  t.equal(lastFetchMs(cluster, SKIPPED), before)
+})
+
+test('partitions are skipped in a cluster that has never had a record', async t => {
+  const cluster = await clusterOf(t, { partitions: PARTITIONS })
+  await idleFor(cluster, 2000)
+  const before = lastFetchMs(cluster, SKIPPED)
+  await idleFor(cluster, 2000)
+  t.equal(lastFetchMs(cluster, SKIPPED), before)
+})
+
+test('the lag of a follower in a skipped partition counts from the last fetch of its session', async t => {
+  const cluster = await busyCluster(t)
+  const leader = cluster.node(1).partition(SKIPPED)
+  const isInSyncAfter = async (ms: number): Promise<boolean> => {
+    await idleFor(cluster, ms)
+    leader.tick()
+    await idleFor(cluster, 500)
+    return cluster.registered('a', SKIPPED).isr.includes(2)
+  }
+  await idleFor(cluster, 2 * LAG_MS)
+  await cluster.node(2).crash()
+  await idleFor(cluster, LAG_MS / 2)
+  void cluster.node(1).produce('late', { index: SKIPPED })
+  t.ok(await isInSyncAfter(LAG_MS / 2 - 2000))
+  t.notOk(await isInSyncAfter(2000))
+})
+
+test('the followers learn at once that retention has moved the start of a skipped partition', async t => {
+  const cluster = await busyCluster(t)
+  const { log } = cluster.node(1).partition(SKIPPED)
+  log.config = { ...log.config, retentionBytes: 0 }
+  t.equal(log.deleteOldSegments(1, 0), 1)
+  const follower = cluster.node(2).partition(SKIPPED)
+  await t.resolves(cluster.until(() => follower.logStartOffset === 1, 'the follower begins at offset 1', 50))
 })
 
 test('an append to a skipped partition wakes the waiting fetches of the followers', async t => {
@@ -68,9 +106,10 @@ test('a follower that was fenced briefly rejoins the in-sync set of a skipped pa
   await t.resolves(cluster.until(() => cluster.registered('a', SKIPPED).isr.includes(2), 'broker 2 is in sync', 50))
 })
 
-test('a skipped partition keeps no watcher after its followers have stopped', async t => {
+test('a skipped partition keeps no watcher after its followers were fenced', async t => {
   const cluster = await busyCluster(t)
   for (const id of [2, 3]) await cluster.node(id).crash()
+  for (const id of [2, 3]) cluster.fence(id)
   await cluster.pass(1_000)
   t.equal(cluster.node(1).partition(SKIPPED).followers.size, 0)
 })
