@@ -2,8 +2,9 @@
 // records or a group accepts no commits after a fault.
 
 import { pause } from '../../../clients/pause.ts'
-import { accountsOf } from '../accounts.ts'
+import { cpuSecondsOf } from '../accounts.ts'
 import { coordinatorOf, dropTopic, gapsOf, makeTopic } from '../client/gap.ts'
+import { ensureManyPartitions } from '../client/many-partitions.ts'
 import { LanePool, paced, saturate } from '../client/pace.ts'
 import { Pipe } from '../client/pipe.ts'
 import { untilDone, untilInSync } from '../client/preparation.ts'
@@ -34,6 +35,9 @@ const FAULTS = {
 }
 type Fault = keyof typeof FAULTS
 
+/** By this time after the last record, the brokers have written their high watermarks. */
+const SETTLE_MS = 10_000
+
 let topics = 0
 
 /** The rows whose load comes from the load process. */
@@ -56,9 +60,19 @@ export const CLUSTER_LOADS: readonly Row[] = [
   }
 ]
 
+const row = (name: string, group: string, what: string) =>
+  ({ name, group, what, durability: 'default', unit: 'records', goal: { label: what } }) as const
+
+const GAPS: Pick<Row, 'shows' | 'ratios'> = {
+  shows: [
+    { name: 'p50Ms', unit: 'ms p50' },
+    { name: 'p99Ms', unit: 'p99' },
+    { name: 'longestMs', unit: 'at most' }
+  ],
+  ratios: { rate: 'p50Ms', cpu: '' }
+}
+
 export function clusterRows(options: ClusterOptions): Row[] {
-  const row = (name: string, group: string, what: string) =>
-    ({ name, group, what, durability: 'default', unit: 'records', goal: { label: what } }) as const
   return [
     {
       ...row('idle', 'loads', 'three brokers without requests'),
@@ -87,16 +101,38 @@ export function clusterRows(options: ClusterOptions): Row[] {
     ...Object.entries(FAULTS).map(
       ([name, what]): Row => ({
         ...row(name, 'faults', what),
-        shows: [
-          { name: 'p50Ms', unit: 'ms p50' },
-          { name: 'p99Ms', unit: 'p99' },
-          { name: 'longestMs', unit: 'at most' }
-        ],
-        ratios: { rate: 'p50Ms', cpu: '' },
+        ...GAPS,
         fault: nodes => gapsAfter(nodes, name as Fault, options.faultPartitions)
       })
     ),
-    ...APPLICATION
+    ...APPLICATION,
+    ...manyPartitionRows(options)
+  ]
+}
+
+/** These rows come last, because their partitions stay. */
+function manyPartitionRows({ idleSeconds, faultPartitions }: ClusterOptions): Row[] {
+  return [
+    {
+      ...row('idle-many', 'many', 'three brokers with 10,000 partitions of three replicas, without requests'),
+      isWarm: true,
+      shows: [
+        { name: 'cpuPercent', unit: '% of a core' },
+        { name: 'busiestPercent', unit: '% on the busiest node' }
+      ],
+      ratios: { rate: '', cpu: 'cpuPercent' },
+      onCluster: async nodes => {
+        await ensureManyPartitions(nodes)
+        await pause(SETTLE_MS)
+        return await setUpIdle(nodes, idleSeconds)
+      }
+    },
+    {
+      ...row('kill-leader-many', 'many', 'kill -9 of a broker that leads a third of 10,000 partitions'),
+      ...GAPS,
+      // The measured topic is the newest, so its partitions get their new leaders last.
+      fault: nodes => ensureManyPartitions(nodes).then(() => gapsAfter(nodes, 'kill-leader', faultPartitions))
+    }
   ]
 }
 
@@ -107,10 +143,12 @@ async function setUpIdle(nodes: Nodes, seconds: number): Promise<Stage> {
   await untilInSync(nodes)
   await pause(2000)
   const measure = async () => {
-    const before = accountsOf(nodes.pids()).cpuSeconds
+    const used = () => nodes.pids().map(cpuSecondsOf)
+    const before = used()
     await pause(seconds * 1000)
-    const cpuPercent = ((accountsOf(nodes.pids()).cpuSeconds - before) / seconds) * 100
-    return { ...NO_WORK, seconds, latency: null, extra: { cpuPercent } }
+    const percents = used().map((after, index) => ((after - before[index]!) / seconds) * 100)
+    const cpuPercent = percents.reduce((sum, each) => sum + each)
+    return { ...NO_WORK, seconds, latency: null, extra: { cpuPercent, busiestPercent: Math.max(...percents) } }
   }
   return { measure, close: async () => {} }
 }
