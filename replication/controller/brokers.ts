@@ -13,9 +13,10 @@ import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol
 import type { Broker, MetadataImage } from '../metadata/image.ts'
 import { isPromoted, mirrorsOf } from '../metadata/mirror-state.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
-import { directoryOf, isDirectoryOnline, NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
+import { directoryOf, isDirectoryOnline, NO_LEADER } from '../metadata/partition.ts'
 import { hasMark, KNOWS_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { changeAllPartitions } from './all-partitions.ts'
 import {
   brokerEpochRefusal,
   type Decision,
@@ -29,7 +30,6 @@ import {
 } from './decision.ts'
 import { featureRefusal } from './features.ts'
 import { droppedKeptEntries, uncleanReturnRecords } from './kept-entries.ts'
-import { partitionChange } from './partition-change.ts'
 import { decideSickReplicas, withReport } from './sick-replicas.ts'
 import { KNOWS_TIERING, tieredTopics } from './tiering-checks.ts'
 
@@ -100,25 +100,22 @@ function decideReturn(
   rules: Rules
 ): MetadataRecord[] {
   const newDirectory = logDirs.length === 1 ? logDirs[0]! : UNASSIGNED_DIRECTORY
-  const records: MetadataRecord[] = []
-  for (const [topic, id, partition] of partitionsOf(image)) {
-    if (!partition.replicas.includes(brokerId)) continue
+  return changeAllPartitions(image, rules, allBut(image, brokerId), partition => {
+    if (!partition.replicas.includes(brokerId)) return null
     // A replica that the broker has reported as lost stays marked as lost until the broker assigns the replica to a
     // directory again (replica-directories.ts).
     const keepsDirectory =
       isDirectoryOnline(partition, brokerId, logDirs) || directoryOf(partition, brokerId) === LOST_DIRECTORY
     const isComplete = isClean && keepsDirectory
     const counts = partition.isr.includes(brokerId) || partition.leader === brokerId
-    if (keepsDirectory && !counts && (isComplete || !partition.elr.includes(brokerId))) continue
-    const desired = {
+    if (keepsDirectory && !counts && (isComplete || !partition.elr.includes(brokerId))) return null
+    return {
       isr: partition.isr.filter(one => one !== brokerId),
       ...(isComplete ? {} : { uncleanReplicas: [brokerId] }),
       ...(keepsDirectory ? {} : { directories: new Map([[brokerId, newDirectory]]) }),
       ...(keepsDirectory || partition.replicas.length === 1 ? {} : { emptyReplicas: [brokerId] })
     }
-    pushChange(records, image, topic, id, desired, rules, allBut(image, brokerId))
-  }
-  return records
+  })
 }
 
 function registrationRefusal(
@@ -234,23 +231,20 @@ function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): 
   const brokerEpoch = image.brokers.get(brokerId)?.brokerEpoch ?? -1
   const records = [recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, fenced: UNFENCE })]
   const isLive = (id: BrokerId) => id === brokerId || isActive(image.brokers.get(id))
-  for (const [topic, id, partition] of partitionsOf(image)) {
-    if (partition.leader !== NO_LEADER || !partition.replicas.includes(brokerId)) continue
-    pushChange(records, image, topic, id, {}, rules, isLive)
-  }
-  return records
+  const elections = changeAllPartitions(image, rules, isLive, ({ leader, replicas }) =>
+    leader === NO_LEADER && replicas.includes(brokerId) ? {} : null
+  )
+  return records.concat(elections)
 }
 
 /** Elects a live broker where no other leads. It may have been passed over for a refused log that it had already fetched
  *  again. No other broker is considered, because a new controller does not know their refusals yet. */
 export function decideMissedElections(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
-  const records: MetadataRecord[] = []
-  if (!isActive(image.brokers.get(brokerId))) return records
-  for (const [topic, id, { leader, isr, elr }] of partitionsOf(image)) {
-    if (leader === NO_LEADER && [...isr, ...elr].includes(brokerId))
-      pushChange(records, image, topic, id, {}, rules, each => each === brokerId)
-  }
-  return records
+  if (!isActive(image.brokers.get(brokerId))) return []
+  const isLive = (id: BrokerId) => id === brokerId
+  return changeAllPartitions(image, rules, isLive, ({ leader, isr, elr }) =>
+    leader === NO_LEADER && [...isr, ...elr].includes(brokerId) ? {} : null
+  )
 }
 
 /** Whether all directories of the broker have failed. A broker without a working directory is fenced. */
@@ -268,13 +262,11 @@ function decideOfflineDirectories(
 ): MetadataRecord[] {
   const remaining = logDirs.filter(directory => !offline.includes(directory))
   if (remaining.length === logDirs.length) return []
-  const records: MetadataRecord[] = []
-  for (const [topic, id, partition] of partitionsOf(image)) {
-    if (!partition.isr.includes(brokerId) && partition.leader !== brokerId) continue
-    if (isDirectoryOnline(partition, brokerId, remaining)) continue
-    const isr = partition.isr.filter(one => one !== brokerId)
-    pushChange(records, image, topic, id, { isr }, rules, allBut(image, brokerId))
-  }
+  const records = changeAllPartitions(image, rules, allBut(image, brokerId), partition => {
+    if (!partition.isr.includes(brokerId) && partition.leader !== brokerId) return null
+    if (isDirectoryOnline(partition, brokerId, remaining)) return null
+    return { isr: partition.isr.filter(one => one !== brokerId) }
+  })
   records.push(recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, logDirs: remaining }))
   return records
 }
@@ -317,33 +309,18 @@ function withoutBroker(
   how: 'gone' | 'lost-records',
   rules: Rules
 ): MetadataRecord[] {
-  const records: MetadataRecord[] = []
-  for (const [topic, id, partition] of partitionsOf(image)) {
+  return changeAllPartitions(image, rules, allBut(image, brokerId), partition => {
     const isEligible = how === 'lost-records' && partition.elr.includes(brokerId)
-    if (!partition.isr.includes(brokerId) && partition.leader !== brokerId && !isEligible) continue
+    if (!partition.isr.includes(brokerId) && partition.leader !== brokerId && !isEligible) return null
     const isr = partition.isr.filter(one => one !== brokerId)
-    const desired = how === 'lost-records' ? { isr, uncleanReplicas: [brokerId] } : { isr }
-    pushChange(records, image, topic, id, desired, rules, allBut(image, brokerId))
-  }
-  return records
+    return how === 'lost-records' ? { isr, uncleanReplicas: [brokerId] } : { isr }
+  })
 }
 
 function allBut(image: MetadataImage, brokerId: BrokerId): (id: BrokerId) => boolean {
   return id => id !== brokerId && isActive(image.brokers.get(id))
 }
 
-function pushChange(records: MetadataRecord[], ...change: Parameters<typeof partitionChange>): void {
-  const record = partitionChange(...change)
-  if (record) records.push(record)
-}
-
 function leadsAny(image: MetadataImage, brokerId: BrokerId): boolean {
-  for (const [, , partition] of partitionsOf(image)) if (partition.leader === brokerId) return true
-  return false
-}
-
-function* partitionsOf(image: MetadataImage): Generator<[Topic, number, Partition]> {
-  for (const topic of image.topicsById.values()) {
-    for (const [id, partition] of topic.partitions.entries()) yield [topic, id, partition]
-  }
+  return [...image.topicsById.values()].some(({ partitions }) => partitions.some(each => each.leader === brokerId))
 }
