@@ -16,6 +16,7 @@ import { isWrittenDown } from '../log/checkpoint.ts'
 import { discard, remove } from '../log/close.ts'
 import type { Log } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
+import { pathIn } from '../log/segments/file-names.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { withMetadataAdvice } from './damaged-metadata.ts'
@@ -491,7 +492,7 @@ export class Catalog {
   async topicIdOf(name: string): Promise<Uuid | null> {
     const open = this.parts.logs.get(name)
     if (open) return open.state.options.topicId
-    const topicId = this.#topicIds.get(name) ?? (await readTopicId(this.#o.files, path.join(this.directory, name)))
+    const topicId = this.#topicIds.get(name) ?? (await readTopicId(this.#o.files, pathIn(this.directory, name)))
     if (topicId !== null && this.#unclaimed.has(name)) this.#topicIds.set(name, topicId)
     return topicId
   }

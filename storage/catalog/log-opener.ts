@@ -10,7 +10,7 @@ import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import { Limiter } from '../files/limiter.ts'
 import { Log, type LogFailure, type SharedStorage } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
-import { fileName } from '../log/segments/file-names.ts'
+import { fileName, pathIn } from '../log/segments/file-names.ts'
 import type { DamagedRange } from '../log/state/damage.ts'
 import type { LogOptions } from '../log/state/options.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
@@ -106,6 +106,7 @@ export class LogOpener {
     // metadata log.
     const isMetadata = topicPartition.topic === METADATA_TOPIC
     const { files, openFiles, tailCache, clock, random, diskSpace } = storage
+    const recorded = checkpoints.recordedOf(name, topicId)
     // The fields are listed one by one, because object spreads cost five times as much, and a start creates ten
     // thousand of these objects.
     return {
@@ -121,8 +122,13 @@ export class LogOpener {
       diskSpace,
       policy: isMetadata ? 'group-commit' : storage.policy,
       journal: isMetadata ? undefined : storage.journal,
-      ...checkpoints.recordedOf(name, topicId),
-      directory: path.join(o.directory, name),
+      recoveryPoint: recorded.recoveryPoint,
+      cleanerPoint: recorded.cleanerPoint,
+      logStartOffset: recorded.logStartOffset,
+      isForeign: recorded.isForeign,
+      syncedEnd: recorded.syncedEnd,
+      activeWas: recorded.activeWas,
+      directory: pathIn(o.directory, name),
       topicPartition,
       topicId,
       config,
@@ -135,7 +141,7 @@ export class LogOpener {
       onReadFailure: error => o.onReadFailure(name, error),
       onDamage: range => o.onDamage(topicPartition, range),
       onGap: isMetadata ? undefined : () => o.onGap(topicPartition),
-      onRecoveryPoint: () => o.onRecoveryPoint(),
+      onRecoveryPoint: o.onRecoveryPoint,
       recordLogStart: o.recordLogStart,
       recordFirstSegment: o.recordFirstSegment,
       recordLoss: isMetadata ? undefined : o.recordLoss,

@@ -12,7 +12,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import type { Log } from '../../log/log.ts'
-import type { LogOptions } from '../../log/state/options.ts'
+import type { ActiveSegment, LogOptions } from '../../log/state/options.ts'
 import {
   CLEANER_POINTS,
   FIRST_SEGMENTS,
@@ -34,6 +34,8 @@ interface Cap {
   readonly to: Offset
   /** How many truncations of the log had been completed when this truncation began. */
   readonly cuts: number
+  /** The active segment before the truncation. */
+  readonly active: ActiveSegment
 }
 
 /** What the files record about a closed log, all of which is synced. */
@@ -117,13 +119,16 @@ export class CatalogFiles {
    *  moldau was the last to use the directory. So each synced end is believed only as far as Kafka's own files confirm
    *  it. `found` are the partition directories. */
   async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasCrashed: boolean }): Promise<void> {
+    // moldau compacts only below the synced end that it has recorded.
+    const isCompactedByOther = (name: string): boolean =>
+      (this.#cleanerPoints.get(name) ?? 0) > (this.#syncedEnds.get(name) ?? 0)
+    if (o.hasCrashed && ![...this.#cleanerPoints.names()].some(isCompactedByOther)) return
     const names = new Set([...this.#syncedEnds.names(), ...found])
     const doubted = (name: string): OffsetEntry | undefined => {
       const entry = this.#syncedEnds.entry(name)
       const end = entry?.offset ?? 0
       const recoveryPoint = this.#recoveryPoints.get(name) ?? 0
-      // moldau compacts only below the synced end that it has recorded.
-      if (o.hasCrashed && (this.#cleanerPoints.get(name) ?? 0) <= end) return entry
+      if (o.hasCrashed && !isCompactedByOther(name)) return entry
       if (o.wasStopped && entry && end <= recoveryPoint) return entry
       const { topic, partition } = entry ?? (parseDirectoryName(name) as TopicPartition)
       const offset = Math.min(end, Math.max(recoveryPoint, this.highWatermarkOf(name)))
@@ -162,7 +167,9 @@ export class CatalogFiles {
   recordedOf(
     name: string,
     topicId: Uuid | null
-  ): Pick<LogOptions, 'recoveryPoint' | 'logStartOffset' | 'cleanerPoint' | 'syncedEnd' | 'activeWas' | 'isForeign'> {
+  ): Required<
+    Pick<LogOptions, 'recoveryPoint' | 'logStartOffset' | 'cleanerPoint' | 'syncedEnd' | 'activeWas' | 'isForeign'>
+  > {
     const syncedEnd = this.#syncedEnds.entry(name)
     const isOfThisLog = syncedEnd && (syncedEnd.topicId === undefined || syncedEnd.topicId === topicId)
     // Another program has created the topic again, and may have ended before it replaced the old recovery point.
@@ -172,8 +179,8 @@ export class CatalogFiles {
       cleanerPoint: this.#cleanerPoints.get(name) ?? 0,
       logStartOffset: this.#logStartOffsets.get(name) ?? 0,
       isForeign: this.isForeign(name) && !name.startsWith(`${METADATA_TOPIC}-`),
-      ...(isOfThisLog ? { syncedEnd: syncedEnd.offset } : {}),
-      ...(isOfThisLog && syncedEnd.active ? { activeWas: syncedEnd.active } : {})
+      syncedEnd: isOfThisLog ? syncedEnd.offset : undefined,
+      activeWas: isOfThisLog ? syncedEnd.active : undefined
     }
   }
 
@@ -250,11 +257,20 @@ export class CatalogFiles {
         // The log stays foreign until the recovery point in the file has passed the gaps that recovery has accepted.
         const gapsEnd = Math.min(log.state.gapsEnd, log.logEndOffset)
         if (this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd) return { ...entry, offset: 0 }
-        const { baseOffset, sizeInBytes } = log.state.segments.active
         const { topic, partition, offset } = entry
-        return { topic, partition, offset, topicId: log.state.options.topicId, active: { baseOffset, sizeInBytes } }
+        return { topic, partition, offset, topicId: log.state.options.topicId, active: this.#activeOf(log) }
       })
     })
+  }
+
+  /** The active segment to record with the synced end. Recovery does not sync a log that matches both, so the size after
+   *  a truncation is recorded only when it is durable. Unsynced recovered data may stem from such a truncation. */
+  #activeOf({ name, state }: Log): ActiveSegment {
+    const cap = this.#caps.get(name)
+    if (cap?.cuts === state.truncation.count) return cap.active
+    if (state.writer.isRecoveredUnsynced && state.options.activeWas) return state.options.activeWas
+    const { baseOffset, sizeInBytes } = state.segments.active
+    return { baseOffset, sizeInBytes }
   }
 
   /** The offset up to which the log was compacted last. */
@@ -285,7 +301,7 @@ export class CatalogFiles {
    *  end offset would make the next recovery delete the whole log. */
   async lower(name: string, to: Offset, logs: Logs): Promise<void> {
     const log = logs.get(name)
-    if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count })
+    if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count, active: this.#activeOf(log) })
     if (log && this.highWatermarkOf(name) > to) {
       this.recordHighWatermark(name, to)
       await this.writeHighWatermarks(logs)

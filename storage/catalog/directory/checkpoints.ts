@@ -1,10 +1,10 @@
 // Parses and formats the small files of a log directory and its partitions: offset checkpoints (CheckpointFile.java),
 // meta.properties, partition.metadata and .kafka_cleanshutdown. These files are written atomically. A parse error names
 // the file and the line, and the caller decides how to handle it.
-import path from 'node:path'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
+import { pathIn } from '../../log/segments/file-names.ts'
 import type { ActiveSegment } from '../../log/state/options.ts'
 
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
@@ -33,10 +33,9 @@ export interface OffsetEntry extends TopicPartition {
 export function formatOffsets(entries: readonly OffsetEntry[]): string {
   let text = `0\n${entries.length}\n`
   for (const { topic, partition, offset, topicId, active } of entries) {
-    const more = [topicId, ...(active ? [active.baseOffset, active.sizeInBytes] : [])].filter(
-      each => each !== undefined
-    )
-    text += `${[topic, partition, offset, ...more].join(' ')}\n`
+    text += `${topic} ${partition} ${offset}`
+    if (topicId !== undefined) text += ` ${topicId}`
+    text += active ? ` ${active.baseOffset} ${active.sizeInBytes}\n` : '\n'
   }
   return text
 }
@@ -53,11 +52,14 @@ export function parseOffsets(text: string, file: string): OffsetEntry[] {
     const offset = Number(match?.[3])
     if (!match || !Number.isSafeInteger(offset))
       throw malformed(file, index + 3, 'expected a topic, a partition and an offset')
-    const [, topic = '', partition, , topicId, baseOffset, sizeInBytes] = match
-    const entry = { topic, partition: Number(partition), offset }
-    if (topicId === undefined) return entry
-    if (baseOffset === undefined) return { ...entry, topicId }
-    return { ...entry, topicId, active: { baseOffset: Number(baseOffset), sizeInBytes: Number(sizeInBytes) } }
+    // Without spreads, which would give each entry its own hidden class in V8.
+    const topic = match[1]!
+    const partition = Number(match[2])
+    const topicId = match[4]
+    if (topicId === undefined) return { topic, partition, offset }
+    if (match[5] === undefined) return { topic, partition, offset, topicId }
+    const active = { baseOffset: Number(match[5]), sizeInBytes: Number(match[6]) }
+    return { topic, partition, offset, topicId, active }
   })
   if (lines[1] !== String(entries.length)) throw malformed(file, 2, `${entries.length} entries follow`)
   return entries
@@ -134,13 +136,13 @@ export function parsePartitionMetadata(text: string, file: string): Uuid {
 
 /** Returns null if the file is missing or empty, which happens after a crash or with an older Kafka. */
 export async function readTopicId(files: Files, directory: string): Promise<Uuid | null> {
-  const file = path.join(directory, PARTITION_METADATA)
+  const file = pathIn(directory, PARTITION_METADATA)
   const bytes = await files.readFile(file)
   return bytes === null || bytes.length === 0 ? null : parsePartitionMetadata(bytes.toString('utf8'), file)
 }
 
 export function writeTopicId(files: Files, directory: string, topicId: Uuid): Promise<void> {
-  const file = path.join(directory, PARTITION_METADATA)
+  const file = pathIn(directory, PARTITION_METADATA)
   return files.writeFileAtomically(file, Buffer.from(formatPartitionMetadata(topicId)))
 }
 

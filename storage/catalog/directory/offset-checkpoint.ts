@@ -50,14 +50,14 @@ export class OffsetCheckpoint {
   }
 
   update(collect: () => readonly OffsetEntry[]): Promise<void> {
-    const written = this.#writing.then(() => this.#write(byName(collect())))
+    const written = this.#writing.then(() => this.#write(collect()))
     this.#writing = written.catch(() => {})
     return written
   }
 
-  async #write(entries: ReadonlyMap<string, OffsetEntry>): Promise<void> {
-    const isSame = entries.size === this.#entries.size && [...entries.values()].every(entry => this.#has(entry))
-    if (isSame) return
+  async #write(collected: readonly OffsetEntry[]): Promise<void> {
+    if (collected.length === this.#entries.size && collected.every(entry => this.#has(entry))) return
+    const entries = byName(collected)
     this.#begun = entries
     await writeOffsets(this.#files, this.#file, [...entries.values()])
     this.#entries = entries
@@ -72,5 +72,7 @@ export class OffsetCheckpoint {
 }
 
 function byName(entries: readonly OffsetEntry[]): Map<string, OffsetEntry> {
-  return new Map(entries.map(entry => [partitionName(entry), entry]))
+  const named = new Map<string, OffsetEntry>()
+  for (const entry of entries) named.set(partitionName(entry), entry)
+  return named
 }

@@ -32,7 +32,13 @@ export function filePath(
   kind: FileKind,
   stage: FileStage | null = null
 ): string {
-  return path.join(directory, fileName(baseOffset, kind, stage))
+  return pathIn(directory, fileName(baseOffset, kind, stage))
+}
+
+/** Like `path.join`, for a normalized directory and a plain name. A start builds several paths for each log, and
+ *  normalizing them again would take as long as opening the files. */
+export function pathIn(directory: string, name: string): string {
+  return directory.endsWith(path.sep) ? directory + name : directory + path.sep + name
 }
 
 /** Returns null if the name is not that of a segment file, or if its offset is too large. */

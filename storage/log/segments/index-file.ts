@@ -7,6 +7,8 @@ import assert from 'node:assert/strict'
 import type { Files } from '../../files/files.ts'
 
 const FIRST_CAPACITY_ENTRIES = 16
+/** A small segment has no index entries, so memory is allocated only for the first one. */
+const NO_BYTES = Buffer.alloc(0)
 
 export abstract class IndexFile {
   path: string
@@ -62,7 +64,7 @@ export abstract class IndexFile {
 
   /** Removes all entries, for a new segment or before the index is rebuilt. */
   reset(): void {
-    this.#bytes = Buffer.alloc(FIRST_CAPACITY_ENTRIES * this.#entryBytes)
+    this.#bytes = NO_BYTES
     this.#count = 0
     this.#written = 0
     this.#isCut = true
@@ -71,7 +73,7 @@ export abstract class IndexFile {
 
   load(): void {
     assert(this.#bytes === null)
-    const bytes = this.#files.readFileSync(this.path) ?? Buffer.alloc(0)
+    const bytes = this.#files.readFileSync(this.path) ?? NO_BYTES
     const inFile = Math.floor(bytes.length / this.#entryBytes)
     let count = 0
     while (count < inFile && this.isOrdered(bytes, count)) count++

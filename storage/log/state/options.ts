@@ -75,10 +75,10 @@ export interface LogOptions extends SharedStorage {
   readonly cleanShutdown: boolean
   /** The offset up to which the log was synced, according to the checkpoint file; more may have been synced since. If
    *  the log ends below this offset, it has lost synced records and counts as corrupt. */
-  readonly syncedEnd?: Offset
+  readonly syncedEnd?: Offset | undefined
   /** The active segment as recorded in the checkpoint file. If the segment on disk differs from these values after a
    *  clean shutdown, another program has modified the log. */
-  readonly activeWas?: ActiveSegment
+  readonly activeWas?: ActiveSegment | undefined
   /** True if another program may have written the log last. Gaps between its segments are then no sign of a crash. */
   readonly isForeign?: boolean
   /** True if a sync of this log failed in the previous process. The page cache may contain data that is not on the

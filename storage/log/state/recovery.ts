@@ -4,7 +4,7 @@
 // the first invalid batch. If that batch is beyond the synced end in the checkpoint file, the batch is an incomplete
 // write (a torn tail) and is truncated. If the batch is below the synced end, the log is corrupt: the log is not
 // opened, and nothing is changed. Valid batches that follow the log end are set aside, never deleted. The checked data
-// counts as durable only after a sync, either here or later by the log's writer.
+// counts as durable only after a sync, either here or later by the log's writer, unless the log ends as recorded.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { baseOffset, partitionLeaderEpoch, sizeInBytes } from '../../../protocol/records/batch.ts'
@@ -13,7 +13,7 @@ import { isOutOfSpace } from '../../files/files.ts'
 import { ProducerSnapshots } from '../producers/producer-snapshots.ts'
 import { ProducerStates } from '../producers/producers.ts'
 import { LeaderEpochs } from '../segments/epochs.ts'
-import { EPOCHS_FILE, fileName, parseFileName } from '../segments/file-names.ts'
+import { EPOCHS_FILE, fileName, parseFileName, pathIn } from '../segments/file-names.ts'
 import { Segment } from '../segments/segment.ts'
 import { rewriteSegment, syncSegment } from '../segments/segment-files.ts'
 import type { RecoveredUnsynced } from '../write/writer.ts'
@@ -58,12 +58,7 @@ export interface Recovered {
 export type FilesCheck = (names: readonly string[]) => Promise<void>
 
 export async function recover(o: LogOptions, checkFiles?: FilesCheck): Promise<Recovered> {
-  if ((await o.files.stat(o.directory)) === null) {
-    await o.files.mkdir(o.directory)
-    // Also sync the parent directory. Otherwise a crash could lose the log's directory, and with it the whole log.
-    await o.files.syncDirectory(path.dirname(o.directory))
-  }
-  const found = await o.files.readdir(o.directory)
+  const found = await o.files.readdir(o.directory).catch(error => makeIfMissing(o, error))
   await checkFiles?.(found)
   const names = await settleLeftovers(o.files, o.directory, found)
   const recovery = new Recovery(o, names)
@@ -73,6 +68,15 @@ export async function recover(o: LogOptions, checkFiles?: FilesCheck): Promise<R
     recovery.letGo()
     throw error
   }
+}
+
+/** Called when the log's directory could not be listed. Returns the names in the new directory. */
+async function makeIfMissing({ files, directory }: LogOptions, error: unknown): Promise<string[]> {
+  if ((await files.stat(directory)) !== null) throw error
+  await files.mkdir(directory)
+  // Also sync the parent directory. Otherwise a crash could lose the log's directory, and with it the whole log.
+  await files.syncDirectory(path.dirname(directory))
+  return []
 }
 
 /** The result for a log that is not on the disk yet (LogOptions.make). Does no I/O. */
@@ -149,7 +153,7 @@ class Recovery {
   /** Closes all files and releases the memory of the indexes, since the log may never be used. */
   letGo(): void {
     for (const segment of this.#segments) {
-      this.#o.openFiles.close(segment.file)
+      this.#o.openFiles.close(segment.file, true)
       segment.unloadIndexes()
     }
   }
@@ -177,7 +181,7 @@ class Recovery {
 
   async #loadEpochs(): Promise<void> {
     if (!this.#names.has(EPOCHS_FILE)) return
-    const bytes = await this.#o.files.readFile(path.join(this.#o.directory, EPOCHS_FILE))
+    const bytes = await this.#o.files.readFile(pathIn(this.#o.directory, EPOCHS_FILE))
     try {
       if (bytes) this.#epochs = LeaderEpochs.parse(bytes.toString('latin1'))
       this.#hasEpochs = bytes !== null
@@ -315,16 +319,28 @@ class Recovery {
    *  thousand syncs. */
   #handOver(end: Offset): Offset {
     const { recoveryPoint, logStartOffset, syncedEnd = 0 } = this.#o
+    this.#isDirectoryDirty = true
+    if (this.#endsAsRecorded(end)) {
+      this.letGo()
+      return end
+    }
     const from = Math.min(end, Math.max(recoveryPoint, logStartOffset))
     this.#unsynced = {
       segments: this.#segments.slice(-1),
       from,
       durableEnd: Math.min(end, Math.max(recoveryPoint, syncedEnd))
     }
-    this.#isDirectoryDirty = true
     // The files stay open, because the writer will sync them.
     for (const segment of this.#segments) segment.unloadIndexes()
     return end
+  }
+
+  /** Whether the log is exactly as it was when its synced end was recorded. Its records were then durable in the segment,
+   *  or in the journal, whose replay has synced the segment. The size tells this from a truncation that is not synced. */
+  #endsAsRecorded(end: Offset): boolean {
+    const { syncedEnd, activeWas } = this.#o
+    const { baseOffset, sizeInBytes } = this.#segments.at(-1)!
+    return end === syncedEnd && activeWas?.baseOffset === baseOffset && activeWas.sizeInBytes === sizeInBytes
   }
 
   /** Whether the log ends at the recovery point, so that everything in it is synced. This is true for most idle
@@ -453,7 +469,7 @@ export async function findSegments(o: LogOptions, names: ReadonlySet<string>): P
     // Delete a .txnindex file that has no segment, so that a new segment with the same base offset does not use it. A
     // crash during the deletion of a segment can leave this file behind.
     if (kind === 'txnindex' && !names.has(fileName(baseOffset, 'log'))) await files.unlink(path.join(directory, name))
-    const stat = kind === 'log' ? await files.stat(path.join(directory, name)) : null
+    const stat = kind === 'log' ? await files.stat(pathIn(directory, name)) : null
     if (!stat) continue
     const createdMs = Math.floor(stat.modifiedMs) || clock.nowMs()
     const size = { sizeInBytes: stat.sizeInBytes, createdMs, rollJitterMs: 0 }
