@@ -27,12 +27,15 @@ import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fetchers.ts'
 import { KeptReplicas } from './kept-replicas.ts'
+import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
 import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { eligibleBrokers } from './partition/roles.ts'
 import { type Preparation, Preparations } from './preparations.ts'
 import { RoleChanges, type RoleListener } from './role-changes.ts'
+
+export type { Located }
 
 export function isInternalTopic(topic: string): boolean {
   return INTERNAL_TOPICS.has(topic)
@@ -290,6 +293,7 @@ export class Partitions {
       this.directories.review(topic, index)
       if (this.#open.mayWait(topic, index)) return
       const placed = this.#place(topic, index)
+      if (placed === undefined) return
       // `Promise.all` waits for this promise only after the last slice. Without this line, an earlier failure would end
       // the process as an unhandled rejection.
       placed.catch(() => {})
@@ -443,8 +447,18 @@ export class Partitions {
     this.#roles.deleted(ended.filter(each => !existsOrIsKept(image, each.topicId)))
   }
 
-  async #place(topic: Topic, index: number): Promise<void> {
-    const { nodeId, replication } = this.#options
+  /** Returns no promise if nothing has to be waited for, because the loss of a broker changes every partition. */
+  #place(topic: Topic, index: number): Promise<void> | undefined {
+    const open = this.get(topic.topicId, index)
+    const registered = topic.partitions[index]
+    const stays = open && registered?.replicas.includes(this.#options.nodeId) && this.directories.isCaughtUp
+    const isKept = this.#kept.closing(topic.topicId) || this.#kept.forbidsOpening(topic)
+    if (!stays || isKept || this.#damaged.isReplaceable(topic, index)) return this.#openOrRemove(topic, index)
+    return this.#giveRole(open, topic, registered!)
+  }
+
+  async #openOrRemove(topic: Topic, index: number): Promise<void> {
+    const { nodeId } = this.#options
     const closing = this.#kept.closing(topic.topicId)
     if (closing) await closing
     if (this.#kept.forbidsOpening(topic)) return
@@ -455,7 +469,13 @@ export class Partitions {
     const open = this.get(topic.topicId, index) ?? (await this.#open.open(topic, index))
     const isToBegin = this.#hasEntered && this.#damaged.isReplaceable(topic, index)
     const partition = isToBegin ? await this.#openAnew(topic, index) : open
-    if (partition === null || this.#stopped) return
+    if (partition !== null) await this.#giveRole(partition, topic, registered)
+  }
+
+  #giveRole(partition: Partition, topic: Topic, registered: Topic['partitions'][number]): Promise<void> | undefined {
+    if (this.#stopped) return
+    const { nodeId, replication } = this.#options
+    const index = partition.topicPartition.partition
     const { leader, leaderEpoch } = registered
     // Ignore a stale change: the partition already has a newer leader epoch, from later metadata or from a controller
     // response.
@@ -463,9 +483,10 @@ export class Partitions {
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
     const waits = this.#damaged.awaitsReplacement(topic, index, partition.log.config.minInsyncReplicas)
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
-    else if (leader === nodeId) await this.#roles.lead(partition, registered)
+    else if (leader === nodeId) return this.#roles.lead(partition, registered)
     else if (leader === NO_LEADER || !replication || waits) this.#roles.resign(partition, leaderEpoch, leader)
-    else await this.#roles.follow(partition, registered)
+    else return this.#roles.follow(partition, registered)
+    return undefined
   }
 
   #mayLeadAlone(): boolean {
@@ -561,7 +582,9 @@ export class Partitions {
 
   async #eligibleChanged(): Promise<void> {
     const { clock, metadata } = this.#options
-    await inSlices(clock, this.all(), partition => partition.brokersChanged(eligibleBrokers(metadata.image)))
+    await inSlices(clock, this.all(), partition => {
+      if (partition.isLeader) partition.brokersChanged(eligibleBrokers(metadata.image))
+    })
   }
 }
 
@@ -570,23 +593,3 @@ function* allPartitions(image: MetadataImage): Generator<[Topic, number]> {
     for (const index of topic.partitions.keys()) yield [topic, index]
   }
 }
-
-// The result of looking up a partition for a request.
-
-/** If this broker leads the partition, errorCode is NONE. Otherwise errorCode is
- *  the error for the client. */
-export type Located =
-  | {
-      readonly errorCode: 0
-      readonly topic: string
-      readonly partition: Partition
-      readonly leaderId: number
-      readonly leaderEpoch: LeaderEpoch
-    }
-  | {
-      readonly errorCode: number
-      readonly partition: null
-      readonly topic: string
-      readonly leaderId: number
-      readonly leaderEpoch: LeaderEpoch
-    }

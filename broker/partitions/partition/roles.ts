@@ -1,5 +1,6 @@
 // The role of this broker in one partition according to the committed metadata.
 import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
+import { isActive } from '../../../replication/controller/decision.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { type Partition, RECOVERING } from '../../../replication/metadata/partition.ts'
 
@@ -47,12 +48,20 @@ const given = new WeakMap<MetadataImage, ReadonlyMap<number, number>>()
 /** The brokers that may be in an in-sync set, with their broker epochs: registered, not fenced, and not shutting down
  *  (KIP-903). */
 export function eligibleBrokers(image: MetadataImage): ReadonlyMap<number, number> {
-  const eligible = new Map<number, number>()
-  for (const broker of image.brokers.values()) {
-    if (!broker.fenced && !broker.inControlledShutdown) eligible.set(broker.brokerId, broker.brokerEpoch)
-  }
   const before = given.get(image)
-  if (before?.size === eligible.size && [...eligible].every(([id, epoch]) => before.get(id) === epoch)) return before
+  if (before !== undefined && isCurrent(before, image)) return before
+  const brokers = [...image.brokers.values()].filter(isActive)
+  const eligible = new Map(brokers.map(each => [each.brokerId, each.brokerEpoch]))
   given.set(image, eligible)
   return eligible
+}
+
+function isCurrent(eligible: ReadonlyMap<number, number>, image: MetadataImage): boolean {
+  let count = 0
+  for (const broker of image.brokers.values()) {
+    if (!isActive(broker)) continue
+    if (eligible.get(broker.brokerId) !== broker.brokerEpoch) return false
+    count++
+  }
+  return count === eligible.size
 }
