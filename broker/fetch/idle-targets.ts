@@ -38,6 +38,10 @@ export class IdleTargets<T extends Target> {
   #followerId: BrokerId = -1
   #lastFetchMs = 0
 
+  get followerId(): BrokerId {
+    return this.#followerId
+  }
+
   /** The number of idle partitions. */
   get size(): number {
     return this.#watchers.size
@@ -135,6 +139,10 @@ class Watcher<T extends Target> implements Waiting {
     this.#target = target
     this.partition = partition
     this.among = among
+  }
+
+  get idleFollowerId(): BrokerId {
+    return this.#idle.followerId
   }
 
   wake(): void {

@@ -14,6 +14,9 @@ const KEY = 'scrub'
 const PIECE_BYTES = 1024 * 1024
 /** A read counts as this many bytes at least, because a disk's time goes by reads too. */
 const READ_BYTES_MIN = 64 * 1024
+/** With more logs than this, each read counts as a whole piece. A round over thousands of small logs would otherwise take
+ *  more of the processor than all else that an idle broker does. */
+const MANY_LOGS = 1000
 /** The start has other work for the disk. */
 const FIRST_PAUSE_MS = 10_000
 const SHORTEST_PAUSE_MS = 60_000
@@ -124,6 +127,7 @@ export class Scrub {
     this.#totalBytes = logs.reduce((sum, log) => sum + log.sizeInBytes, 0)
     const resumed = state.position
     if (resumed === null) state.roundBytes = 0
+    const countedBytesMin = logs.length > MANY_LOGS ? PIECE_BYTES : READ_BYTES_MIN
     let memory: Buffer | null = null
     for (const log of logs) {
       if (resumed !== null && log.name < resumed.name) continue
@@ -136,7 +140,7 @@ export class Scrub {
         state.roundBytes += bytes
         state.position = { name: log.name, offset: pass.offset }
         if (clock.monotonicMs() - this.#savedAtMs >= SAVE_MS) this.#save()
-        await this.#rest(() => (1000 * Math.max(READ_BYTES_MIN, bytes)) / this.#rate)
+        await this.#rest(() => (1000 * Math.max(countedBytesMin, bytes)) / this.#rate)
       }
     }
     state.position = null

@@ -1,11 +1,13 @@
 // Waiters for an event, such as fetches that wait until a partition has more records. With many consumers, every append
 // wakes all of them. Waiting must therefore be cheap: it adds a few entries to sets and allocates no closures.
-import type { Offset } from '../../protocol/types.ts'
+import type { BrokerId, Offset } from '../../protocol/types.ts'
 import type { Clock, Timer } from './clock.ts'
 
 /** A request that waits for one or more events. After the first event, the request no longer waits for any other
  *  event. */
 export interface Waiting {
+  /** Set if this stands for a follower that has all records, and whose fetches skip the partition. */
+  readonly idleFollowerId?: BrokerId
   wake(): void
   /** Like `wake`, but the request is then answered in any case, as if its time limit were reached. */
   endWait(): void
@@ -35,6 +37,11 @@ export class Waiters {
   wake(): void {
     if (this.#waiting === null) return
     for (const each of this.#waiting) each.wake()
+  }
+
+  /** Wakes all but the idle followers that are in `isr`. */
+  wakeOutside(isr: readonly BrokerId[]): void {
+    for (const each of this.#waiting ?? []) if (!isr.includes(each.idleFollowerId ?? -1)) each.wake()
   }
 
   endWaits(): void {

@@ -22,6 +22,10 @@ const SLICE = 256
 /** A periodic checkpoint takes at most this many logs with few new bytes, and the next one takes others. A checkpoint
  *  costs six syncs, which is more than a start needs to check these bytes. */
 const SMALL_CHECKPOINTS_MAX = 256
+/** Of these, at most this many are tiny. A start checks a tiny log sooner than it would read the files of its checkpoint,
+ *  so that checkpoint only saves time at a clean stop. */
+const TINY_CHECKPOINTS_MAX = 32
+const TINY_BYTES = 4096
 
 export interface HousekeepingOptions {
   readonly clock: StorageClock
@@ -39,8 +43,8 @@ export class Housekeeping {
   readonly #soon: Periodic[]
   readonly #later: Periodic[]
   readonly cleaner: Cleaner
-  /** The logs with few new bytes that periodic checkpoints have skipped, in the order in which they began to wait. */
-  #skipped: Log[] = []
+  /** The logs with few new bytes that wait for a periodic checkpoint, in the order in which they began to wait. */
+  readonly #waiting = new Set<Log>()
   #isStopping = false
   #recording: { cancel(): void } | null = null
   #recorded: Promise<void> = Promise.resolve()
@@ -129,9 +133,7 @@ export class Housekeeping {
    *  log are synced first. Then closes unused files, whose indexes can be dropped from memory once they are written. */
   async checkpoint(): Promise<void> {
     const { files, logs, openFiles, clock } = this.#o
-    const skipped = this.#skipSmallLogs()
-    await this.#each(async log => {
-      if (log.state.recoveryPoint === log.logEndOffset || skipped.has(log)) return
+    await this.#each(this.#dueLogs(), async log => {
       await checkpoint(log.state).catch(error => {
         // Ignore the error if the log is offline: the log was deleted, or has already reported its failure.
         if (!log.isOffline) throw error
@@ -141,19 +143,35 @@ export class Housekeeping {
     openFiles.closeUnused(clock.monotonicMs())
   }
 
-  /** Returns the logs that this checkpoint leaves out. */
-  #skipSmallLogs(): Set<Log> {
-    const isSmall = ({ state }: Log): boolean =>
-      state.recoveryPoint !== state.logEndOffset && state.checkpoint.bytes < CHEAP_TO_WALK_BYTES
-    const small = new Set([...this.#o.logs().values()].filter(isSmall))
-    const inOrder = new Set([...this.#skipped.filter(log => small.has(log)), ...small])
-    this.#skipped = [...inOrder].slice(SMALL_CHECKPOINTS_MAX)
-    return new Set(this.#skipped)
+  /** Returns the logs that this checkpoint takes. */
+  #dueLogs(): Log[] {
+    const logs = this.#o.logs()
+    const due: Log[] = []
+    for (const log of logs.values()) {
+      const isBehind = log.recoveryPoint !== log.logEndOffset
+      if (isBehind && log.state.checkpoint.bytes < CHEAP_TO_WALK_BYTES) this.#waiting.add(log)
+      else {
+        this.#waiting.delete(log)
+        if (isBehind) due.push(log)
+      }
+    }
+    const countMax = due.length + SMALL_CHECKPOINTS_MAX
+    let tinyCount = 0
+    for (const log of this.#waiting) {
+      if (logs.get(log.name) === log) {
+        if (due.length === countMax) continue
+        if (log.sizeInBytes <= TINY_BYTES && ++tinyCount > TINY_CHECKPOINTS_MAX) continue
+        due.push(log)
+      }
+      this.#waiting.delete(log)
+    }
+    return due
   }
 
   async deleteOldSegments(): Promise<void> {
-    const { clock, files } = this.#o
-    await this.#each(async (log, name) => {
+    const { clock, files, logs } = this.#o
+    await this.#each(logs().values(), async log => {
+      const { name } = log
       // Old records of the metadata log are deleted when a snapshot contains them (KIP-630), not by age or size.
       if (log.topicPartition.topic === METADATA_TOPIC) return
       // A replica that deleted by age could take its log start offset into a later leadership, so it waits for that of its
@@ -165,15 +183,15 @@ export class Housekeeping {
   }
 
   async expireProducers(): Promise<void> {
-    const { clock, settings } = this.#o
-    await this.#each(log => log.state.producers.expire(expiryMs(clock), settings.producerIdExpirationMs))
+    const { clock, settings, logs } = this.#o
+    await this.#each(logs().values(), log => log.state.producers.expire(expiryMs(clock), settings.producerIdExpirationMs))
   }
 
-  async #each(work: (log: Log, name: string) => Promise<void> | void): Promise<void> {
+  async #each(logs: Iterable<Log>, work: (log: Log) => Promise<void> | void): Promise<void> {
     let count = 0
-    for (const [name, log] of [...this.#o.logs()]) {
+    for (const log of [...logs]) {
       if (this.#isStopping) return
-      if (!log.isOffline) await work(log, name)
+      if (!log.isOffline) await work(log)
       if (++count % SLICE === 0) await new Promise<void>(resolve => this.#o.clock.endOfTurn(resolve))
     }
   }

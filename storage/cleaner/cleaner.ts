@@ -146,7 +146,7 @@ export class Cleaner {
   async #dirtiest(): Promise<{ log: Log; range: Cleanable } | null> {
     let best: { log: Log; range: Cleanable } | null = null
     let count = 0
-    for (const log of [...this.#o.logs().values()]) {
+    for (const log of [...this.#o.logs().values()].filter(each => each.config.compacts)) {
       if (++count % SLICE === 0) await this.#turn()
       if (this.#isStopping) return null
       if (!mayClean(log) || this.#isResting(log) || this.#paused.has(log) || isHeld(log)) continue

@@ -258,7 +258,7 @@ export class Partition {
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
       this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
       // Fetches must not skip this partition for a follower that has to rejoin the in-sync set.
-      this.followers.wake()
+      this.followers.wakeOutside(isr)
       if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
       // Notify the coordinator of the new in-sync set: a loading coordinator waits for commits only if enough replicas
       // are in sync.

@@ -106,6 +106,15 @@ test('a follower that was fenced briefly rejoins the in-sync set of a skipped pa
   await t.resolves(cluster.until(() => cluster.registered('a', SKIPPED).isr.includes(2), 'broker 2 is in sync', 50))
 })
 
+test('a partition stays skipped for one follower when the other one leaves the in-sync set', async t => {
+  const cluster = await busyCluster(t)
+  const before = lastFetchMs(cluster, SKIPPED)
+  cluster.fence(3)
+  await cluster.settled()
+  await idleFor(cluster, 2000)
+  t.equal(lastFetchMs(cluster, SKIPPED), before)
+})
+
 test('a skipped partition keeps no watcher after its followers were fenced', async t => {
   const cluster = await busyCluster(t)
   for (const id of [2, 3]) await cluster.node(id).crash()

@@ -51,13 +51,24 @@ test('the file of a partition that has become idle is closed, and that of a busy
 
 test('a periodic checkpoint takes all logs with many new bytes, and the others in turn', async t => {
   const [machine, ...logs] = await Machine.withLogs(300)
+  await machine.append(logs, 'x'.repeat(5000))
   await machine.append(logs.slice(-1), 'x'.repeat(300_000))
   await passMinute(machine)
   const skipped = logs.filter(log => log.state.recoveryPoint === 0)
-  t.strictSame([skipped.length, logs.at(-1)?.state.recoveryPoint], [43, 3])
+  t.strictSame([skipped.length, logs.at(-1)?.state.recoveryPoint], [43, 4])
   await machine.append(logs, 'more')
   await passMinute(machine)
-  t.strictSame(new Set(skipped.map(log => log.state.recoveryPoint)), new Set([3]))
+  t.strictSame(new Set(skipped.map(log => log.state.recoveryPoint)), new Set([4]))
+})
+
+test('a periodic checkpoint takes few tiny logs, and they do not delay larger ones', async t => {
+  const [machine, ...logs] = await Machine.withLogs(50)
+  await machine.append(logs.slice(-1), 'x'.repeat(5000))
+  const skipped = () => logs.filter(log => log.recoveryPoint === 0).length
+  await passMinute(machine)
+  t.strictSame([skipped(), logs.at(-1)?.recoveryPoint], [17, 3])
+  await passMinute(machine)
+  t.equal(skipped(), 0)
 })
 
 test('soon after a segment roll, the checkpoint file contains the new recovery point', async t => {
