@@ -23,7 +23,7 @@ import {
   SYNCED_ENDS
 } from './checkpoints.ts'
 import { FirstSegments } from './first-segments.ts'
-import { OffsetCheckpoint } from './offset-checkpoint.ts'
+import { byName, type NamedEntries, OffsetCheckpoint } from './offset-checkpoint.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
@@ -134,7 +134,7 @@ export class CatalogFiles {
       const offset = Math.min(end, Math.max(recoveryPoint, this.highWatermarkOf(name)))
       return { topic, partition, offset, ...(entry?.topicId ? { topicId: entry.topicId } : {}) }
     }
-    await this.#syncedEnds.update(() => [...names].flatMap(name => doubted(name) ?? []))
+    await this.#syncedEnds.update(() => byName([...names].flatMap(name => doubted(name) ?? [])))
   }
 
   isForeign(name: string): boolean {
@@ -154,14 +154,11 @@ export class CatalogFiles {
    *  may be lost with the journal, so that the logs can be opened once the loss is accepted (short-logs.ts). */
   async discountJournal(names: readonly string[]): Promise<void> {
     const short = new Set(names)
-    await this.#syncedEnds.update(() =>
-      [...this.#syncedEnds.names()].map(name => {
-        const entry = this.#syncedEnds.entry(name) as OffsetEntry
-        return short.has(name)
-          ? { ...entry, offset: Math.min(entry.offset, this.#recoveryPoints.get(name) ?? 0) }
-          : entry
-      })
-    )
+    const discounted = (name: string): OffsetEntry => {
+      const entry = this.#syncedEnds.entry(name) as OffsetEntry
+      return short.has(name) ? { ...entry, offset: Math.min(entry.offset, this.#recoveryPoints.get(name) ?? 0) } : entry
+    }
+    await this.#syncedEnds.update(() => byName([...this.#syncedEnds.names()].map(discounted)))
   }
 
   recordedOf(
@@ -230,7 +227,7 @@ export class CatalogFiles {
     this.#nextLogStartOffsets ??= this.#logStartOffsets.update(() => {
       this.#nextLogStartOffsets = null
       const startOf = (log: Log): Offset => this.#capped(log, log.state.recordedStart ?? log.logStartOffset)
-      return this.#collect(this.#logStartOffsets, logs, startOf).filter(({ offset }) => offset > 0)
+      return this.#collect(this.#logStartOffsets, logs, startOf, { omitsZero: true })
     })
     return this.#nextLogStartOffsets
   }
@@ -250,16 +247,17 @@ export class CatalogFiles {
   async writeSyncedEnds(logs: Logs): Promise<void> {
     await this.#syncedEnds.update(() => {
       const entries = this.#collect(this.#syncedEnds, logs, log => this.#capped(log, log.state.writer.durableEnd))
-      return entries.map(entry => {
-        const name = partitionName(entry)
+      for (const [name, { topic, partition, offset }] of entries) {
         const log = logs.get(name)
-        if (!log?.state.options.topicId) return entry
+        const topicId = log?.state.options.topicId
+        if (!log || !topicId) continue
         // The log stays foreign until the recovery point in the file has passed the gaps that recovery has accepted.
         const gapsEnd = Math.min(log.state.gapsEnd, log.logEndOffset)
-        if (this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd) return { ...entry, offset: 0 }
-        const { topic, partition, offset } = entry
-        return { topic, partition, offset, topicId: log.state.options.topicId, active: this.#activeOf(log) }
-      })
+        const staysForeign = gapsEnd > 0 && this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd
+        if (staysForeign) entries.set(name, { topic, partition, offset: 0 })
+        else entries.set(name, { topic, partition, offset, topicId, active: this.#activeOf(log) })
+      }
+      return entries
     })
   }
 
@@ -282,10 +280,9 @@ export class CatalogFiles {
     await this.#cleanerPoints.update(() => this.#cleaned(logs, log => (log === cleaned ? offset : undefined)))
   }
 
-  #cleaned(logs: Logs, newOf: (log: Log) => Offset | undefined): OffsetEntry[] {
-    return this.#collect(this.#cleanerPoints, logs, (log, name) => newOf(log) ?? this.cleanerPointOf(name) ?? 0).filter(
-      ({ offset }) => offset > 0
-    )
+  #cleaned(logs: Logs, newOf: (log: Log) => Offset | undefined): NamedEntries {
+    const offsetOf = (log: Log, name: string): Offset => newOf(log) ?? this.cleanerPointOf(name) ?? 0
+    return this.#collect(this.#cleanerPoints, logs, offsetOf, { omitsZero: true })
   }
 
   async writeAll(logs: Logs): Promise<void> {
@@ -376,18 +373,24 @@ export class CatalogFiles {
     return this.#nextDirectorySync
   }
 
-  #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
-    const entries: OffsetEntry[] = []
+  #collect(
+    file: OffsetCheckpoint,
+    logs: Logs,
+    offsetOf: (log: Log, name: string) => Offset,
+    { omitsZero = false } = {}
+  ): NamedEntries {
+    const entries: NamedEntries = new Map()
     for (const [name, log] of logs) {
       // Skip logs that are not on disk yet. `isUnmade` alone is not enough to identify these logs, because the flag is
       // also true while writes are paused for a move to another log directory.
       if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
       const { topic, partition } = log.topicPartition
-      entries.push({ topic, partition, offset: offsetOf(log, name) })
+      const offset = offsetOf(log, name)
+      if (offset > 0 || !omitsZero) entries.set(name, { topic, partition, offset })
     }
     for (const name of this.#retained) {
       const entry = logs.has(name) ? undefined : (this.#adopted.get(name)?.get(file) ?? file.entry(name))
-      if (entry) entries.push(entry)
+      if (entry && (entry.offset > 0 || !omitsZero)) entries.set(name, entry)
     }
     return entries
   }

@@ -31,13 +31,13 @@ export interface OffsetEntry extends TopicPartition {
 }
 
 export function formatOffsets(entries: readonly OffsetEntry[]): string {
-  let text = `0\n${entries.length}\n`
-  for (const { topic, partition, offset, topicId, active } of entries) {
-    text += `${topic} ${partition} ${offset}`
-    if (topicId !== undefined) text += ` ${topicId}`
-    text += active ? ` ${active.baseOffset} ${active.sizeInBytes}\n` : '\n'
-  }
-  return text
+  return `0\n${entries.length}\n${entries.map(lineOf).join('')}`
+}
+
+function lineOf({ topic, partition, offset, topicId, active }: OffsetEntry): string {
+  if (topicId === undefined) return `${topic} ${partition} ${offset}\n`
+  const segment = active ? ` ${active.baseOffset} ${active.sizeInBytes}` : ''
+  return `${topic} ${partition} ${offset} ${topicId}${segment}\n`
 }
 
 /** A file that was created but not written yet has no version or count. An empty file yields no entries, as in

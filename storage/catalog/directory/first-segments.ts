@@ -11,17 +11,18 @@ import { type Files, isOutOfSpace } from '../../files/files.ts'
 import { IN_USE_DIRECTORY } from '../../journal/journal-directory.ts'
 import type { Log } from '../../log/log.ts'
 import { LeaderEpochs } from '../../log/segments/epochs.ts'
-import { EPOCHS_FILE, parseFileName } from '../../log/segments/file-names.ts'
+import { EPOCHS_FILE, fileName, parseFileName } from '../../log/segments/file-names.ts'
 import type { LogOptions } from '../../log/state/options.ts'
-import { FIRST_SEGMENTS, type OffsetEntry } from './checkpoints.ts'
+import { FIRST_SEGMENTS } from './checkpoints.ts'
 import { wasLeftInUse } from './in-use.ts'
-import type { OffsetCheckpoint } from './offset-checkpoint.ts'
+import type { NamedEntries, OffsetCheckpoint } from './offset-checkpoint.ts'
 import { partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
 
 /** Shows that the process which uses the directory keeps the file up to date. A clean stop of any release removes it. */
 const UPKEEP_MARK = path.join(IN_USE_DIRECTORY, 'first-segments')
+const SEGMENT_AT_ZERO = fileName(0, 'log')
 
 /** Deletes the file after the crash of a release that does not write it, because the last retention of that release may
  *  show in no other file. `names` are the entries of the log directory. */
@@ -74,16 +75,19 @@ export class FirstSegments {
     return this.#next
   }
 
-  #collect(logs: Logs): OffsetEntry[] {
-    const unopened = [...this.#retained].filter(name => !logs.has(name) && !this.#outdated.has(name))
-    const entries = unopened.flatMap(name => this.#checkpoint.entry(name) ?? [])
-    for (const { state, topicPartition } of logs.values()) {
+  #collect(logs: Logs): NamedEntries {
+    const entries: NamedEntries = new Map()
+    for (const name of this.#retained) {
+      const entry = logs.has(name) || this.#outdated.has(name) ? undefined : this.#checkpoint.entry(name)
+      if (entry) entries.set(name, entry)
+    }
+    for (const [name, { state, topicPartition }] of logs) {
       const { topic, partition } = topicPartition
       const { topicId } = state.options
       // A truncation may replace all segments.
       if (state.truncation.isRunning || state.durableEndOffset === 0) continue
       if (topicId === null || topic === METADATA_TOPIC) continue
-      entries.push({ topic, partition, offset: state.segments.first.baseOffset, topicId })
+      entries.set(name, { topic, partition, offset: state.segments.first.baseOffset, topicId })
     }
     return entries
   }
@@ -94,6 +98,8 @@ export class FirstSegments {
     const name = partitionName(o.topicPartition)
     const entry = this.#checkpoint.entry(name)
     if (entry?.topicId !== o.topicId) return
+    // The usual case needs no parsing: no segment can precede one at offset 0.
+    if (entry.offset === 0 && names.includes(SEGMENT_AT_ZERO)) return
     const found = names.flatMap(each => parseFileName(each) ?? []).filter(({ kind }) => kind === 'log')
     const first = found.reduce((least, each) => (each.stage ? least : Math.min(least, each.baseOffset)), Infinity)
     if (first === entry.offset) return

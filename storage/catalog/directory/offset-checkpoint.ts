@@ -5,6 +5,10 @@ import type { Files } from '../../files/files.ts'
 import { type OffsetEntry, readOffsets, writeOffsets } from './checkpoints.ts'
 import { partitionName } from './partition-names.ts'
 
+/** By the directory name of the partition. Logs have their names ready, and building them would cost more than the rest
+ *  of a write. */
+export type NamedEntries = Map<string, OffsetEntry>
+
 export class OffsetCheckpoint {
   readonly #files: Files
   readonly #file: string
@@ -49,29 +53,34 @@ export class OffsetCheckpoint {
     return this.#entries.get(name)
   }
 
-  update(collect: () => readonly OffsetEntry[]): Promise<void> {
+  update(collect: () => NamedEntries): Promise<void> {
     const written = this.#writing.then(() => this.#write(collect()))
     this.#writing = written.catch(() => {})
     return written
   }
 
-  async #write(collected: readonly OffsetEntry[]): Promise<void> {
-    if (collected.length === this.#entries.size && collected.every(entry => this.#has(entry))) return
-    const entries = byName(collected)
+  async #write(entries: NamedEntries): Promise<void> {
+    if (this.#hasExactly(entries)) return
     this.#begun = entries
     await writeOffsets(this.#files, this.#file, [...entries.values()])
     this.#entries = entries
   }
 
-  #has(entry: OffsetEntry): boolean {
-    const known = this.#entries.get(partitionName(entry))
+  #hasExactly(entries: NamedEntries): boolean {
+    if (entries.size !== this.#entries.size) return false
+    for (const [name, entry] of entries) if (!this.#has(name, entry)) return false
+    return true
+  }
+
+  #has(name: string, entry: OffsetEntry): boolean {
+    const known = this.#entries.get(name)
     if (known?.offset !== entry.offset || known.topicId !== entry.topicId) return false
     const { active } = known
     return active?.baseOffset === entry.active?.baseOffset && active?.sizeInBytes === entry.active?.sizeInBytes
   }
 }
 
-function byName(entries: readonly OffsetEntry[]): Map<string, OffsetEntry> {
+export function byName(entries: readonly OffsetEntry[]): NamedEntries {
   const named = new Map<string, OffsetEntry>()
   for (const entry of entries) named.set(partitionName(entry), entry)
   return named
