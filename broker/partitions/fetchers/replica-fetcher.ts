@@ -57,6 +57,9 @@ const SHORTEST_BACKOFF_MS = 20
 /** The shortest backoff after a fetch fails for one partition. It is short because the usual cause passes quickly: the
  *  new leader has not applied the latest metadata yet. */
 const SHORTEST_PARTITION_BACKOFF_MS = 2
+/** A retry takes time on both brokers for each partition. After a failover, quick retries of thousands of partitions would
+ *  keep the new leader from applying the metadata. So a backoff lasts at least this long for each failing partition. */
+const BACKOFF_MS_PER_PARTITION = 0.05
 /** While the disk is short of space, no records are fetched. The leader is asked only for its log start offset, at this
  *  interval. */
 const ROOM_BACKOFF_MS = 500
@@ -229,7 +232,7 @@ export class ReplicaFetcher {
   }
 
   #backOff(): void {
-    this.#wait('backoff', backoffMs(this.#failures, SHORTEST_BACKOFF_MS, this.#longestBackoffMs()))
+    this.#wait('backoff', this.#backoffMs(this.#failures, SHORTEST_BACKOFF_MS, this.#entries.size))
   }
 
   /** Sends the next fetch when the reason for the pause is gone, or after `limitMs`. */
@@ -275,7 +278,7 @@ export class ReplicaFetcher {
     const { following } = entry
     if (following.backoffFailures !== entry.backoffFailures) {
       entry.backoffFailures = following.backoffFailures
-      const waitMs = backoffMs(entry.backoffFailures, SHORTEST_PARTITION_BACKOFF_MS, this.#longestBackoffMs())
+      const waitMs = this.#backoffMs(entry.backoffFailures, SHORTEST_PARTITION_BACKOFF_MS, this.#backingOff.size)
       entry.retryAtMs = entry.backoffFailures === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
     }
     this.#updateBusy(entry)
@@ -401,8 +404,10 @@ export class ReplicaFetcher {
     return Math.max(1, Math.min(earliest - this.#o.clock.monotonicMs(), this.#throttling.waitMs))
   }
 
-  #longestBackoffMs(): number {
-    return this.#o.config.get('replica.fetch.backoff.ms')
+  #backoffMs(failures: number, shortestMs: number, partitions: number): number {
+    const longestMs = this.#o.config.get('replica.fetch.backoff.ms')
+    const leastMs = Math.min(Math.floor(partitions * BACKOFF_MS_PER_PARTITION), longestMs)
+    return Math.max(leastMs, backoffMs(failures, shortestMs, longestMs))
   }
 
   /** Applies a response. Returns false if there has to be a backoff before the next fetch. */
