@@ -34,6 +34,7 @@ import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { eligibleBrokers } from './partition/roles.ts'
 import { type Preparation, Preparations } from './preparations.ts'
 import { RoleChanges, type RoleListener } from './role-changes.ts'
+import { allPartitions, updateAllAtOnce, updateFewAtOnce } from './updates.ts'
 
 export type { Located }
 
@@ -286,20 +287,12 @@ export class Partitions {
     if (replication) await this.#placeAll(allPartitions(metadata.image))
   }
 
-  /** Updates the partitions in time slices, so that thousands of them do not block the event loop. */
-  async #placeAll(targets: Iterable<[Topic, number]>): Promise<void> {
-    const placing: Promise<void>[] = []
-    await inSlices(this.#options.clock, targets, ([topic, index]) => {
+  #placeAll(targets: Iterable<[Topic, number]>): Promise<void> {
+    const updateEach = this.directories.isCaughtUp ? updateAllAtOnce : updateFewAtOnce
+    return updateEach(this.#options.clock, targets, ([topic, index]) => {
       this.directories.review(topic, index)
-      if (this.#open.mayWait(topic, index)) return
-      const placed = this.#place(topic, index)
-      if (placed === undefined) return
-      // `Promise.all` waits for this promise only after the last slice. Without this line, an earlier failure would end
-      // the process as an unhandled rejection.
-      placed.catch(() => {})
-      placing.push(placed)
+      return this.#open.mayWait(topic, index) ? undefined : this.#place(topic, index)
     })
-    await Promise.all(placing)
   }
 
   /** Checks for lagging followers twice per replica.lag.time.max.ms (ReplicaManager.scala, isr-expiration). */
@@ -585,11 +578,5 @@ export class Partitions {
     await inSlices(clock, this.all(), partition => {
       if (partition.isLeader) partition.brokersChanged(eligibleBrokers(metadata.image))
     })
-  }
-}
-
-function* allPartitions(image: MetadataImage): Generator<[Topic, number]> {
-  for (const topic of image.topicsById.values()) {
-    for (const index of topic.partitions.keys()) yield [topic, index]
   }
 }
