@@ -24,7 +24,7 @@ async function attempts(cluster: ReplicatingBrokers): Promise<number> {
 }
 
 test('a follower does not flood a new leader that refuses many partitions', async t => {
-  const cluster = await clusterOf(t, { partitions: PARTITIONS })
+  const cluster = await clusterOf(t, { partitions: PARTITIONS, set: ['replica.fetch.wait.max.ms=1'] })
   await passInSteps(cluster, 50)
   cluster.onWire = (api, response) => {
     const topics = api.name === fetch.name ? (response as ResponseOf<typeof fetch>).responses : []
