@@ -27,12 +27,16 @@ import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fetchers.ts'
 import { KeptReplicas } from './kept-replicas.ts'
+import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
 import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { eligibleBrokers } from './partition/roles.ts'
 import { type Preparation, Preparations } from './preparations.ts'
 import { RoleChanges, type RoleListener } from './role-changes.ts'
+import { allPartitions, updateAllAtOnce, updateFewAtOnce } from './updates.ts'
+
+export type { Located }
 
 export function isInternalTopic(topic: string): boolean {
   return INTERNAL_TOPICS.has(topic)
@@ -59,6 +63,8 @@ export class Partitions {
   readonly deadlines: Deadlines
   readonly directories: ReplicaDirectories
   readonly moves: DirectoryMoves
+  /** The time by which leaders measure the lag of followers. */
+  readonly lagMs: () => number
   readonly #options: PartitionsOptions
   readonly #open: OpenPartitions
   readonly #damaged: DamagedLogs
@@ -88,7 +94,7 @@ export class Partitions {
       this.#isrUpdates = new IsrUpdates({ nodeId, clock, logger, ...replication })
       this.#tick()
     }
-    const lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
+    this.lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
     const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
     this.#damaged = new DamagedLogs(withOpen)
     this.#kept = new KeptReplicas(withOpen)
@@ -101,7 +107,7 @@ export class Partitions {
       ...options,
       homeOf,
       mayHaveKeptLog,
-      lagMs,
+      lagMs: this.lagMs,
       onFailedAssertion,
       isrUpdates: this.#isrUpdates
     })
@@ -281,19 +287,12 @@ export class Partitions {
     if (replication) await this.#placeAll(allPartitions(metadata.image))
   }
 
-  /** Updates the partitions in time slices, so that thousands of them do not block the event loop. */
-  async #placeAll(targets: Iterable<[Topic, number]>): Promise<void> {
-    const placing: Promise<void>[] = []
-    await inSlices(this.#options.clock, targets, ([topic, index]) => {
+  #placeAll(targets: Iterable<[Topic, number]>): Promise<void> {
+    const updateEach = this.directories.isCaughtUp ? updateAllAtOnce : updateFewAtOnce
+    return updateEach(this.#options.clock, targets, ([topic, index]) => {
       this.directories.review(topic, index)
-      if (this.#open.mayWait(topic, index)) return
-      const placed = this.#place(topic, index)
-      // `Promise.all` waits for this promise only after the last slice. Without this line, an earlier failure would end
-      // the process as an unhandled rejection.
-      placed.catch(() => {})
-      placing.push(placed)
+      return this.#open.mayWait(topic, index) ? undefined : this.#place(topic, index)
     })
-    await Promise.all(placing)
   }
 
   /** Checks for lagging followers twice per replica.lag.time.max.ms (ReplicaManager.scala, isr-expiration). */
@@ -441,8 +440,18 @@ export class Partitions {
     this.#roles.deleted(ended.filter(each => !existsOrIsKept(image, each.topicId)))
   }
 
-  async #place(topic: Topic, index: number): Promise<void> {
-    const { nodeId, replication } = this.#options
+  /** Returns no promise if nothing has to be waited for, because the loss of a broker changes every partition. */
+  #place(topic: Topic, index: number): Promise<void> | undefined {
+    const open = this.get(topic.topicId, index)
+    const registered = topic.partitions[index]
+    const stays = open && registered?.replicas.includes(this.#options.nodeId) && this.directories.isCaughtUp
+    const isKept = this.#kept.closing(topic.topicId) || this.#kept.forbidsOpening(topic)
+    if (!stays || isKept || this.#damaged.isReplaceable(topic, index)) return this.#openOrRemove(topic, index)
+    return this.#giveRole(open, topic, registered!)
+  }
+
+  async #openOrRemove(topic: Topic, index: number): Promise<void> {
+    const { nodeId } = this.#options
     const closing = this.#kept.closing(topic.topicId)
     if (closing) await closing
     if (this.#kept.forbidsOpening(topic)) return
@@ -453,7 +462,13 @@ export class Partitions {
     const open = this.get(topic.topicId, index) ?? (await this.#open.open(topic, index))
     const isToBegin = this.#hasEntered && this.#damaged.isReplaceable(topic, index)
     const partition = isToBegin ? await this.#openAnew(topic, index) : open
-    if (partition === null || this.#stopped) return
+    if (partition !== null) await this.#giveRole(partition, topic, registered)
+  }
+
+  #giveRole(partition: Partition, topic: Topic, registered: Topic['partitions'][number]): Promise<void> | undefined {
+    if (this.#stopped) return
+    const { nodeId, replication } = this.#options
+    const index = partition.topicPartition.partition
     const { leader, leaderEpoch } = registered
     // Ignore a stale change: the partition already has a newer leader epoch, from later metadata or from a controller
     // response.
@@ -461,9 +476,10 @@ export class Partitions {
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
     const waits = this.#damaged.awaitsReplacement(topic, index, partition.log.config.minInsyncReplicas)
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
-    else if (leader === nodeId) await this.#roles.lead(partition, registered)
+    else if (leader === nodeId) return this.#roles.lead(partition, registered)
     else if (leader === NO_LEADER || !replication || waits) this.#roles.resign(partition, leaderEpoch, leader)
-    else await this.#roles.follow(partition, registered)
+    else return this.#roles.follow(partition, registered)
+    return undefined
   }
 
   #mayLeadAlone(): boolean {
@@ -559,32 +575,8 @@ export class Partitions {
 
   async #eligibleChanged(): Promise<void> {
     const { clock, metadata } = this.#options
-    await inSlices(clock, this.all(), partition => partition.brokersChanged(eligibleBrokers(metadata.image)))
+    await inSlices(clock, this.all(), partition => {
+      if (partition.isLeader) partition.brokersChanged(eligibleBrokers(metadata.image))
+    })
   }
 }
-
-function* allPartitions(image: MetadataImage): Generator<[Topic, number]> {
-  for (const topic of image.topicsById.values()) {
-    for (const index of topic.partitions.keys()) yield [topic, index]
-  }
-}
-
-// The result of looking up a partition for a request.
-
-/** If this broker leads the partition, errorCode is NONE. Otherwise errorCode is
- *  the error for the client. */
-export type Located =
-  | {
-      readonly errorCode: 0
-      readonly topic: string
-      readonly partition: Partition
-      readonly leaderId: number
-      readonly leaderEpoch: LeaderEpoch
-    }
-  | {
-      readonly errorCode: number
-      readonly partition: null
-      readonly topic: string
-      readonly leaderId: number
-      readonly leaderEpoch: LeaderEpoch
-    }

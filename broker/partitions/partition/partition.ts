@@ -105,6 +105,7 @@ export class Partition {
       if (this.#following) this.#following.synced(syncedEndOffset)
       else this.#step({ kind: 'synced', syncedEndOffset })
     })
+    this.log.onRetention = () => this.followers.wake()
     this.log.onWritten(() => {
       if (!this.#written.isEmpty) this.#written.release(this.log.writtenEndOffset)
     })
@@ -257,7 +258,7 @@ export class Partition {
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
       this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
       // Fetches must not skip this partition for a follower that has to rejoin the in-sync set.
-      this.followers.wake()
+      this.followers.wakeOutside(isr)
       if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
       // Notify the coordinator of the new in-sync set: a loading coordinator waits for commits only if enough replicas
       // are in sync.
@@ -351,6 +352,11 @@ export class Partition {
     this.#step({ kind: 'degraded-changed', degraded })
     this.followers.wake()
     if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
+  }
+
+  /** Called when a follower's fetches stop skipping this partition. The last one that skipped it came at `untilMs`. */
+  followerIdled(by: BrokerId, untilMs: number): void {
+    this.#step({ kind: 'idled', by, untilMs })
   }
 
   /** Removes followers with too much lag from the in-sync set. */

@@ -12,7 +12,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import type { Log } from '../../log/log.ts'
-import type { LogOptions } from '../../log/state/options.ts'
+import type { ActiveSegment, LogOptions } from '../../log/state/options.ts'
 import {
   CLEANER_POINTS,
   FIRST_SEGMENTS,
@@ -23,7 +23,7 @@ import {
   SYNCED_ENDS
 } from './checkpoints.ts'
 import { FirstSegments } from './first-segments.ts'
-import { OffsetCheckpoint } from './offset-checkpoint.ts'
+import { byName, type NamedEntries, OffsetCheckpoint } from './offset-checkpoint.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
@@ -34,6 +34,8 @@ interface Cap {
   readonly to: Offset
   /** How many truncations of the log had been completed when this truncation began. */
   readonly cuts: number
+  /** The active segment before the truncation. */
+  readonly active: ActiveSegment
 }
 
 /** What the files record about a closed log, all of which is synced. */
@@ -117,19 +119,22 @@ export class CatalogFiles {
    *  moldau was the last to use the directory. So each synced end is believed only as far as Kafka's own files confirm
    *  it. `found` are the partition directories. */
   async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasCrashed: boolean }): Promise<void> {
+    // moldau compacts only below the synced end that it has recorded.
+    const isCompactedByOther = (name: string): boolean =>
+      (this.#cleanerPoints.get(name) ?? 0) > (this.#syncedEnds.get(name) ?? 0)
+    if (o.hasCrashed && ![...this.#cleanerPoints.names()].some(isCompactedByOther)) return
     const names = new Set([...this.#syncedEnds.names(), ...found])
     const doubted = (name: string): OffsetEntry | undefined => {
       const entry = this.#syncedEnds.entry(name)
       const end = entry?.offset ?? 0
       const recoveryPoint = this.#recoveryPoints.get(name) ?? 0
-      // moldau compacts only below the synced end that it has recorded.
-      if (o.hasCrashed && (this.#cleanerPoints.get(name) ?? 0) <= end) return entry
+      if (o.hasCrashed && !isCompactedByOther(name)) return entry
       if (o.wasStopped && entry && end <= recoveryPoint) return entry
       const { topic, partition } = entry ?? (parseDirectoryName(name) as TopicPartition)
       const offset = Math.min(end, Math.max(recoveryPoint, this.highWatermarkOf(name)))
       return { topic, partition, offset, ...(entry?.topicId ? { topicId: entry.topicId } : {}) }
     }
-    await this.#syncedEnds.update(() => [...names].flatMap(name => doubted(name) ?? []))
+    await this.#syncedEnds.update(() => byName([...names].flatMap(name => doubted(name) ?? [])))
   }
 
   isForeign(name: string): boolean {
@@ -149,20 +154,19 @@ export class CatalogFiles {
    *  may be lost with the journal, so that the logs can be opened once the loss is accepted (short-logs.ts). */
   async discountJournal(names: readonly string[]): Promise<void> {
     const short = new Set(names)
-    await this.#syncedEnds.update(() =>
-      [...this.#syncedEnds.names()].map(name => {
-        const entry = this.#syncedEnds.entry(name) as OffsetEntry
-        return short.has(name)
-          ? { ...entry, offset: Math.min(entry.offset, this.#recoveryPoints.get(name) ?? 0) }
-          : entry
-      })
-    )
+    const discounted = (name: string): OffsetEntry => {
+      const entry = this.#syncedEnds.entry(name) as OffsetEntry
+      return short.has(name) ? { ...entry, offset: Math.min(entry.offset, this.#recoveryPoints.get(name) ?? 0) } : entry
+    }
+    await this.#syncedEnds.update(() => byName([...this.#syncedEnds.names()].map(discounted)))
   }
 
   recordedOf(
     name: string,
     topicId: Uuid | null
-  ): Pick<LogOptions, 'recoveryPoint' | 'logStartOffset' | 'cleanerPoint' | 'syncedEnd' | 'activeWas' | 'isForeign'> {
+  ): Required<
+    Pick<LogOptions, 'recoveryPoint' | 'logStartOffset' | 'cleanerPoint' | 'syncedEnd' | 'activeWas' | 'isForeign'>
+  > {
     const syncedEnd = this.#syncedEnds.entry(name)
     const isOfThisLog = syncedEnd && (syncedEnd.topicId === undefined || syncedEnd.topicId === topicId)
     // Another program has created the topic again, and may have ended before it replaced the old recovery point.
@@ -172,8 +176,8 @@ export class CatalogFiles {
       cleanerPoint: this.#cleanerPoints.get(name) ?? 0,
       logStartOffset: this.#logStartOffsets.get(name) ?? 0,
       isForeign: this.isForeign(name) && !name.startsWith(`${METADATA_TOPIC}-`),
-      ...(isOfThisLog ? { syncedEnd: syncedEnd.offset } : {}),
-      ...(isOfThisLog && syncedEnd.active ? { activeWas: syncedEnd.active } : {})
+      syncedEnd: isOfThisLog ? syncedEnd.offset : undefined,
+      activeWas: isOfThisLog ? syncedEnd.active : undefined
     }
   }
 
@@ -223,7 +227,7 @@ export class CatalogFiles {
     this.#nextLogStartOffsets ??= this.#logStartOffsets.update(() => {
       this.#nextLogStartOffsets = null
       const startOf = (log: Log): Offset => this.#capped(log, log.state.recordedStart ?? log.logStartOffset)
-      return this.#collect(this.#logStartOffsets, logs, startOf).filter(({ offset }) => offset > 0)
+      return this.#collect(this.#logStartOffsets, logs, startOf, { omitsZero: true })
     })
     return this.#nextLogStartOffsets
   }
@@ -243,18 +247,28 @@ export class CatalogFiles {
   async writeSyncedEnds(logs: Logs): Promise<void> {
     await this.#syncedEnds.update(() => {
       const entries = this.#collect(this.#syncedEnds, logs, log => this.#capped(log, log.state.writer.durableEnd))
-      return entries.map(entry => {
-        const name = partitionName(entry)
+      for (const [name, { topic, partition, offset }] of entries) {
         const log = logs.get(name)
-        if (!log?.state.options.topicId) return entry
+        const topicId = log?.state.options.topicId
+        if (!log || !topicId) continue
         // The log stays foreign until the recovery point in the file has passed the gaps that recovery has accepted.
         const gapsEnd = Math.min(log.state.gapsEnd, log.logEndOffset)
-        if (this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd) return { ...entry, offset: 0 }
-        const { baseOffset, sizeInBytes } = log.state.segments.active
-        const { topic, partition, offset } = entry
-        return { topic, partition, offset, topicId: log.state.options.topicId, active: { baseOffset, sizeInBytes } }
-      })
+        const staysForeign = gapsEnd > 0 && this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd
+        if (staysForeign) entries.set(name, { topic, partition, offset: 0 })
+        else entries.set(name, { topic, partition, offset, topicId, active: this.#activeOf(log) })
+      }
+      return entries
     })
+  }
+
+  /** The active segment to record with the synced end. Recovery does not sync a log that matches both, so the size after
+   *  a truncation is recorded only when it is durable. Unsynced recovered data may stem from such a truncation. */
+  #activeOf({ name, state }: Log): ActiveSegment {
+    const cap = this.#caps.get(name)
+    if (cap?.cuts === state.truncation.count) return cap.active
+    if (state.writer.isRecoveredUnsynced && state.options.activeWas) return state.options.activeWas
+    const { baseOffset, sizeInBytes } = state.segments.active
+    return { baseOffset, sizeInBytes }
   }
 
   /** The offset up to which the log was compacted last. */
@@ -266,10 +280,9 @@ export class CatalogFiles {
     await this.#cleanerPoints.update(() => this.#cleaned(logs, log => (log === cleaned ? offset : undefined)))
   }
 
-  #cleaned(logs: Logs, newOf: (log: Log) => Offset | undefined): OffsetEntry[] {
-    return this.#collect(this.#cleanerPoints, logs, (log, name) => newOf(log) ?? this.cleanerPointOf(name) ?? 0).filter(
-      ({ offset }) => offset > 0
-    )
+  #cleaned(logs: Logs, newOf: (log: Log) => Offset | undefined): NamedEntries {
+    const offsetOf = (log: Log, name: string): Offset => newOf(log) ?? this.cleanerPointOf(name) ?? 0
+    return this.#collect(this.#cleanerPoints, logs, offsetOf, { omitsZero: true })
   }
 
   async writeAll(logs: Logs): Promise<void> {
@@ -285,7 +298,7 @@ export class CatalogFiles {
    *  end offset would make the next recovery delete the whole log. */
   async lower(name: string, to: Offset, logs: Logs): Promise<void> {
     const log = logs.get(name)
-    if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count })
+    if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count, active: this.#activeOf(log) })
     if (log && this.highWatermarkOf(name) > to) {
       this.recordHighWatermark(name, to)
       await this.writeHighWatermarks(logs)
@@ -360,18 +373,24 @@ export class CatalogFiles {
     return this.#nextDirectorySync
   }
 
-  #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
-    const entries: OffsetEntry[] = []
+  #collect(
+    file: OffsetCheckpoint,
+    logs: Logs,
+    offsetOf: (log: Log, name: string) => Offset,
+    { omitsZero = false } = {}
+  ): NamedEntries {
+    const entries: NamedEntries = new Map()
     for (const [name, log] of logs) {
       // Skip logs that are not on disk yet. `isUnmade` alone is not enough to identify these logs, because the flag is
       // also true while writes are paused for a move to another log directory.
       if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
       const { topic, partition } = log.topicPartition
-      entries.push({ topic, partition, offset: offsetOf(log, name) })
+      const offset = offsetOf(log, name)
+      if (offset > 0 || !omitsZero) entries.set(name, { topic, partition, offset })
     }
     for (const name of this.#retained) {
       const entry = logs.has(name) ? undefined : (this.#adopted.get(name)?.get(file) ?? file.entry(name))
-      if (entry) entries.push(entry)
+      if (entry && (entry.offset > 0 || !omitsZero)) entries.set(name, entry)
     }
     return entries
   }
