@@ -26,7 +26,10 @@ test('a leader without followers commits the records that it has synced', async 
 })
 
 test('a follower that is always syncing stays in sync, unless it is also behind in what it receives', async t => {
-  for (const [unsent, stays] of [[1, true], [3, false]] as const) {
+  for (const [unsent, stays] of [
+    [1, true],
+    [3, false]
+  ] as const) {
     const leader = leaderOf([1, 2])
     for (let end = 10; end < 100; end++) {
       const nowMs = (end * LAG_MS) / 30

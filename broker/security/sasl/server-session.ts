@@ -115,7 +115,8 @@ export class ServerSession {
   #handshake(frame: Buffer, connection: Connection): Response | Promise<Response> {
     const { request, version, respond } = decode(saslHandshake, frame)
     // A follower holds back its reports during a login, whose responses would wait behind its fetches.
-    if (connection.isOfFollower) endEarlierWaits({ signal: connection.signal, correlationId: parseRequestHeader(frame).correlationId })
+    if (connection.isOfFollower)
+      endEarlierWaits({ signal: connection.signal, correlationId: parseRequestHeader(frame).correlationId })
     const { mechanism } = request
     const mechanisms = [...this.#o.mechanisms().keys()]
     const offered = this.#o.mechanisms().get(mechanism)

@@ -142,7 +142,11 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a continued session reports the log end as the synced end',
     expected: ['enough-copies'],
-    changes: one('broker/partitions/partition/following.js', 'this.#follower.log.syncedEndOffset', 'this.#follower.log.logEndOffset')
+    changes: one(
+      'broker/partitions/partition/following.js',
+      'this.#follower.log.syncedEndOffset',
+      'this.#follower.log.logEndOffset'
+    )
   },
   {
     name: 'keep a fenced broker in the in-sync set',
