@@ -184,7 +184,9 @@ export class Housekeeping {
 
   async expireProducers(): Promise<void> {
     const { clock, settings, logs } = this.#o
-    await this.#each(logs().values(), log => log.state.producers.expire(expiryMs(clock), settings.producerIdExpirationMs))
+    await this.#each(logs().values(), log =>
+      log.state.producers.expire(expiryMs(clock), settings.producerIdExpirationMs)
+    )
   }
 
   async #each(logs: Iterable<Log>, work: (log: Log) => Promise<void> | void): Promise<void> {
