@@ -12,7 +12,7 @@ import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
-import { CLI } from '../../harness/processes.ts'
+import { CLI, LATE_SYNCS } from '../../harness/processes.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { ONLY_IN_FULL_RUN, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
@@ -42,7 +42,8 @@ function upgradeFrom(release: Release, name: string): Suite {
       if (!existsSync(programOf(RELEASES[release]))) {
         return checks.skip('all', `release ${release} is not built; run with --build in a clone with its history`)
       }
-      const stage = await setUp(scratch, release)
+      // On slow disks, upgraded followers ask for continued fetch sessions, which the releases do not know.
+      const stage = await setUp(scratch, release, target.fast ? [] : LATE_SYNCS)
       try {
         await upgradeUnderLoad(stage, checks, target)
       } finally {
@@ -63,7 +64,7 @@ interface Stage {
   readonly silences: Silences
 }
 
-async function setUp(directory: string, release: Release): Promise<Stage> {
+async function setUp(directory: string, release: Release, nodeOptions: readonly string[]): Promise<Stage> {
   const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length })
   const notes = new Notes(PARTITIONS)
   const onFailed = (nodeId: number, reason: string): void => {
@@ -73,7 +74,7 @@ async function setUp(directory: string, release: Release): Promise<Stage> {
     release,
     layout,
     released: new LocalCluster({ nodes: layout, command: [process.execPath, programOf(RELEASES[release])], onFailed }),
-    current: new LocalCluster({ nodes: layout, command: [process.execPath, CLI], onFailed }),
+    current: new LocalCluster({ nodes: layout, command: [process.execPath, ...nodeOptions, CLI], onFailed }),
     notes,
     silences: new Silences(notes, PARTITIONS)
   }
