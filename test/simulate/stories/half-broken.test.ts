@@ -73,11 +73,13 @@ test('time-outs that an operator has set keep their meaning', async t => {
 test("with Kafka's interval of heartbeats, a cut of a second degrades nobody", async t => {
   await onStage({ seed: 1, settings: { 'broker.heartbeat.interval.ms': 2000 } }, async stage => {
     const { world, followers } = stage
-    for (let round = 0; round < 4; round++) {
+    // Each cut begins 250 ms later in the round of pings. A longer one could also take the SYN of the repeated ping,
+    // which TCP sends again only after a second.
+    for (let round = 0; round < 8; round++) {
       BREAKS['it is cut from one node'](stage, followers[0]!, followers[1]!)
-      await world.run(1200)
+      await world.run(1000)
       world.network.healAll()
-      await world.run(3300)
+      await world.run(3250)
     }
     t.strictSame(stage.verdicts, [])
   })
