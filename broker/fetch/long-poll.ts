@@ -162,10 +162,16 @@ function isEnough(pass: Pass): boolean {
     if (result.errorCode !== ErrorCode.NONE || result.divergingEpoch !== null) return true
     if (replicaId < 0) continue
     const target = targets[index]!
-    if (target.toldLogStartOffset >= 0 && target.toldLogStartOffset < result.logStartOffset) return true
+    if (raisesLogStart(target, result)) return true
     if (needsHighWatermark(plan) && raisesHighWatermark(target, result)) return true
   }
   return !waitsOnlyForStore(pass) && hasMinBytes(pass)
+}
+
+/** Until a response has told the follower a log start offset, the one in its request counts. */
+function raisesLogStart(target: FetchTarget, { logStartOffset }: Result): boolean {
+  const known = target.toldLogStartOffset >= 0 ? target.toldLogStartOffset : target.logStartOffset
+  return known >= 0 && known < logStartOffset
 }
 
 /** Whether a follower is told a new high watermark at once, because it serves consumers or soon may. */

@@ -221,6 +221,8 @@ export class FetchSessions {
   #remove(session: Session): true {
     this.#sessions.delete(session.id)
     this.#count(session, -session.bytes)
+    // The follower's reports count no longer, and only its next fetch finds that out.
+    if (session.continuedOn !== undefined) session.idle.waiters.endWaits()
     session.idle.close()
     return true
   }

@@ -187,8 +187,7 @@ export class ReplicaFetcher {
   /** Sends as many fetches as may be in flight. */
   readonly #fetch = (): void => {
     if (this.#isStopped || this.#pause !== null) return
-    const session = this.#session
-    while (session.inFlight < (session.isContinued && this.#isActive ? CONTINUED_FETCHES : 1)) {
+    while (this.#session.inFlight < this.#inFlightMax()) {
       this.#retriesNow = false
       const request = this.#prepare()
       if (request === null) {
@@ -197,6 +196,11 @@ export class ReplicaFetcher {
       }
       this.#send(request)
     }
+  }
+
+  /** A change is sent even in an idle session, because the fetches in flight may wait at the leader for a long time. */
+  #inFlightMax(): number {
+    return this.#session.isContinued && (this.#isActive || this.#changed.size > 0) ? CONTINUED_FETCHES : 1
   }
 
   #send(request: RequestDraft<typeof fetch>): void {

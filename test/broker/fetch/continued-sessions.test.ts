@@ -35,6 +35,13 @@ async function append(cluster: ReplicatingBrokers, count: number): Promise<void>
   }
 }
 
+/** Deletes the first record, and returns the low watermark. */
+async function deleteFirst(cluster: ReplicatingBrokers): Promise<number | undefined> {
+  const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, offset: 1 }] }]
+  const response = await cluster.node(1).ask(deleteRecords, 2, { topics, timeoutMs: 30_000 })
+  return response.topics[0]?.partitions[0]?.lowWatermark
+}
+
 function ends(cluster: ReplicatingBrokers): { received: number; committed: number } {
   return { received: cluster.node(2).partition().logEndOffset, committed: cluster.node(1).partition().highWatermark }
 }
@@ -102,10 +109,44 @@ test('a new topic and DeleteRecords do not wait behind the queued fetches', asyn
   const leader = cluster.node(1)
   await cluster.create('b', [[1, 2, 3]])
   t.equal((await soon(cluster, leader.produce('new', { topic: 'b' }))).errorCode, ErrorCode.NONE)
-  const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, offset: 1 }] }]
-  const deleted = await soon(cluster, leader.ask(deleteRecords, 2, { topics, timeoutMs: 30_000 }))
-  t.equal(deleted.topics[0]?.partitions[0]?.lowWatermark, 1)
+  t.equal(await soon(cluster, deleteFirst(cluster)), 1)
   t.equal((await soon(cluster, leader.produce('after'))).errorCode, ErrorCode.NONE)
+})
+
+test('a partition returns to the session at once, also after an empty response', async t => {
+  const cluster = await flowing(t)
+  // The wait of two queued fetches ends 400 ms after that of the other two.
+  await cluster.pass(400)
+  cluster.node(2).held.path = '/data'
+  await append(cluster, 2)
+  await cluster.pass(60)
+  const deleting = deleteFirst(cluster)
+  for (let ms = 0; ms < 45; ms++) await cluster.pass(1)
+  await releaseSyncs(t, cluster)
+  t.equal(await soon(cluster, deleting), 1)
+})
+
+test('DeleteRecords does not wait for the fetch that opens a session', async t => {
+  const cluster = await flowing(t)
+  for (const link of cluster.node(2).links) link.drop()
+  for (let step = 0; step < 10; step++) await cluster.pass(10)
+  const deleting = deleteFirst(cluster)
+  t.equal(await soon(cluster, deleting), 1)
+})
+
+test('a session that is evicted during a sync delays no commit', async t => {
+  const cluster = await flowing(t, [ALWAYS, 'max.incremental.fetch.session.cache.slots=2'])
+  const leader = cluster.node(1)
+  // Only a session that is older than two minutes gives way to a larger one.
+  for (let step = 0; step < 250; step++) await cluster.pass(500)
+  for (const id of [2, 3]) cluster.node(id).held.path = '/data'
+  await append(cluster, 2)
+  const partitions = [0, 1, 2].map(partition => ({ partition }))
+  const topics = [{ topicId: leader.partition().topicId, partitions }]
+  const replicaState = { replicaId: 4, replicaEpoch: 1 }
+  t.not((await leader.ask(fetch, 18, { replicaState, sessionEpoch: 0, topics })).sessionId, 0)
+  cluster.node(3).held.release()
+  await releaseSyncs(t, cluster)
 })
 
 test('an idle session has one fetch in flight', async t => {
