@@ -45,10 +45,15 @@ export interface ReplicaFetchersOptions {
   readonly logger: Logger
 }
 
+/** Each change of the kind of session costs a fetch that names all partitions, and a disk whose syncs take about a
+ *  millisecond is slow and quick by turns. */
+const STAYS_SLOW_MS = 10_000
+
 export class ReplicaFetchers {
   readonly #o: ReplicaFetchersOptions
   readonly #fetchers = new Map<string, ReplicaFetcher>()
   readonly #fetcherOf = new Map<Partition, ReplicaFetcher>()
+  #slowUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ReplicaFetchersOptions) {
     this.#o = options
@@ -92,10 +97,12 @@ export class ReplicaFetchers {
 
   /** With quick syncs, the additional requests cost more than the waits that they save. */
   #asksToContinue(): boolean {
-    const { config, hasSlowSyncs } = this.#o
+    const { config, clock, hasSlowSyncs } = this.#o
     const when = config.get('moldau.replica.fetch.continued')
     if (when !== 'slow-disk') return when === 'always'
-    return hasSlowSyncs?.() === true && config.get('moldau.log.flush.policy') === 'group-commit'
+    const nowMs = clock.monotonicMs()
+    if (hasSlowSyncs?.()) this.#slowUntilMs = nowMs + STAYS_SLOW_MS
+    return nowMs < this.#slowUntilMs && config.get('moldau.log.flush.policy') === 'group-commit'
   }
 
   #fetcherFor(leaderId: BrokerId, index: number): ReplicaFetcher {

@@ -82,15 +82,21 @@ test('a new connection confirms nothing that is unsynced', async t => {
   await releaseSyncs(t, cluster)
 })
 
-test('by default, a session is continued while the disk is slow', async t => {
+test('by default, a session is continued while the disk is slow, and for some time after', async t => {
   const cluster = await flowing(t, [])
-  for (const isSlow of [false, true, false]) {
+  for (const { isSlow, afterMs, ahead } of [
+    { isSlow: false, afterMs: 0, ahead: 1 },
+    { isSlow: true, afterMs: 0, ahead: 3 },
+    { isSlow: false, afterMs: 0, ahead: 3 },
+    { isSlow: false, afterMs: 10_000, ahead: 1 }
+  ]) {
     cluster.node(2).hasSlowSyncs = isSlow
+    await cluster.pass(afterMs)
     for (const value of ['one', 'two']) await soon(cluster, cluster.node(1).produce(value))
     cluster.node(2).held.path = '/data'
     await append(cluster, 3)
     const { received, committed } = ends(cluster)
-    t.equal(received - committed, isSlow ? 3 : 1)
+    t.equal(received - committed, ahead)
     await releaseSyncs(t, cluster)
   }
 })
