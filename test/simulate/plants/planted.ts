@@ -112,7 +112,8 @@ export const PLANTS: readonly Plant[] = [
       'this.#runningSyncs--;\n            this.#fail(error);',
       'this.#runningSyncs--; if (commit.overlaps || this.#open.size > 1) this.#synced(commit); else this.#fail(error);'
     ),
-    kinds: ['failed-sync', 'slow-disk']
+    kinds: ['failed-sync', 'slow-disk'],
+    foundBy: 'test/storage/journal/slow-disk.test.ts'
   },
   {
     name: 'a blocking commit of the journal is not synced',
