@@ -10,8 +10,13 @@ import { TransactionalLoad, UNDER_LOAD } from './transactional-load.ts'
 
 test('three nodes come back as three, of which one dies meanwhile, and as one', longOnly, async t => {
   const bucket = new Bucket()
-  const [old, single] = await Promise.all([Site.start(t, bucket, UNDER_LOAD, 3), Site.start(t, new Bucket())])
-  const load = new TransactionalLoad()
+  const [old, single] = await Promise.all([
+    Site.start(t, bucket, UNDER_LOAD, 3),
+    Site.start(t, new Bucket(), UNDER_LOAD)
+  ])
+  // The nodes share this thread, and a put into the bucket takes some 30 turns of the event loop. A load that fills every
+  // turn would leave them one or two puts a second.
+  const load = new TransactionalLoad(6)
   await load.start(old.cluster.kafka({ retry: { retries: 3, initialRetryTime: 5 } }))
   await load.covered(() => single.preview(bucket))
   await old.lose()

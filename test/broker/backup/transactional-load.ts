@@ -1,6 +1,7 @@
 // Producers that commit and abort transactions over a tiered and a compacted topic until their cluster is gone, and the
 // check of what a restored cluster shows of them.
 import assert from 'node:assert/strict'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Kafka } from 'kafkajs'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
@@ -13,6 +14,7 @@ const TOPICS = {
   table: { name: 'cleanup.policy', value: 'compact' }
 }
 const PRODUCERS = 3
+const OPEN_MS_MAX = 1000
 
 export const UNDER_LOAD = { 'moldau.remote.backup.interval.ms': '200', 'remote.log.manager.task.interval.ms': '200' }
 
@@ -28,6 +30,12 @@ export class TransactionalLoad {
   readonly #transactions: Transaction[] = []
   #ended: Promise<unknown> = Promise.resolve()
   #isStopped = false
+  readonly #openFactor: number
+
+  /** A transaction stays open for `openFactor` times as long as its send took. */
+  constructor(openFactor = 0) {
+    this.#openFactor = openFactor
+  }
 
   async start(kafka: Kafka): Promise<void> {
     const admin = kafka.admin()
@@ -103,8 +111,10 @@ export class TransactionalLoad {
     this.#transactions.push(transaction)
     const messages = PARTITIONS.map(partition => ({ partition, key: transaction.key, value: 'x' }))
     const topicMessages = Object.keys(TOPICS).map(topic => ({ topic, messages }))
+    const beganMs = performance.now()
     for (const { topicName, partition, baseOffset } of await open.sendBatch({ topicMessages }))
       transaction.offsets.set(`${topicName}-${partition}`, Number(baseOffset))
+    await pause(Math.min(OPEN_MS_MAX, this.#openFactor * (performance.now() - beganMs)))
     transaction.outcome = number % 4 === 1 ? 'aborted' : 'committing'
     if (transaction.outcome === 'aborted') return await open.abort()
     await open.commit()
