@@ -6,6 +6,9 @@ import type { Following } from '../partition/following.ts'
 import type { LeaderLink } from './leader-link.ts'
 import type { ReplicaSession, SessionMember } from './replica-session.ts'
 
+/** A partition takes 32 bytes, and a leader accepts reports of up to 1 MiB. */
+const PARTITIONS_IN_REPORT_MAX = 20_000
+
 interface SyncedReportsOptions {
   readonly nodeId: BrokerId
   readonly brokerEpoch: () => number
@@ -39,7 +42,10 @@ export class SyncedReports {
   readonly #send = (): void => {
     const due = [...this.#due].filter(hasSyncedMore)
     this.#due = new Set()
-    if (due.length === 0 || !this.#session.isContinued) return
+    while (due.length > 0 && this.#session.isContinued) this.#report(due.splice(0, PARTITIONS_IN_REPORT_MAX))
+  }
+
+  #report(due: readonly Member[]): void {
     for (const member of due) member.reportedOffset = member.following.syncedEndOffset
     this.#leader.report({
       sessionId: this.#session.id,
