@@ -1,16 +1,16 @@
 // Answers the requests that brokers send each other for their kafkajs clients, pings, and the reports of followers. The sender needs ClusterAction. A
 // refusal closes the connection, so that no forwarded request runs with the rights of its sender.
-import { CLUSTER_NAME } from '../../../protocol/acls.ts'
-import * as messages from '../../../protocol/cluster/kafkajs-messages.ts'
-import { syncedEnds } from '../../../protocol/cluster/synced-ends.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
-import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
-import { ping } from '../../../protocol/health.ts'
-import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
-import { takeSyncedEnds } from '../../fetch/follower-progress.ts'
-import type { Connection } from '../../net/connection.ts'
-import type { Response } from '../../net/slot.ts'
-import type { Services } from '../base/services.ts'
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
+import * as messages from '../../protocol/cluster/kafkajs-messages.ts'
+import { syncedEnds } from '../../protocol/cluster/synced-ends.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { decodeRequest, encodeResponse, parseRequestHeader } from '../../protocol/frame.ts'
+import { ping } from '../../protocol/health.ts'
+import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
+import { takeSyncedEnds } from '../fetch/follower-progress.ts'
+import type { Connection } from '../net/connection.ts'
+import type { Response } from '../net/slot.ts'
+import type { Services } from './base/services.ts'
 
 type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups' | 'health' | 'fetchSessions' | 'partitions'>
 type Answer<A extends Api> = (request: RequestOf<A>, services: Needs, connection: Connection) => ResponseDraft<A> | null
