@@ -18,6 +18,7 @@ import {
   type Files,
   type OpenMode,
   type OverlappingSyncs,
+  PAGE_BYTES,
   storageFailure,
   writeAtomically
 } from './files.ts'
@@ -39,8 +40,6 @@ const CLOSING_MAX = 16
 
 /** Number of bytes read by one task of the thread pool. */
 const READ_SLICE_BYTES = 1024 * 1024
-
-const PAGE_BYTES = 4096
 
 const FLAGS: Record<OpenMode, number> = {
   read: fs.constants.O_RDONLY,

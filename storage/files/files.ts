@@ -8,6 +8,9 @@ import type { Sendfile } from './sendfile.ts'
 import type { SyncSpeed } from './sync-speed.ts'
 import type { SyncTimes } from './sync-times.ts'
 
+/** The unit in which most systems write a file back to the disk. */
+export const PAGE_BYTES = 4096
+
 /** read: read-only, the file must exist. write: read and write, the file must exist. create: read and write, a missing
  *  file is created. */
 export type OpenMode = 'read' | 'write' | 'create'

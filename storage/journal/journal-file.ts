@@ -1,13 +1,12 @@
 // One of the two files of a journal. The file is filled from the start, retired, and then overwritten.
 import assert from 'node:assert/strict'
 import path from 'node:path'
-import type { BlockingSyncs, Files } from '../files/files.ts'
+import { type BlockingSyncs, type Files, PAGE_BYTES } from '../files/files.ts'
 import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
 
 /** A file grows in steps of zeros. A sync within the written part of a file takes less than half as long as one that
  *  has to record a new size and new blocks. */
 const STEP_BYTES = 128 * 1024
-const PAGE_BYTES = 4096
 /** Zeros would serve only one or two commits of this size, and cost a slow disk as many bytes again. */
 const LARGE_COMMIT_BYTES = STEP_BYTES / 2
 /** How many commits may wait for their acknowledgement. */
