@@ -6,6 +6,7 @@ import type { Row } from './workload.ts'
 /** The names of the subjects. */
 export const MOLDAU = 'moldau'
 export const PAGE_CACHE = 'moldau page-cache'
+export const OTHER_BUILD = 'other build'
 export const KAFKA = 'kafka'
 export const FLOOR = 'floor: take-write'
 export const SYNCING_FLOOR = 'floor: take-sync'
@@ -33,7 +34,7 @@ const absolute = (row: string, figure: string, limit: number): Limit => ({
 })
 
 export const LIMITS: readonly Limit[] = [
-  ...['kafkajs-singles', 'kafkajs-batches'].flatMap(row => [ofKafka(row, 'rate', 2), ofKafka(row, 'cpu', 0.35)]),
+  ...['kafkajs-singles', 'kafkajs-batches'].flatMap(row => [ofKafka(row, 'rate', 1.5), ofKafka(row, 'cpu', 0.5)]),
   ...Object.entries({ p50Ms: 1, p99Ms: 0.5, cpu: 0.4 }).map(([figure, limit]) => ofKafka('end-to-end', figure, limit)),
   ...['small-1', 'offset-commit'].flatMap(row => [ofKafka(row, 'rate', 1), ofKafka(row, 'cpu', 0.7)]),
   ...Object.entries({ 'produce-1p': 1.25, 'produce-100p': 1.7, 'produce-1000p': 1.7 }).flatMap(

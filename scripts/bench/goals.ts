@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util'
 import { findTools } from '../kafka/tools.ts'
 import { failWith, listOf, progress, rowsOf, WARM_OPTIONS, warmOptionsOf } from './command.ts'
 import { congestionControl, restartWithReno } from './congestion-control.ts'
-import { comparisonTableOf, KAFKA, LIMITS, limitsTableOf, MOLDAU, PAGE_CACHE } from './goals-report.ts'
+import { comparisonTableOf, KAFKA, LIMITS, limitsTableOf, MOLDAU, OTHER_BUILD, PAGE_CACHE } from './goals-report.ts'
 import { jsonOf, notesOf, type RowResult, tableOf } from './report.ts'
 import { clusterRows } from './rows/cluster.ts'
 import { ROWS } from './rows/index.ts'
@@ -22,6 +22,7 @@ const OPTIONS = {
   ...WARM_OPTIONS,
   'warm-memory': { type: 'string', default: '0.7' },
   set: { type: 'string', multiple: true },
+  against: { type: 'string' },
   'without-kafka': { type: 'boolean', default: false },
   'system-network': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
@@ -36,6 +37,7 @@ const HELP = `npm run bench -- goals [options]
   --warm-limit N        the longest warm-up of a new process, in seconds (240); a quarter of it for its later rows
   --warm-memory GB      before each round with large batches, write and delete a file of this size (0.7)
   --set KEY=VALUE       a setting of moldau; may be repeated
+  --against DIRECTORY   also measure this other build of moldau, in each row
   --without-kafka       measure only moldau and the floors
   --system-network      keep the system's congestion control, instead of Reno for all
   --json                print all figures as JSON instead of the tables in Markdown
@@ -57,18 +59,24 @@ function rowsWithGoals(): Row[] {
   })
 }
 
-function clustersOf(set: readonly string[], kafka: string | undefined): Subject[] {
+interface Peers {
+  readonly kafka: string | undefined
+  readonly otherBuild: string | undefined
+}
+
+function clustersOf(set: readonly string[], { kafka, otherBuild }: Peers): Subject[] {
   return [
     moldauClusterOf(MOLDAU, set),
+    ...(otherBuild === undefined ? [] : [moldauClusterOf(OTHER_BUILD, set, resolve(otherBuild, 'bin/moldau.cjs'))]),
     ...(kafka === undefined ? [] : [kafkaClusterOf(KAFKA, kafka, [])]),
     moldauClusterOf(PAGE_CACHE, [...set, 'moldau.log.flush.policy=page-cache'])
   ]
 }
 
-function brokersOf(set: readonly string[], kafka: string | undefined): Subject[] {
+function brokersOf(set: readonly string[], { kafka, otherBuild }: Peers): Subject[] {
   const options = { set, kafka: kafka ?? '', directory: DEFAULT_DIRECTORY }
-  const moldau = (name: string, durability: Durability): Subject => {
-    const subject = moldauOf(name, resolve(import.meta.dirname, '../..'), options)
+  const moldau = (name: string, durability: Durability, build = resolve(import.meta.dirname, '../..')): Subject => {
+    const subject = moldauOf(name, build, options)
     // Requests for /metrics would be a load that Apache Kafka does not get.
     const place: Subject['place'] = async row => {
       const { metricsUrl: _, ...found } = (await subject.place({ ...row, durability }))!
@@ -78,6 +86,7 @@ function brokersOf(set: readonly string[], kafka: string | undefined): Subject[]
   }
   return [
     moldau(MOLDAU, 'default'),
+    ...(otherBuild === undefined ? [] : [moldau(OTHER_BUILD, 'default', resolve(otherBuild))]),
     ...(kafka === undefined ? [] : [kafkaOf(options)!]),
     moldau(PAGE_CACHE, 'page-cache'),
     floorOf('take-sync', options),
@@ -88,7 +97,7 @@ function brokersOf(set: readonly string[], kafka: string | undefined): Subject[]
 /** A floor runs only where a limit names it, and a row whose limits compare with nothing runs only on moldau. */
 function isNeeded({ name, isFloor }: Subject, row: Row): boolean {
   const others = LIMITS.flatMap(each => (each.row === row.name ? (each.against ?? []) : []))
-  return name === MOLDAU || (isFloor ? others.includes(name) : others.length > 0)
+  return name === MOLDAU || name === OTHER_BUILD || (isFloor ? others.includes(name) : others.length > 0)
 }
 
 /** Prints each row when it is done, and ends the subjects after the last one. */
@@ -130,10 +139,11 @@ export async function benchGoals(args: string[]): Promise<void> {
     : (findTools() ?? failWith('Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it'))
   if (!values['system-network']) await restartWithReno(kafka)
   const { set = [] } = values
+  const peers = { kafka, otherBuild: values.against }
   const inGroup = (group: string) => rows.filter(each => each.group === group)
   const results = [
-    ...(await runAll(inGroup('three-nodes'), clustersOf(set, kafka), options)),
-    ...(await runAll(inGroup('one-node'), brokersOf(set, kafka), options))
+    ...(await runAll(inGroup('three-nodes'), clustersOf(set, peers), options)),
+    ...(await runAll(inGroup('one-node'), brokersOf(set, peers), options))
   ]
   if (values.json) return console.log(jsonOf(results, [...new Set(results.flatMap(each => [...each.figures.keys()]))]))
   const versions = [`Node ${process.version}`, ...(kafka === undefined ? [] : [`Kafka ${process.env.KAFKA_VERSION}`])]

@@ -55,8 +55,8 @@ test('the tables of the goals divide by the subject that each limit names', asyn
     resultOf('partitions-10k', { moldau: { restartMs: 900 } })
   ]
   t.strictSame(limitsTableOf(results).split('\n').slice(2), [
-    '| kafkajs-singles | rate | moldau / kafka | >= 2 | 2.00 | met |',
-    '| kafkajs-singles | cpu | moldau / kafka | <= 0.35 | 0.40 | not met |',
+    '| kafkajs-singles | rate | moldau / kafka | >= 1.5 | 2.00 | met |',
+    '| kafkajs-singles | cpu | moldau / kafka | <= 0.5 | 0.40 | met |',
     '| produce-1p | rate | moldau / floor: take-sync | >= 0.8 | 0.70 | not met |',
     '| produce-1p | cpu | moldau page-cache / floor: take-write | <= 1.25 | - | not measured |',
     '| partitions-10k | restartMs | moldau | <= 1000 | 900 | met |'

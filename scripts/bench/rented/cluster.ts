@@ -11,7 +11,7 @@ import { type Link, openLink } from './link.ts'
 import { IDS } from './machine.ts'
 
 /** In memory, a sync takes only the time that it is given. */
-const DATA = '/dev/shm'
+export const DATA = '/dev/shm'
 
 export interface Cluster {
   readonly bootstrap: string

@@ -5,8 +5,9 @@ import { ask } from '../client/preparation.ts'
 import { progress } from '../command.ts'
 import { compilersOf, withPriority } from '../compilers.ts'
 import { Histogram } from '../histogram.ts'
+import { warmMemory } from '../load/warm-memory.ts'
 import { Clients } from './clients.ts'
-import type { Cluster } from './cluster.ts'
+import { type Cluster, DATA } from './cluster.ts'
 import { type Disk, UNLIMITED } from './machine.ts'
 import { emptyResult, type Result } from './results.ts'
 import { FLEET, type Loop, type Row } from './rows.ts'
@@ -22,6 +23,7 @@ export interface Plan {
 export const KAFKA_FLUSH = 'kafka-flush'
 /** Load before each round, in which a changed setting reaches all nodes, and the disk uses up what it has saved. */
 const SETTLE_SECONDS = { small: 0.4, large: 1 }
+const WARM_MEMORY_BYTES = 700e6
 const COLD_FACTOR = 3
 const ECHO_PAUSE_MS = 40
 const ALL_BROKERS = { resourceType: 4, resourceName: '' }
@@ -65,6 +67,7 @@ export function warmNewCluster(cluster: Cluster, { warmSeconds }: Plan): Promise
 
 async function addRound(result: Result, { disks, link }: Cluster, loops: readonly Loop[], seconds: number) {
   const { largeBytes, pauseMs } = result.row
+  if (largeBytes !== undefined) warmMemory(DATA, WARM_MEMORY_BYTES)
   await repeat(loops, SETTLE_SECONDS[largeBytes === undefined ? 'small' : 'large'], pauseMs)
   const before = disks.counts()
   const beganMs = performance.now()

@@ -32,6 +32,7 @@ export interface Row {
 const SMALL = { recordBytes: 200, recordsPerBatch: 1 }
 const WIDE = { recordBytes: 40_000, recordsPerBatch: 24 }
 const BULK = { recordBytes: 1024, recordsPerBatch: 512 }
+const MEDIUM = { recordBytes: 1024, recordsPerBatch: 40 }
 const JOBS = { recordBytes: 20, recordsPerBatch: 100 }
 const JOB_BATCHES = 1000
 /** The acquire mode in which a member gets no more records than it asks for (KIP-1206). */
@@ -175,5 +176,14 @@ export const ROWS: readonly Row[] = [
     largeBytes: BULK.recordBytes * BULK.recordsPerBatch,
     mostRounds: 1,
     loopsOf: clients => several(6, index => loading(clients, index % 3))
+  },
+  {
+    name: 'wide-bulk',
+    what: '48 connections send batches of 40 KiB to 24 partitions, more than gp3 takes; one round',
+    partitions: 24,
+    pauseMs: 20,
+    largeBytes: MEDIUM.recordBytes * MEDIUM.recordsPerBatch,
+    mostRounds: 1,
+    loopsOf: clients => several(48, index => loading(clients, index % 24, MEDIUM))
   }
 ]

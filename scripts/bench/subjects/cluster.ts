@@ -106,7 +106,11 @@ async function startMoldau(program: string, directory: string, settings: readonl
     },
     healed: () => fencings.healed(),
     takeUnexplained: () => fencings.unexplained.splice(0),
-    end: () => cluster.stop()
+    end: async () => {
+      // A clean stop would write the indexes of thousands of logs that are deleted next.
+      await Promise.all(cluster.processes.map(each => each.kill()))
+      await cluster.stop()
+    }
   }
 }
 
