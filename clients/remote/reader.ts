@@ -34,6 +34,8 @@ export interface Span extends TopicPartition {
 
 export interface ReadOptions {
   readonly isolation?: Isolation
+  /** Only the records with this key are returned. */
+  readonly key?: Uint8Array | undefined
   /** Ends the reading. The caller gets no further records. */
   readonly signal?: AbortSignal
   /** Called for offsets whose records were deleted before they could be read. */
@@ -56,6 +58,7 @@ type Fetched = ResponseOf<typeof fetch>['responses'][number]['partitions'][numbe
 interface Progress extends TopicPartition {
   offset: Offset
   readonly to: Offset | null
+  readonly key: Uint8Array | undefined
   isAsked: boolean
   /** When the broker first failed to read `offset`. */
   unreadableSinceMs?: number | undefined
@@ -76,11 +79,11 @@ export async function* readSpans(
   spans: readonly Span[],
   options: ReadOptions = {}
 ): AsyncGenerator<ReadRecords, void, undefined> {
-  const { signal } = options
+  const { signal, key } = options
   const isAborted = (): boolean => signal?.aborted === true
   const left = new Set<Progress>()
   for (const { topic, partition, from, to } of spans) {
-    if (to === null || from < to) left.add({ topic, partition, offset: from, to, isAsked: false })
+    if (to === null || from < to) left.add({ topic, partition, offset: from, to, key, isAsked: false })
   }
   const fetches = new Fetches(remote, options)
   const stop = (): void => fetches.wake()
@@ -297,7 +300,7 @@ function damageIn(
 /** Returns the records of the sound batches of a response, beginning at `offset`. Leaves out control records
  *  and records of aborted transactions. */
 function recordsOf(
-  { offset, to }: Progress,
+  { offset, to, key }: Progress,
   fetched: Fetched,
   buffer: Buffer
 ): Omit<ReadRecords, keyof TopicPartition> {
@@ -323,7 +326,7 @@ function recordsOf(
     }
     if (isTransactional(buffer, position) && abortedProducers.has(producerId(buffer, position))) continue
     compression = compressionOf(buffer, position)
-    for (const record of decodeRecords(buffer, position, { fromOffset: offset })) {
+    for (const record of decodeRecords(buffer, position, { fromOffset: offset, key })) {
       if (to !== null && record.offset >= to) break
       records.push(record)
     }

@@ -38,6 +38,8 @@ export interface DecodeLimits {
   readonly maxBytes?: number
   /** Records below this offset are skipped, which is much cheaper than decoding them. */
   readonly fromOffset?: Offset
+  /** Records with another key are skipped likewise. */
+  readonly key?: Uint8Array | undefined
   /** True if the caller uses the records only until the next compression or decompression, which saves a copy. */
   readonly isBorrowed?: boolean
 }
@@ -124,6 +126,15 @@ export class RecordCursor {
 
   get key(): Buffer | null {
     return this.keyLength < 0 ? null : this.payload.subarray(this.keyAt, this.keyAt + this.keyLength)
+  }
+
+  /** Compares from the end, because the keys of a topic often begin alike. */
+  hasKey(key: Uint8Array): boolean {
+    if (this.keyLength !== key.length) return false
+    for (let i = key.length - 1; i >= 0; i--) {
+      if (this.payload[this.keyAt + i] !== key[i]) return false
+    }
+    return true
   }
 
   get value(): Buffer | null {
@@ -214,8 +225,10 @@ export function* decodeRecords(
   const firstTimestamp = baseTimestamp(buffer, position)
   const appendTime = timestampTypeOf(buffer, position) === 'LogAppendTime' ? maxTimestamp(buffer, position) : undefined
   const fromDelta = (limits?.fromOffset ?? 0) - firstOffset
+  const key = limits?.key
   while (cursor.next()) {
     if (cursor.offsetDelta < fromDelta) continue
+    if (key !== undefined && !cursor.hasKey(key)) continue
     yield {
       offset: firstOffset + cursor.offsetDelta,
       timestamp: appendTime ?? firstTimestamp + cursor.timestampDelta,
