@@ -51,7 +51,7 @@ export async function registerAll(
   return [...done.values()]
 }
 
-async function registerNew(
+export async function registerNew(
   client: RegistryClient,
   subject: string,
   body: SchemaBody,
