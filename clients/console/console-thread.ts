@@ -50,11 +50,12 @@ const BODY_BYTES_IN_THREAD = 4 * 1024 * 1024
 const QUICK_BODY_BYTES = 16 * 1024
 /** A request that reads records holds whole batches in memory. Live views are not counted: they share their reads. */
 const READS_IN_THREAD = 4
-const RECORDS_PATH = /^[^?]*\/records(\?|$|\/\d)/
+const RECORDS_PATH = /^[^?]*\/records(\?|$|\/\d|\/export)/
+const COPY_PATH = /^[^?]*\/copy(\?|$)/
 /** How often the logins and the rights behind running replays are checked. */
 const REPLAY_CHECK_MS = 250
 
-const readsRecords = ({ method, url }: ApiRequest): boolean => method !== 'POST' && RECORDS_PATH.test(url)
+const readsRecords = ({ method, url }: ApiRequest): boolean => (method === 'POST' ? COPY_PATH : RECORDS_PATH).test(url)
 
 export class ConsoleThread {
   readonly #thread: Thread<ToThread, FromThread>

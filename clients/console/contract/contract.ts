@@ -70,6 +70,8 @@ export const Series = Type.Object({
   produceP99Ms: Type.Array(nullable(Type.Number()))
 })
 
+const storeBytes = Type.Optional(count('Size in the object store; only for a tiered topic'))
+
 export const Overview = Type.Object({
   clusterId: Type.String(),
   version: Type.String({ description: 'The version of the broker that responds' }),
@@ -91,7 +93,7 @@ export const Overview = Type.Object({
   traffic: Series,
   mayDescribeCluster: Type.Boolean({ description: 'If false, traffic, sizes and disks are left out' }),
   largest: Type.Array(
-    Type.Object({ topic: Type.String(), isInternal: Type.Boolean(), bytes: count('Of all replicas') })
+    Type.Object({ topic: Type.String(), isInternal: Type.Boolean(), bytes: count('Of all replicas'), storeBytes })
   ),
   behind: Type.Array(Type.Object({ group: Type.String(), lag: count(), behindMs: nullable(count()) }))
 })
@@ -109,6 +111,7 @@ export const TopicRow = Type.Object({
   outOfSync: count('Partitions with a replica out of sync'),
   withoutLeader: count(),
   bytes: nullable(count('Total size of all replicas; null without Describe on the cluster')),
+  storeBytes,
   records: nullable(
     count('Offsets from start to end, which include transaction markers and compacted records; null if not known')
   ),
@@ -236,7 +239,20 @@ export const RecordView = Type.Object({
   timestamp: count(),
   key: nullable(Bytes),
   value: nullable(Bytes),
-  headers: Type.Array(Type.Object({ key: Type.String(), value: nullable(Bytes) }))
+  headers: Type.Array(Type.Object({ key: Type.String(), value: nullable(Bytes) })),
+  moreHeaders: Type.Optional(count('Headers that are left out, after the first 100')),
+  cells: Type.Optional(
+    Type.Array(nullable(Type.String()), { description: 'For each of `columns`, the start of its text, or null' })
+  )
+})
+
+export const ExportPart = Type.Object({
+  heading: Type.String({ description: 'The first line of a CSV file; empty for JSON lines' }),
+  text: Type.String({ description: 'One line for each record' }),
+  records: count(),
+  rest: Type.Array(Type.String(), { description: 'What is left to read. Pass these as `range` to get the next part' }),
+  tooLarge: Type.Array(Type.String(), { description: 'PARTITION@OFFSET of matches above 2 MiB, which are left out' }),
+  withoutLeader: Type.Array(count(), { description: 'Partitions that are left out, because they cannot be read' })
 })
 
 export const RecordPage = Type.Object({
@@ -263,6 +279,8 @@ const SchemaChoice = Type.Object(
   { additionalProperties: false, description: 'The text is JSON, and is encoded with this schema' }
 )
 
+const TypedHeaders = Type.Array(Type.Object({ key: Type.String(), value: orNull(Type.String()) }))
+
 export const RecordDraft = Type.Object(
   {
     partition: Type.Optional(orNull(Type.Integer({ minimum: 0 }))),
@@ -272,9 +290,24 @@ export const RecordDraft = Type.Object(
     isBase64: Type.Optional(Type.Boolean()),
     keySchema: Type.Optional(SchemaChoice),
     valueSchema: Type.Optional(SchemaChoice),
-    headers: Type.Optional(Type.Array(Type.Object({ key: Type.String(), value: orNull(Type.String()) })))
+    headers: Type.Optional(TypedHeaders)
   },
   { additionalProperties: false }
+)
+
+export const CopyChanges = Type.Object(
+  {
+    partition: Type.Optional(
+      orNull(Type.Integer({ minimum: 0, description: 'By default that of the original, or that of a new key' }))
+    ),
+    key: Type.Optional(orNull(Type.String())),
+    value: Type.Optional(orNull(Type.String())),
+    keySchema: Type.Optional(SchemaChoice),
+    valueSchema: Type.Optional(SchemaChoice),
+    dropHeaders: Type.Optional(Type.Array(Type.Integer({ minimum: 0 }), { description: 'Their positions, from 0' })),
+    addHeaders: Type.Optional(TypedHeaders)
+  },
+  { additionalProperties: false, description: 'Whatever is not named here keeps its bytes' }
 )
 
 export const ReplayRequest = Type.Object(
@@ -343,3 +376,5 @@ export type SchemaChoice = Static<typeof SchemaChoice>
 export type RecordDraft = Static<typeof RecordDraft>
 export type ReplayRequest = Static<typeof ReplayRequest>
 export type Replay = Static<typeof Replay>
+export type CopyChanges = Static<typeof CopyChanges>
+export type ExportPart = Static<typeof ExportPart>

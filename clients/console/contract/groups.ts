@@ -64,9 +64,12 @@ const Trouble = Type.Object({
   )
 })
 
+const withoutLeader = count('Partitions of the group that cannot be read. Their lag is not counted')
+
 export const GroupRow = Type.Object({
   group: Type.String(),
   state: Type.String(),
+  withoutLeader,
   type: Type.String(),
   members: nullable(count()),
   lag: nullable(count('Records that the group has not read yet')),
@@ -76,13 +79,20 @@ export const GroupRow = Type.Object({
   troubles: Type.Array(Type.String(), { description: 'The kinds of its troubles; empty for a healthy group' })
 })
 
-export const GroupList = Type.Object({ total: count(), groups: Type.Array(GroupRow) })
+export const GroupList = Type.Object({
+  total: count(),
+  isCurrent: Type.Boolean({
+    description: 'False in an outage in which the groups cannot be read, or there is no controller'
+  }),
+  groups: Type.Array(GroupRow)
+})
 
 export const Group = Type.Object({
   group: Type.String(),
   state: Type.String(),
   type: Type.String({ description: 'classic, consumer, share or streams' }),
   protocol: Type.String(),
+  withoutLeader,
   queue: nullable(Queue),
   troubles: Type.Array(Trouble),
   settings: nullable(

@@ -14,6 +14,8 @@ const Compatibility = Type.Object({
 
 const noRegistry = nullable(Type.String({ description: 'Why there is no schema registry; null if there is one' }))
 
+const isOutside = Type.Optional(Type.Literal(true, { description: 'The registry is outside of the broker' }))
+
 const SubjectRow = Type.Object({
   subject: Type.String(),
   type: Type.Enum(SCHEMA_TYPES),
@@ -25,6 +27,7 @@ const SubjectRow = Type.Object({
 
 export const SubjectList = Type.Object({
   noRegistry,
+  isOutside,
   total: count('Subjects that match'),
   subjects: Type.Array(SubjectRow)
 })
@@ -71,6 +74,48 @@ export const SchemaDiff = Type.Object({
   lines: Type.Array(Type.Object({ kind: Type.Enum(['same', 'removed', 'added']), text: Type.String() }))
 })
 
+export const SchemaDraft = Type.Object(
+  {
+    schema: Type.String({ minLength: 1, maxLength: 1_000_000 }),
+    type: Type.Optional(Type.Enum(SCHEMA_TYPES, { description: 'By default, it is detected from the text' })),
+    references: Type.Optional(
+      Type.Array(
+        Type.Object({
+          name: Type.String({ minLength: 1 }),
+          subject: Type.String({ minLength: 1 }),
+          version: Type.Optional(Type.Integer({ minimum: 1, description: 'By default, the latest' }))
+        }),
+        { maxItems: 1000, description: 'Without any, each import is the latest version of the subject with its name' }
+      )
+    )
+  },
+  { additionalProperties: false }
+)
+
+export const SchemaVerdict = Type.Object({
+  level: Type.String(),
+  isCompatible: Type.Boolean(),
+  registeredAs: nullable(count('The version that has this schema already')),
+  comparedWith: Type.Array(Type.String(), { description: 'Newest first; empty for a new subject' }),
+  findings: Type.Array(
+    Type.Object({
+      path: Type.String(),
+      change: Type.String(),
+      cure: Type.String(),
+      against: Type.String(),
+      breaks: Type.Enum(['new readers', 'old readers'])
+    })
+  ),
+  messages: Type.Array(Type.String(), { description: 'The reasons of the registry, if there are no findings' }),
+  lines: SchemaDiff.properties.lines
+})
+
+export const Registered = Type.Object({
+  version: count(),
+  id: count(),
+  isNew: Type.Boolean({ description: 'False if the subject had this schema already' })
+})
+
 const foundBy = Type.Enum(['name', 'reference', 'records'], {
   description:
     'name: the subject is named after the topic; reference: a subject that is so named refers to it; records: the newest records have its schemas'
@@ -83,6 +128,7 @@ export const TopicsOfSubject = Type.Object({
 
 export const SubjectsOfTopic = Type.Object({
   noRegistry,
+  isOutside,
   subjects: Type.Array(Type.Object({ ...SubjectRow.properties, foundBy })),
   others: Type.Array(Type.String(), { description: 'The names of the first 1,000 other subjects' })
 })
@@ -95,3 +141,6 @@ export type SchemaVersion = Static<typeof SchemaVersion>
 export type SchemaDiff = Static<typeof SchemaDiff>
 export type TopicsOfSubject = Static<typeof TopicsOfSubject>
 export type SubjectsOfTopic = Static<typeof SubjectsOfTopic>
+export type SchemaDraft = Static<typeof SchemaDraft>
+export type SchemaVerdict = Static<typeof SchemaVerdict>
+export type Registered = Static<typeof Registered>

@@ -13,7 +13,7 @@ import { type CheckName, runChecks } from '../../../admin/checks/index.ts'
 import { mirrorsIfAny } from '../../../admin/checks/mirrors.ts'
 import { mirrorsOfTopics } from '../../../admin/mirror/requests.ts'
 import { Remote } from '../../../remote/remote.ts'
-import { topicsOf } from '../../../remote/topics.ts'
+import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import type { Certificate } from '../../contract/security.ts'
 import { MoveRuns } from '../moves/runs.ts'
 import { LiveFeeds } from '../records/live.ts'
@@ -36,6 +36,7 @@ export interface ConsoleOptions {
   /** The address of a listener for clients with SASL_SSL and SCRAM-SHA-512, if there is one. */
   readonly scramAddress: string | null
   readonly version: string
+  readonly schemasTopic: string
   /** The client properties of a schema registry outside of the broker, with its login. Null for the broker's own. */
   readonly outsideRegistry: ReadonlyMap<string, string> | null
 }
@@ -86,7 +87,10 @@ export class ClusterAccess {
     }
   )
   readonly state = new Cached(5000, async () => await clusterState(await this.reader(), await this.nodes.get()))
-  readonly topics = new Cached(5000, async () => await topicsOf(await this.reader(), null))
+  readonly topics = new Cached(5000, async (): Promise<readonly TopicInfo[]> => {
+    const topics = await topicsOf(await this.reader(), null)
+    return topics.map(each => ({ ...each, isInternal: this.isInternal(each) }))
+  })
   /** Null if the caller may not describe the cluster. */
   readonly sizes = new Cached(10_000, async () =>
     this.mayDescribeCluster ? await topicSizes(await this.reader()) : null
@@ -146,6 +150,11 @@ export class ClusterAccess {
 
   get isBusy(): boolean {
     return this.replays.running > 0 || this.moves.isBusy
+  }
+
+  /** To Kafka's clients, the registry's topic is an ordinary one. */
+  isInternal({ name, isInternal }: TopicInfo): boolean {
+    return isInternal || name === this.options.schemasTopic
   }
 
   /** Returns the caller's client of the cluster. If connecting fails, the next call tries again. */

@@ -5,13 +5,14 @@ import { endsOf, timesAt } from '../../../admin/group-positions.ts'
 import { type ExaminedGroup, examinedGroups } from '../../../admin/group-troubles/verdicts.ts'
 import { lagOf } from '../../../remote/groups.ts'
 import type { Remote } from '../../../remote/remote.ts'
-import { keyOf } from '../../../remote/topics.ts'
+import { keyOf, topicsOf } from '../../../remote/topics.ts'
 import type { Group } from '../../contract/groups.ts'
 import { joined, type LagPoint } from './history.ts'
 
 export interface GroupLag extends Omit<ExaminedGroup, 'committed'> {
   readonly lag: number | null
   readonly behindMs: number | null
+  readonly withoutLeader: number
   /** The lag in each topic, keyed by topic name. */
   readonly topics: ReadonlyMap<string, { readonly lag: number; readonly behindMs: number | null }>
 }
@@ -59,11 +60,18 @@ export class Lags {
       )
       .filter(each => each.lag > 0)
     await this.#findTimes(remote, behind)
-    this.add(listed, ends, Date.now())
+    const lacksEnds = listed.some(({ committed }) => committed.some(each => !ends.has(keyOf(each))))
+    const leaderless = lacksEnds ? await leaderlessPartitions(remote) : undefined
+    this.add(listed, ends, Date.now(), leaderless)
   }
 
   /** Records the lag of all groups as measured at `nowMs`. */
-  add(listed: readonly ExaminedGroup[], ends: ReadonlyMap<string, Offset>, nowMs: number): void {
+  add(
+    listed: readonly ExaminedGroup[],
+    ends: ReadonlyMap<string, Offset>,
+    nowMs: number,
+    leaderless?: ReadonlySet<string>
+  ): void {
     this.#groups = listed.map(({ committed, ...group }) => {
       const topics = new Map<string, { lag: number; behindMs: number | null }>()
       for (const each of committed) {
@@ -80,7 +88,8 @@ export class Lags {
       const parts = [...topics.values()]
       const lag = parts.length === 0 ? null : parts.reduce((sum, each) => sum + each.lag, 0)
       const behindMs = lag === 0 ? 0 : parts.reduce<number | null>((most, each) => largest(most, each.behindMs), null)
-      return { ...group, lag, behindMs, topics }
+      const withoutLeader = committed.filter(each => leaderless?.has(keyOf(each))).length
+      return { ...group, lag, behindMs, withoutLeader, topics }
     })
     for (const { group, lag, behindMs } of this.#groups) {
       if (lag === null) continue
@@ -150,6 +159,13 @@ function isSteady(points: readonly LagPoint[]): boolean {
   // A group that reads slowly through a large lag is catching up, however small the difference is.
   const shrinks = gap(late, early, 'lag') > noise || steps.every(each => each < 0)
   return !grows && !shrinks
+}
+
+async function leaderlessPartitions(remote: Remote): Promise<ReadonlySet<string>> {
+  const keys = (await topicsOf(remote, null)).flatMap(({ name: topic, partitions }) =>
+    partitions.filter(each => each.leader < 0).map(({ partition }) => keyOf({ topic, partition }))
+  )
+  return new Set(keys)
 }
 
 function timeKey(group: string, partition: TopicPartition): string {

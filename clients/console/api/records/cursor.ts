@@ -13,7 +13,7 @@ export interface Position {
 const RANGE = /^(\d{1,9})@(\d{1,15})-(\d{1,15})$/
 
 export function cursorText({ order, block, ranges }: Position): string {
-  return `${order}:${block}:${ranges.map(({ partition, from, to }) => `${partition}@${from}-${to}`).join(',')}`
+  return `${order}:${block}:${ranges.map(rangeText).join(',')}`
 }
 
 /** Throws ERR_USAGE if the text was not produced by `cursorText`. */
@@ -22,9 +22,18 @@ export function parseCursor(text: string): Position {
     throw new MoldauError('ERR_USAGE', 'invalid cursor; use the cursor of a previous response')
   }
   const [, order, block, parts = ''] = /^(newest|oldest):(\d{1,6}):(.*)$/.exec(text) ?? refuse()
-  const ranges = parts.split(',').map(part => {
-    const [, partition, from, to] = RANGE.exec(part) ?? refuse()
-    return { partition: Number(partition), from: Number(from), to: Number(to) }
-  })
+  const ranges = parts.split(',').map(part => (RANGE.test(part) ? parseRange(part) : refuse()))
   return { order: order as Order, block: Number(block), ranges }
+}
+
+export function rangeText({ partition, from, to }: Range): string {
+  return `${partition}@${from}-${to}`
+}
+
+/** Throws ERR_USAGE. */
+export function parseRange(text: string): Range {
+  const [, partition, from, to] = RANGE.exec(text) ?? []
+  if (partition === undefined)
+    throw new MoldauError('ERR_USAGE', 'invalid range; write PARTITION@FROM-TO, as in 0@10-20')
+  return { partition: Number(partition), from: Number(from), to: Number(to) }
 }

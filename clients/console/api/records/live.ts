@@ -3,18 +3,13 @@
 // grows faster than a page can show, the feed skips records and reports how many it has skipped.
 import type { Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../pause.ts'
-import type { Filter } from '../../../records/filter/filter.ts'
-import type { Forms } from '../../../records/forms.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
-import { filterOf } from './filters.ts'
-import { boundsFor, notesOf, readRanges } from './records.ts'
+import { boundsFor, isNarrowed, notesOf, readRanges, type Selection, type Wanted, wantedBy } from './records.ts'
 
-export interface LiveQuery extends Forms {
+export interface LiveQuery extends Selection {
   readonly topic: string
-  readonly partitions?: readonly number[]
-  readonly filters?: readonly string[]
   readonly cursor?: string
 }
 
@@ -42,7 +37,8 @@ export class LiveFeeds {
   async next(remote: Remote, decoder: RecordDecoder, query: LiveQuery): Promise<RecordPage> {
     const { cursor, ...question } = query
     const key = JSON.stringify(question)
-    const feed = this.#feeds.get(key) ?? new Feed(question, decoder)
+    const wanted = this.#feeds.get(key)?.wanted ?? (await wantedBy(remote, decoder, query.topic, question))
+    const feed = this.#feeds.get(key) ?? new Feed(question, wanted)
     // Moves the feed to the end of the map, so that the least recently used feed is evicted first.
     this.#feeds.delete(key)
     this.#feeds.set(key, feed)
@@ -54,8 +50,7 @@ export class LiveFeeds {
 
 class Feed {
   readonly #question: Omit<LiveQuery, 'cursor'>
-  readonly #filter: Filter
-  readonly #decoder: RecordDecoder
+  readonly wanted: Wanted
   /** Included in every cursor, so that a cursor from an earlier feed can be detected. */
   readonly #id = Date.now()
   readonly #ticks: Tick[] = []
@@ -64,11 +59,10 @@ class Feed {
   #reading: Promise<Tick> | null = null
   #readMs = Number.NEGATIVE_INFINITY
 
-  constructor(question: Omit<LiveQuery, 'cursor'>, decoder: RecordDecoder) {
-    this.#decoder = decoder
+  constructor(question: Omit<LiveQuery, 'cursor'>, wanted: Wanted) {
     this.#question = question
-    this.#filter = filterOf(question.filters)
-    this.#filter.refuseImplausible()
+    this.wanted = wanted
+    wanted.filter.refuseImplausible()
   }
 
   async after(remote: Remote, cursor: string | undefined): Promise<RecordPage> {
@@ -92,7 +86,7 @@ class Feed {
       cursor: `live:${this.#id}:${last.number}:${last.skipped}`,
       searched: records.length,
       left: 0,
-      ...notesOf(this.#filter),
+      ...notesOf(this.wanted.filter),
       skipped: isKnown ? last.skipped - Number(skipped) + Math.max(0, records.length - LIMIT) : 0
     }
   }
@@ -101,10 +95,10 @@ class Feed {
     const restMs = this.#readMs + INTERVAL_MS - performance.now()
     if (restMs > 0) await pause(restMs)
     this.#readMs = performance.now()
-    const { topic, partitions, filters = [] } = this.#question
+    const { topic, partitions } = this.#question
     const bounds = await boundsFor(remote, topic, partitions)
     const share = (total: number): number => Math.ceil(total / bounds.length)
-    const most = filters.length > 0 ? SEARCHED : share(LIMIT)
+    const most = isNarrowed(this.#question) ? SEARCHED : share(LIMIT)
     let skipped = this.#ticks.at(-1)?.skipped ?? 0
     const ranges = bounds.map(({ partition, start, end }) => {
       const wanted = Math.max(start, this.#next?.get(partition) ?? end - share(OLDER))
@@ -113,8 +107,7 @@ class Feed {
       return { partition, from, to: end }
     })
     const unread = ranges.filter(each => each.from < each.to)
-    const wanted = { ...this.#question, filter: this.#filter, decoder: this.#decoder }
-    const found = await readRanges(remote, topic, unread, wanted, () => false)
+    const found = await readRanges(remote, topic, unread, this.wanted, () => false)
     const records = found.flatMap(each => each.found).sort((a, b) => a.timestamp - b.timestamp)
     this.#next = new Map(bounds.map(each => [each.partition, each.end]))
     const tick = { number: (this.#ticks.at(-1)?.number ?? 0) + 1, records, skipped }

@@ -1,31 +1,39 @@
 // Records as the page shows them. Large values are truncated, so that a list of records stays small.
+
 import { isUtf8 } from 'node:buffer'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
-import { decoded, type Form, type Forms } from '../../../records/forms.ts'
+import { decoded, type Form, type Forms, inForms } from '../../../records/forms.ts'
 import type { Decoding, Decodings } from '../../../schemas/decoder.ts'
+import type { FieldColumn } from '../../contract/columns.ts'
 import type { Bytes, RecordView } from '../../contract/contract.ts'
+import { cellsOf } from './cells.ts'
 
 /** The record list truncates each key, value and header to this many bytes. */
 export const LISTED_BYTES = 4096
 /** The view of a single record truncates to this many bytes. */
 export const SHOWN_BYTES = 1024 * 1024
 const HEADERS_MAX = 100
+const CELL_BYTES = 512
 
 export function recordView(
   partition: number,
   record: LogRecord,
   bytesMax: number,
   forms: Forms,
-  decodings: Decodings
+  decodings: Decodings,
+  columns: readonly FieldColumn[] = []
 ): RecordView {
   const { offset, timestamp, key, value, headers } = record
+  const cells = columns.length === 0 ? null : cellsOf(inForms(record, forms), decodings, columns)
   return {
     partition,
     offset,
     timestamp,
     key: inForm(key, bytesMax, forms.keyAs, decodings('key')),
     value: inForm(value, bytesMax, forms.valueAs, decodings('value')),
-    headers: headers.slice(0, HEADERS_MAX).map(each => ({ key: each.key, value: bytesView(each.value, bytesMax) }))
+    headers: headers.slice(0, HEADERS_MAX).map(each => ({ key: each.key, value: bytesView(each.value, bytesMax) })),
+    ...(headers.length > HEADERS_MAX && { moreHeaders: headers.length - HEADERS_MAX }),
+    ...(cells && { cells: cells.map(each => each && textView(each, CELL_BYTES).text) })
   }
 }
 

@@ -1,4 +1,5 @@
 // Reads the records of a topic for the page: a search in one direction, new records as they arrive, one record.
+
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
@@ -9,33 +10,41 @@ import { type Bounds, boundsOf, offsetsOf, parsePlace } from '../../../remote/pl
 import { readSpans } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { partitionOf, topicsOf } from '../../../remote/topics.ts'
-import type { Decode, RecordDecoder } from '../../../schemas/decoder.ts'
+import type { RecordDecoder } from '../../../schemas/decoder.ts'
+import { type FieldColumn, parseColumns } from '../../contract/columns.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
 import { cursorText, parseCursor } from './cursor.ts'
 import { filterOf } from './filters.ts'
 import { LISTED_BYTES, recordView } from './record-view.ts'
 import { type Order, type Range, type Read, search, sizeOf } from './search.ts'
 
-export interface RecordQuery extends Forms {
+/** Which records a request asks for, and how they are shown. */
+export interface Selection extends Forms {
+  readonly partitions?: readonly number[]
+  readonly filters?: readonly string[]
+  /** The bytes of a key in base64, or PARTITION@OFFSET of a record that has the key. */
+  readonly key?: string
+  readonly columns?: string
+}
+
+export interface RecordQuery extends Selection {
   readonly from?: string
   readonly to?: string
   readonly order?: Order
-  readonly partitions?: readonly number[]
-  readonly filters?: readonly string[]
   readonly limit?: number
   readonly cursor?: string
 }
 
 const ISOLATION = 'read_committed'
 /** The page shows an error instead of waiting for an object store that is down. */
-const READING = { isolation: ISOLATION, storageWaitMs: 1000 } as const
+export const READING = { isolation: ISOLATION, storageWaitMs: 1000 } as const
 const LIMIT = 50
 /** How many offsets of each partition a search reads in its first step. PAGE_BLOCK applies without a filter, and
  *  FILTERED_BLOCK with a filter. PAGE_BLOCK is small, because records may be large. */
 const PAGE_BLOCK = 16
 const FILTERED_BLOCK = 4096
 /** One request searches for about this long. The page then shows the progress and sends another request. */
-const SEARCH_MS = 500
+export const SEARCH_MS = 500
 
 /** Without `from`, the search begins with the newest records; otherwise at `from`. */
 export async function findRecords(
@@ -44,18 +53,21 @@ export async function findRecords(
   topic: string,
   query: RecordQuery
 ): Promise<RecordPage> {
-  const filter = filterOf(query.filters)
+  const { limit = LIMIT } = query
+  const wanted = await wantedBy(remote, decoder, topic, query)
+  const { filter } = wanted
   const known = query.cursor === undefined ? await firstRanges(remote, topic, query) : parseCursor(query.cursor)
   const { order, block, ranges } = known
   const endMs = performance.now() + SEARCH_MS
   const isTimeUp = (): boolean => performance.now() > endMs
+  // The match after the limit tells where the next request continues. Further ones would be prepared in vain.
+  const keep: Keep = matches => (order === 'oldest' ? matches.slice(0, limit + 1) : matches.slice(-limit - 1))
   const result = await search(ranges, {
     order,
-    limit: query.limit ?? LIMIT,
+    limit,
     isTimeUp,
     block,
-    read: asked =>
-      readRanges(remote, topic, asked, { ...query, filter, decoder }, order === 'oldest' ? isTimeUp : () => false)
+    read: asked => readRanges(remote, topic, asked, wanted, order === 'oldest' ? isTimeUp : () => false, keep)
   })
   const { found, rest } = result
   // With a cursor, an earlier request may have found the record that makes the filter right.
@@ -78,7 +90,7 @@ export function notesOf(filter: Filter): Pick<RecordPage, 'notes' | 'refusal'> {
   }
 }
 
-async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
+export async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
   const { from, to } = query
   const order = query.order ?? (from === undefined ? 'newest' : 'oldest')
   const bounds = await boundsFor(remote, topic, query.partitions)
@@ -88,8 +100,10 @@ async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
     .map(({ partition, start, end }, index) => ({ partition, from: starts[index] ?? start, to: ends[index] ?? end }))
     .filter(each => each.from < each.to)
   // A filtered search reads larger blocks, because few records are expected to match.
-  return { order, block: (query.filters ?? []).length === 0 ? PAGE_BLOCK : FILTERED_BLOCK, ranges }
+  return { order, block: isNarrowed(query) ? FILTERED_BLOCK : PAGE_BLOCK, ranges }
 }
+
+export const isNarrowed = ({ filters = [], key }: Selection): boolean => filters.length > 0 || key !== undefined
 
 const placed = (remote: Remote, bounds: readonly Bounds[], text: string): Promise<readonly Offset[]> =>
   offsetsOf(remote, parsePlace(text), bounds, ISOLATION)
@@ -115,10 +129,50 @@ export async function boundsFor(
 }
 
 /** Which records are wanted, and in which forms. */
-type Wanted = Forms & Search
+export interface Wanted extends Forms, Search {
+  readonly key: Buffer | undefined
+  readonly fields: readonly FieldColumn[]
+}
+
+/** Throws ERR_USAGE. */
+export async function wantedBy(
+  remote: Remote,
+  decoder: RecordDecoder,
+  topic: string,
+  selection: Selection
+): Promise<Wanted> {
+  const { keyAs, valueAs, filters, columns, key } = selection
+  return {
+    keyAs,
+    valueAs,
+    decoder,
+    filter: filterOf(filters),
+    fields: parseColumns(columns),
+    key: key === undefined ? undefined : await keyNamed(remote, topic, key)
+  }
+}
+
+async function keyNamed(remote: Remote, topic: string, text: string): Promise<Buffer> {
+  const [, partition, offset] = /^(\d{1,9})@(\d{1,15})$/.exec(text) ?? []
+  if (partition === undefined) {
+    const key = Buffer.from(text, 'base64')
+    if (key.toString('base64') === text) return key
+    throw new MoldauError(
+      'ERR_USAGE',
+      'invalid key; write its bytes in base64, or PARTITION@OFFSET of a record with it'
+    )
+  }
+  const { key } = await oneRecord(remote, topic, Number(partition), Number(offset))
+  if (key === null) throw new MoldauError('ERR_USAGE', `the record at ${text} has no key`)
+  // A view would keep the whole response in memory.
+  return Buffer.from(key)
+}
+
+/** Chooses the matches of one partition that are returned. */
+type Keep = <T>(matches: T[]) => T[]
 
 interface Progress {
-  readonly found: RecordView[]
+  found: RecordView[]
   next: Offset
   first: number | null
   last: number | null
@@ -129,16 +183,24 @@ export async function readRanges(
   topic: string,
   ranges: readonly Range[],
   wanted: Wanted,
-  isTimeUp: () => boolean
+  isTimeUp: () => boolean,
+  keep: Keep = matches => matches
 ): Promise<readonly Read<RecordView>[]> {
   const progress = new Map<number, Progress>(
     ranges.map(({ partition, from }) => [partition, { found: [], next: from, first: null, last: null }])
   )
   const spans = ranges.map(each => ({ topic, ...each }))
   let isWhole = true
-  for await (const { partition, records, nextOffset } of readSpans(remote, spans, READING)) {
+  for await (const { partition, records, nextOffset } of readSpans(remote, spans, { ...READING, key: wanted.key })) {
     const lane = progress.get(partition) as Progress
-    note(lane, partition, records, wanted, await wanted.decoder.prepare(topic, records, sidesWithoutForm(wanted)))
+    const decode = await wanted.decoder.prepare(topic, records, sidesWithoutForm(wanted))
+    const matches = records.filter(each => wanted.filter.matches(inForms(each, wanted), partition, decode(each)))
+    const views = keep(matches).map(each =>
+      recordView(partition, each, LISTED_BYTES, wanted, decode(each), wanted.fields)
+    )
+    lane.found = keep([...lane.found, ...views])
+    lane.first ??= records[0]?.timestamp ?? null
+    lane.last = records.at(-1)?.timestamp ?? lane.last
     lane.next = nextOffset
     isWhole = !isTimeUp()
     if (!isWhole) break
@@ -147,16 +209,6 @@ export async function readRanges(
     const lane = progress.get(partition) as Progress
     return { partition, ...lane, next: isWhole ? to : Math.min(lane.next, to) }
   })
-}
-
-function note(lane: Progress, partition: number, records: readonly LogRecord[], wanted: Wanted, decode: Decode): void {
-  for (const record of records) {
-    const decodings = decode(record)
-    if (!wanted.filter.matches(inForms(record, wanted), partition, decodings)) continue
-    lane.found.push(recordView(partition, record, LISTED_BYTES, wanted, decodings))
-  }
-  lane.first ??= records[0]?.timestamp ?? null
-  lane.last = records.at(-1)?.timestamp ?? lane.last
 }
 
 /** Fetches one record. Rejects if there is no record at the offset: the record was deleted or compacted away, or the

@@ -1,4 +1,5 @@
 // GET /api/overview and /api/nodes. Both answer in an outage, from what can be reached.
+
 import { isFailure } from '../../../../protocol/failure.ts'
 import { type BrokerState, brokerOf } from '../../../admin/checks/cluster-state.ts'
 import type { DiskForecast } from '../../../admin/checks/disks.ts'
@@ -8,6 +9,7 @@ import type { Diagnosis } from '../../../admin/checks/index.ts'
 import { type Broker, Overview } from '../../contract/contract.ts'
 import { NodeList } from '../../contract/nodes.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
+import { storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
 import { type Route, route } from './route.ts'
 
 /** How many topics and groups the overview names. */
@@ -141,7 +143,7 @@ async function overviewOf(cluster: ClusterAccess): Promise<Overview> {
           cluster
         )
       }),
-    topics: state?.topics ?? 0,
+    topics: cluster.topics.last?.value.filter(each => !each.isInternal).length ?? state?.topics ?? 0,
     partitions: state?.partitions ?? 0,
     findings: ordered(causes, findings).map(findingView),
     traffic: cluster.traffic.series(figures.history),
@@ -162,9 +164,9 @@ function largestOf({ topics, sizes, mayDescribeCluster }: ClusterAccess): Overvi
   return (topics.last?.value ?? [])
     .flatMap(({ name, isInternal }) => {
       const bytes = sizes.last?.value?.topics.get(name)
-      return bytes === undefined ? [] : [{ topic: name, isInternal, bytes }]
+      return bytes === undefined ? [] : [{ topic: name, isInternal, bytes, ...storeSizeOf(sizes.last?.value, name) }]
     })
-    .sort((a, b) => b.bytes - a.bytes)
+    .sort((a, b) => totalBytes(b) - totalBytes(a))
     .slice(0, LISTED_MAX)
 }
 

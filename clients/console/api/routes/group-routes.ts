@@ -1,5 +1,6 @@
 // The routes under /api/groups: list the groups; describe, configure or delete a group; reset a group's offsets; send
 // dead letters back to their original topic.
+
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
@@ -26,6 +27,7 @@ import {
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { describedSettings } from '../cluster/described-settings.ts'
 import { lagHistory } from '../cluster/history.ts'
+import { nullIfFailed } from '../cluster/one-broker.ts'
 import { Done, type Route, route } from './route.ts'
 
 const Named = Type.Object({ group: Type.String() })
@@ -47,7 +49,10 @@ export const groupRoutes: readonly Route[] = [
     response: GroupList,
     handle: async ({ query }, cluster) => {
       const { search = '', state, sort = 'name', offset = 0, limit = 100 } = query
+      // The survey comes first, because a change in it discards the lags from before.
+      const nodes = await cluster.nodes.get().catch(nullIfFailed)
       const lags = await cluster.measuredLags()
+      const isCurrent = nodes?.hasController === true && !cluster.lagReading.hasFailed
       const word = search.toLowerCase()
       const rows = lags.groups
         .filter(each => each.group.toLowerCase().includes(word) && (state === undefined || each.state === state))
@@ -66,7 +71,7 @@ export const groupRoutes: readonly Route[] = [
       }
       const amountOf = values[sort]
       if (amountOf !== undefined) rows.sort((a, b) => amountOf(b) - amountOf(a))
-      return { total: rows.length, groups: rows.slice(offset, offset + limit) }
+      return { total: rows.length, isCurrent, groups: rows.slice(offset, offset + limit) }
     }
   }),
   route({
@@ -166,6 +171,7 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
     group: name,
     state: info.state,
     protocol: info.protocol,
+    withoutLeader: lags.groups.find(each => each.group === name)?.withoutLeader ?? 0,
     type: info.type,
     queue: info.queue,
     troubles: [...info.troubles],

@@ -1,9 +1,13 @@
-// /api/topics/:topic/records: find records, follow new ones, read one, write one.
+// /api/topics/:topic/records: find records, follow new ones, export them, read one, write or copy one.
+
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { FORMS, sidesWithoutForm } from '../../../records/forms.ts'
-import { RecordWriter } from '../../../remote/writer.ts'
-import { RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
+import { type OutgoingRecord, RecordWriter } from '../../../remote/writer.ts'
+import { CopyChanges, ExportPart, RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
+import type { ClusterAccess } from '../cluster/cluster.ts'
+import { copyOf } from '../records/copy.ts'
+import { exportPart } from '../records/export.ts'
 import { recordView, SHOWN_BYTES } from '../records/record-view.ts'
 import { findRecords, oneRecord } from '../records/records.ts'
 import { withSchemas } from '../schemas/encoding.ts'
@@ -28,6 +32,21 @@ const forms = { keyAs: Form, valueAs: Form }
 const Partitions = Type.Array(Type.Integer({ minimum: 0 }))
 const Limit = Type.Integer({ minimum: 1, maximum: 500 })
 const Cursor = Type.String({ description: 'The cursor of the previous response' })
+const selection = {
+  partition: Type.Optional(Partitions),
+  filter: Type.Optional(Filters),
+  ...forms,
+  key: Type.Optional(
+    Type.String({ description: 'Only this key: its bytes in base64, or PARTITION@OFFSET of a record that has it' })
+  ),
+  columns: Type.Optional(
+    Type.String({ maxLength: 4096, description: 'Fields as in filters, such as value.total, header:source' })
+  )
+}
+const span = {
+  from: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
+  to: Type.Optional(Type.String({ description: 'End before this place' }))
+}
 
 export const recordRoutes: readonly Route[] = [
   route({
@@ -37,21 +56,35 @@ export const recordRoutes: readonly Route[] = [
     needs: 'Read on topic {topic}',
     params: Named,
     query: Type.Object({
-      from: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
-      to: Type.Optional(Type.String({ description: 'End before this place' })),
+      ...span,
       order: Type.Optional(Type.Union([Type.Literal('newest'), Type.Literal('oldest')])),
-      partition: Type.Optional(Partitions),
-      filter: Type.Optional(Filters),
-      ...forms,
+      ...selection,
       limit: Type.Optional(Limit),
       cursor: Type.Optional(Cursor)
     }),
     response: RecordPage,
-    handle: async ({ params, query }, cluster) => {
-      const { partition, filter, ...others } = query
-      const chosen = { ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
-      return await findRecords(await cluster.remote(), cluster.schemas.decoder, params.topic, { ...others, ...chosen })
-    }
+    handle: async ({ params, query }, cluster) =>
+      await findRecords(await cluster.remote(), cluster.schemas.decoder, params.topic, withLists(query))
+  }),
+  route({
+    method: 'GET',
+    url: '/api/topics/:topic/records/export',
+    summary: 'The whole records that a search finds, as JSON lines or CSV, in parts of about 1 MiB',
+    needs: 'Read on topic {topic}',
+    params: Named,
+    query: Type.Object({
+      ...span,
+      ...selection,
+      format: Type.Optional(Type.Enum(['jsonl', 'csv'])),
+      range: Type.Optional(
+        Type.Array(Type.String(), {
+          description: 'In place of from, to and partition: 0@10-20 is offsets 10 to 19 of partition 0'
+        })
+      )
+    }),
+    response: ExportPart,
+    handle: async ({ params, query }, cluster) =>
+      await exportPart(await cluster.remote(), cluster.schemas.decoder, params.topic, withLists(query))
   }),
   route({
     method: 'GET',
@@ -60,21 +93,12 @@ export const recordRoutes: readonly Route[] = [
     needs: 'Read on topic {topic}',
     params: Named,
     query: Type.Object({
-      partition: Type.Optional(Partitions),
-      filter: Type.Optional(Filters),
-      ...forms,
+      ...selection,
       cursor: Type.Optional(Cursor)
     }),
     response: RecordPage,
-    handle: async ({ params, query }, cluster) => {
-      const { partition, filter, ...others } = query
-      const chosen = { ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
-      return await cluster.feeds.next(await cluster.remote(), cluster.schemas.decoder, {
-        topic: params.topic,
-        ...others,
-        ...chosen
-      })
-    }
+    handle: async ({ params: { topic }, query }, cluster) =>
+      await cluster.feeds.next(await cluster.remote(), cluster.schemas.decoder, { ...withLists(query), topic })
   }),
   route({
     method: 'POST',
@@ -99,10 +123,21 @@ export const recordRoutes: readonly Route[] = [
         value: bytesOf(value),
         headers: headers.map(each => ({ key: each.key, value: each.value === null ? null : Buffer.from(each.value) }))
       }
-      const encoded = await withSchemas(cluster.schemas.client, record, body)
-      const writer = await RecordWriter.open(await cluster.remote())
-      await writer.write(encoded)
-      await writer.flush()
+      await write(cluster, await withSchemas(cluster.schemas.client, record, body))
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/topics/:topic/partitions/:partition/records/:offset/copy',
+    summary: 'Append a record to its topic again, with the same bytes or with changes',
+    needs: 'Read on topic {topic} and Write on it',
+    params: Placed,
+    body: CopyChanges,
+    response: Done,
+    handle: async ({ params, body }, cluster) => {
+      const original = await oneRecord(await cluster.remote(), params.topic, params.partition, params.offset)
+      await write(cluster, await withSchemas(cluster.schemas.client, copyOf(original, params, body), body))
       return { done: true }
     }
   }),
@@ -133,3 +168,14 @@ export const recordRoutes: readonly Route[] = [
     }
   })
 ]
+
+/** A parameter that may be repeated has a singular name in the query. */
+function withLists<T extends { partition?: number[]; filter?: string[] }>({ partition, filter, ...others }: T) {
+  return { ...others, ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
+}
+
+async function write(cluster: ClusterAccess, record: OutgoingRecord): Promise<void> {
+  const writer = await RecordWriter.open(await cluster.remote())
+  await writer.write(record)
+  await writer.flush()
+}

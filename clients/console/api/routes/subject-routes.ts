@@ -1,10 +1,14 @@
 // The routes under /api/subjects: the subjects of the schema registry, their versions, and the topics that use them.
+
 import { Type } from 'typebox'
 import { topicsOf } from '../../../remote/topics.ts'
 import { diffOf } from '../../../schemas/diff.ts'
 import { parseVersion, versionNamed, versionsNamed } from '../../../schemas/names.ts'
 import {
+  Registered,
   SchemaDiff,
+  SchemaDraft,
+  SchemaVerdict,
   SchemaVersion,
   Subject,
   SubjectChange,
@@ -12,6 +16,8 @@ import {
   SubjectsOfTopic,
   TopicsOfSubject
 } from '../../contract/schemas.ts'
+import type { ClusterAccess } from '../cluster/cluster.ts'
+import { checkDraft, registerDraft } from '../schemas/drafts.ts'
 import { compatibilityOf, rowsOf, setLevel, subjectNames, topicOfRights, versionView } from '../schemas/subjects.ts'
 import { subjectsOfTopic, topicsOfSubject } from '../schemas/usage.ts'
 import { Done, type Route, route } from './route.ts'
@@ -39,6 +45,7 @@ export const subjectRoutes: readonly Route[] = [
       const matching = names.filter(each => each.toLowerCase().includes(search.toLowerCase()))
       return {
         noRegistry,
+        ...outsideMark(cluster),
         total: matching.length,
         subjects: await rowsOf(cluster, matching.slice(offset, offset + limit))
       }
@@ -61,6 +68,27 @@ export const subjectRoutes: readonly Route[] = [
         rightsOf: cluster.options.outsideRegistry === null ? await topicOfRights(cluster, subject) : null
       }
     }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/subjects/:subject/check',
+    summary:
+      'Whether a schema is compatible with a subject, and how it differs from the latest version. Nothing is written',
+    needs: TO_READ,
+    params: Named,
+    body: SchemaDraft,
+    response: SchemaVerdict,
+    handle: ({ params, body }, { schemas }) => checkDraft(schemas.client, params.subject, body)
+  }),
+  route({
+    method: 'POST',
+    url: '/api/subjects/:subject/versions',
+    summary: 'Register a schema as the next version of a subject',
+    needs: 'Write on the topic of the subject {subject}',
+    params: Named,
+    body: SchemaDraft,
+    response: Registered,
+    handle: ({ params, body }, { schemas }) => registerDraft(schemas.client, params.subject, body)
   }),
   route({
     method: 'PATCH',
@@ -123,7 +151,11 @@ export const subjectRoutes: readonly Route[] = [
     response: SubjectsOfTopic,
     handle: async ({ params: { topic } }, cluster) => {
       await topicsOf(await cluster.remote(), [topic])
-      return await subjectsOfTopic(cluster, topic)
+      return { ...(await subjectsOfTopic(cluster, topic)), ...outsideMark(cluster) }
     }
   })
 ]
+
+function outsideMark({ options }: ClusterAccess): { isOutside?: true } {
+  return options.outsideRegistry === null ? {} : { isOutside: true }
+}

@@ -16,7 +16,7 @@ import { deletionOf, type OldestSegment, type Retention } from '../cluster/delet
 import { describedSettings } from '../cluster/described-settings.ts'
 import { nullIfFailed } from '../cluster/one-broker.ts'
 import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
-import { replicasOn, type Sizes } from '../cluster/topic-sizes.ts'
+import { replicasOn, type Sizes, storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
 import { Done, type Route, route } from './route.ts'
 
 type Row = Omit<TopicRow, keyof Contents>
@@ -64,7 +64,7 @@ export const topicRoutes: readonly Route[] = [
         .map(each => rowOf(each, sizes, groups, cluster))
       const values: Record<string, (row: Row) => number> = {
         records: each => each.recordsIn ?? 0,
-        bytes: each => each.bytes ?? 0,
+        bytes: totalBytes,
         partitions: each => each.partitions
       }
       const amountOf = values[sort]
@@ -155,6 +155,7 @@ function rowOf(
     outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length,
     withoutLeader: partitions.filter(each => each.leader < 0).length,
     bytes: sizes && (sizes.topics.get(name) ?? 0),
+    ...storeSizeOf(sizes, name),
     groups: groups.get(name) ?? 0,
     recordsIn: rates?.recordsIn ?? null,
     bytesIn: rates?.bytesIn ?? null,
@@ -186,7 +187,7 @@ async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
   const rates = cluster.traffic.ratesOfTopic(name)
   return {
     topic: name,
-    isInternal: info.isInternal,
+    isInternal: cluster.isInternal(info),
     ...mirrorOf(name, mirrors),
     partitions: info.partitions.map(({ partition, leader, replicas, isr }) => ({
       partition,

@@ -9,7 +9,7 @@ import type { RecordDraft } from '../../contract/contract.ts'
 export async function withSchemas(
   client: RegistryClient,
   record: OutgoingRecord,
-  draft: RecordDraft
+  draft: Pick<RecordDraft, 'keySchema' | 'valueSchema'>
 ): Promise<OutgoingRecord> {
   let result = record
   for (const side of ['key', 'value'] as const) {

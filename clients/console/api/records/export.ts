@@ -1,0 +1,120 @@
+// The results of a search as the lines of a file, with whole keys and values. One request returns a part, so that the
+// broker never holds the file. Each partition is read forwards, so the lines can be produced again in their order.
+import type { LogRecord } from '../../../../protocol/records/records.ts'
+import { inForms, sidesWithoutForm } from '../../../records/forms.ts'
+import { jsonLineOf } from '../../../records/json-line.ts'
+import { readSpans } from '../../../remote/reader.ts'
+import type { Remote } from '../../../remote/remote.ts'
+import { topicsOf } from '../../../remote/topics.ts'
+import type { RecordDecoder } from '../../../schemas/decoder.ts'
+import type { ExportPart } from '../../contract/contract.ts'
+import { csvHeading, csvLine } from './csv.ts'
+import { parseRange, rangeText } from './cursor.ts'
+import { boundsFor, firstRanges, READING, type RecordQuery, SEARCH_MS, type Wanted, wantedBy } from './records.ts'
+import type { Range } from './search.ts'
+
+interface ExportQuery extends RecordQuery {
+  readonly format?: 'jsonl' | 'csv'
+  readonly range?: readonly string[]
+}
+
+const PART_LENGTH = 1024 * 1024
+/** Escapes can make a line seven times as long as its record, and the heap of the console's thread is small. */
+const RECORD_BYTES_MAX = 2 * 1024 * 1024
+/** A read for one key returns only with a match, so the time is also checked after this many offsets. */
+const STEP = 100_000
+
+export async function exportPart(
+  remote: Remote,
+  decoder: RecordDecoder,
+  topic: string,
+  query: ExportQuery
+): Promise<ExportPart> {
+  const wanted = await wantedBy(remote, decoder, topic, query)
+  const { ranges, withoutLeader } = await rangesOf(remote, topic, query)
+  const lines = new Lines(topic, wanted, query.format === 'csv')
+  const rest: string[] = []
+  for (const range of ranges) {
+    let { from } = range
+    while (from < range.to && !lines.isFull) {
+      from = await lines.read(remote, { ...range, from, to: Math.min(range.to, from + STEP) })
+    }
+    if (from < range.to) rest.push(rangeText({ ...range, from }))
+  }
+  const { pendingRefusal } = wanted.filter
+  if (rest.length === 0 && query.range === undefined && pendingRefusal !== null) throw pendingRefusal
+  const { text, records, tooLarge } = lines
+  return {
+    heading: query.format === 'csv' ? csvHeading(wanted.fields) : '',
+    text,
+    records,
+    rest,
+    tooLarge,
+    withoutLeader
+  }
+}
+
+async function rangesOf(remote: Remote, topic: string, query: ExportQuery) {
+  const given = query.range?.map(parseRange)
+  const partitions = given ? [...new Set(given.map(each => each.partition))] : query.partitions
+  const [info] = await topicsOf(remote, [topic])
+  const bounds = new Map((await boundsFor(remote, topic, partitions)).map(each => [each.partition, each]))
+  const asked = partitions ?? info?.partitions.map(each => each.partition) ?? []
+  // A read beyond the end would wait for new records.
+  const ranges = (given ?? (await firstRanges(remote, topic, query)).ranges).flatMap(({ partition, from, to }) => {
+    const found = bounds.get(partition)
+    return found ? [{ partition, from: Math.max(from, found.start), to: Math.min(to, found.end) }] : []
+  })
+  return { ranges, withoutLeader: asked.filter(each => !bounds.has(each)) }
+}
+
+class Lines {
+  text = ''
+  records = 0
+  readonly tooLarge: string[] = []
+  readonly #topic: string
+  readonly #wanted: Wanted
+  readonly #isCsv: boolean
+  readonly #endMs = performance.now() + SEARCH_MS
+
+  constructor(topic: string, wanted: Wanted, isCsv: boolean) {
+    this.#topic = topic
+    this.#wanted = wanted
+    this.#isCsv = isCsv
+  }
+
+  get isFull(): boolean {
+    return this.text.length >= PART_LENGTH || performance.now() > this.#endMs
+  }
+
+  /** Returns the offset at which reading has to continue. */
+  async read(remote: Remote, range: Range): Promise<number> {
+    const topic = this.#topic
+    const wanted = this.#wanted
+    const reading = readSpans(remote, [{ topic, ...range }], { ...READING, key: wanted.key })
+    for await (const { partition, records, nextOffset } of reading) {
+      const decode = await wanted.decoder.prepare(topic, records, sidesWithoutForm(wanted))
+      for (const record of records) {
+        if (this.text.length >= PART_LENGTH) return record.offset
+        const decodings = decode(record)
+        const shown = inForms(record, wanted)
+        if (!wanted.filter.matches(shown, partition, decodings)) continue
+        if (bytesOf(record) > RECORD_BYTES_MAX) {
+          this.tooLarge.push(`${partition}@${record.offset}`)
+          continue
+        }
+        this.text += this.#isCsv
+          ? csvLine(partition, shown, decodings, wanted.fields)
+          : `${jsonLineOf(topic, partition, record, decodings)}\n`
+        this.records++
+      }
+      if (this.isFull) return Math.min(nextOffset, range.to)
+    }
+    return range.to
+  }
+}
+
+function bytesOf({ key, value, headers }: LogRecord): number {
+  const ofHeaders = headers.reduce((sum, each) => sum + each.key.length + (each.value?.length ?? 0), 0)
+  return (key?.length ?? 0) + (value?.length ?? 0) + ofHeaders
+}
