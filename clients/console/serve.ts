@@ -187,6 +187,7 @@ function optionsFor({ config, listeners, security }: HttpContext): ConsoleOption
     scramAddress: scram === undefined ? null : addressText(scram),
     bootstrap: addressText({ host: local(shown?.host ?? ''), port: shown?.port ?? port }),
     version: VERSION,
+    schemasTopic: config.get('moldau.schema.registry.topic'),
     outsideRegistry: outsideRegistryOf(config)
   }
 }
