@@ -1,8 +1,11 @@
 // The layout shared by all views, and the choice of the view for each URL.
-import { render } from 'preact'
+
+import { options, render } from 'preact'
+import { useLayoutEffect } from 'preact/hooks'
 import type { Overview } from '../contract/contract.ts'
+import type { NodeList } from '../contract/nodes.ts'
 import { ClusterPage } from './cluster/cluster.tsx'
-import { Empty, Loading } from './components/ui.tsx'
+import { Empty, Loading, Title } from './components/ui.tsx'
 import { GroupPage } from './groups/group.tsx'
 import { GroupsPage } from './groups/groups.tsx'
 import { MirrorsPage } from './mirrors.tsx'
@@ -12,13 +15,16 @@ import { SubjectPage } from './schemas/subject.tsx'
 import { SubjectsPage } from './schemas/subjects.tsx'
 import { Account, LoginPage } from './security/login.tsx'
 import { SecurityPage } from './security/security.tsx'
-import { useData } from './state/api.ts'
+import { useData, useLost } from './state/api.ts'
+import { extentOf, OutageContext } from './state/outage.ts'
 import { linkTo, type Place, usePlace } from './state/router.ts'
 import { CallerContext, useSession } from './state/session.ts'
+import { visible } from './text/visible.ts'
 import { TopicPage } from './topics/topic.tsx'
 import { TopicsPage } from './topics/topics.tsx'
 
 const OVERVIEW_MS = 5000
+const NODES_MS = 5000
 /** The interval for reloading the overview data while another view is open. Other views use little of this data. */
 const ELSEWHERE_MS = 60_000
 
@@ -50,6 +56,11 @@ function Console() {
   const place = usePlace()
   const [section = ''] = place.path
   const overview = useData<Overview>('overview', section === '' ? OVERVIEW_MS : ELSEWHERE_MS)
+  const { data: nodes } = useData<NodeList>('nodes', NODES_MS)
+  const lost = useLost()
+  useLayoutEffect(() => {
+    scrollTo(0, 0)
+  }, [linkTo(place.path)])
   return (
     <>
       <a class="skip" href="#content" onClick={toContent}>
@@ -74,8 +85,10 @@ function Console() {
         <Account />
       </header>
       <main id="content" tabindex={-1}>
-        <Outage isOverview={section === ''} />
-        <View place={place} overview={overview} />
+        <Outage data={nodes} lost={lost} isOverview={section === ''} />
+        <OutageContext.Provider value={extentOf(nodes, lost !== null)}>
+          <View place={place} overview={overview} />
+        </OutageContext.Provider>
       </main>
       <footer class="muted page">Time zone: {Intl.DateTimeFormat().resolvedOptions().timeZone}</footer>
     </>
@@ -104,11 +117,22 @@ function View({ place, overview }: { place: Place; overview: ReturnType<typeof u
   if (section === 'cluster') return <ClusterPage place={place} bootstrap={bootstrap} />
   if (section === 'security') return <SecurityPage place={place} bootstrap={bootstrap} />
   return (
-    <Empty title="There is no such page.">
-      <a href="#/">Go to the overview</a>
-    </Empty>
+    <>
+      <Title text="Not found" />
+      <Empty title="There is no such page.">
+        <a href="#/">Go to the overview</a>
+      </Empty>
+    </>
   )
 }
+
+// Clients choose the text of records, groups, subjects and client ids, and messages quote it. So every text is made
+// visible here, where no view can forget it. Preact keeps the content of a text node in `props`.
+options.vnode = (node: { props: unknown }) => {
+  if (typeof node.props === 'string') node.props = visible(node.props)
+}
+// The browser would restore a position before the view has its data.
+history.scrollRestoration = 'manual'
 
 const root = document.getElementById('console')
 if (root !== null) {

@@ -1,17 +1,20 @@
 // The notice above every view in an outage: its first cause, or the other consoles if this one's broker has gone.
 import { useRef } from 'preact/hooks'
 import type { NodeList } from '../contract/nodes.ts'
-import { useData, useLost } from './state/api.ts'
 import { capital, time } from './text/format.ts'
 
 type Node = NodeList['nodes'][number]
 
-const EVERY_MS = 5000
-
 /** The overview lists the causes itself. */
-export function Outage({ isOverview }: { isOverview: boolean }) {
-  const lost = useLost()
-  const { data } = useData<NodeList>('nodes', EVERY_MS)
+export function Outage({
+  data,
+  lost,
+  isOverview
+}: {
+  data: NodeList | null
+  lost: number | null
+  isOverview: boolean
+}) {
   // A node that does not respond cannot name its console, and it may be back when that is needed.
   const consoles = useRef(new Map<number, string>()).current
   for (const { id, consoleUrl } of data?.nodes ?? []) if (consoleUrl !== null) consoles.set(id, consoleUrl)

@@ -1,9 +1,11 @@
 // The overview: what needs attention, traffic, brokers with their disks, the largest topics, the groups furthest behind.
+import { useContext } from 'preact/hooks'
 import type { Broker, Overview } from '../contract/contract.ts'
 import { Chart } from './components/chart.tsx'
 import { FindingNotice } from './components/finding.tsx'
 import { type Column, Empty, Loading, Problem, Table, Title } from './components/ui.tsx'
 import { type Data, useLost } from './state/api.ts'
+import { OutageContext } from './state/outage.ts'
 import { linkTo } from './state/router.ts'
 import { bytes, capital, count, duration, NONE, perSecond, plural, short, time } from './text/format.ts'
 
@@ -241,6 +243,7 @@ function Largest({ overview }: { overview: Overview }) {
               <span>
                 {each.isInternal && 'internal, '}
                 {bytes(each.bytes)}
+                {each.storeBytes !== undefined && ` + ${bytes(each.storeBytes)} in the store`}
               </span>
             </li>
           ))}
@@ -252,12 +255,15 @@ function Largest({ overview }: { overview: Overview }) {
 
 function Behind({ overview }: { overview: Overview }) {
   const { behind } = overview
+  const isSure = useContext(OutageContext) === 'none' && overview.findings.every(each => each.level !== 'problem')
   return (
     <section>
       <h2>Groups furthest behind</h2>
       <Age overview={overview} part="behind" />
       {behind.length === 0 ? (
-        !isOld(overview, 'behind') && <Empty title="Every group has read everything." />
+        !isOld(overview, 'behind') && (
+          <Empty title={isSure ? 'Every group has read everything.' : 'No group is known to be behind.'} />
+        )
       ) : (
         <ul class="ranked">
           {behind.map(each => (

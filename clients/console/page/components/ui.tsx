@@ -1,15 +1,16 @@
 // Parts that several pages use: notices, tables, dialogs, and a box that shows the equivalent `moldau` command.
 
 import type { ComponentChildren } from 'preact'
-import { useContext, useEffect, useRef, useState } from 'preact/hooks'
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from '../state/api.ts'
 import { CallerContext } from '../state/session.ts'
+import { visible } from '../text/visible.ts'
 
 /** Sets the title of the window, and moves the focus to the heading, so that screen readers announce the new page. */
 export function Title({ text, children }: { text: string; children?: ComponentChildren }) {
   const heading = useRef<HTMLHeadingElement>(null)
   useEffect(() => {
-    document.title = `${text} · moldau`
+    document.title = `${visible(text)} · moldau`
     heading.current?.focus({ preventScroll: true })
   }, [text])
   return (
@@ -56,6 +57,7 @@ export function NoneYet({ things, children }: { things: string; children?: Compo
 }
 
 export interface Column<T> {
+  /** Empty for a column of buttons. */
   readonly name: string
   readonly cell: (row: T) => ComponentChildren
   readonly isNumber?: boolean
@@ -84,7 +86,7 @@ export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TablePro
     const arrow = order === 'ascending' ? '↑' : '↓'
     const content =
       column.sort === undefined || onSort === undefined ? (
-        column.name
+        column.name || <span class="unseen">Actions</span>
       ) : (
         <button class="sort" onClick={() => onSort(column.sort as string)}>
           {column.name}
@@ -160,19 +162,34 @@ interface DialogProps {
   readonly children?: ComponentChildren
 }
 
-/** A dialog that closes when the user presses Escape or clicks outside it. */
+/** A dialog that closes when the user presses Escape or clicks outside it. The focus then returns to where it was. */
 export function Dialog({ title, onClose, children }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null)
-  useEffect(() => {
+  const pressed = useRef<EventTarget | null>(null)
+  // The clean-up of a layout effect runs while the dialog is still in the document.
+  useLayoutEffect(() => {
     const shown = dialog.current
+    const opener = document.activeElement
     shown?.showModal()
-    return () => shown?.close()
+    return () => {
+      shown?.close()
+      const target = opener?.isConnected && opener !== document.body ? opener : document.querySelector('h1')
+      if (target instanceof HTMLElement) target.focus({ preventScroll: true })
+    }
   }, [])
+  const onMouseDown = (event: MouseEvent): void => {
+    pressed.current = event.target
+  }
+  // Selecting text in a field may end outside of the dialog, which also counts as a click.
   const onClick = (event: MouseEvent): void => {
+    if (event.target === dialog.current && pressed.current === dialog.current) onClose()
+  }
+  // A file input sends `cancel` too.
+  const onCancel = (event: Event): void => {
     if (event.target === dialog.current) onClose()
   }
   return (
-    <dialog ref={dialog} aria-label={title} onCancel={onClose} onClick={onClick}>
+    <dialog ref={dialog} aria-label={title} onCancel={onCancel} onMouseDown={onMouseDown} onClick={onClick}>
       <div class="dialog">
         <header>
           <h2>{title}</h2>

@@ -1,6 +1,6 @@
 // One group: how far it is behind, its partitions and members, and its rebalances with their causes.
 
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
 import type { Group } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { Chart } from '../components/chart.tsx'
@@ -8,11 +8,12 @@ import { FindingNotice } from '../components/finding.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
+import { OutageContext } from '../state/outage.ts'
 import { type May, useRights } from '../state/rights.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
-import { State, trendText, typeText } from './groups.tsx'
+import { State, Trend, typeText } from './groups.tsx'
 import { QueueFacts, QueuePartitions, QueueRecords } from './queue.tsx'
 import { RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
 import { SeekDialog } from './seek.tsx'
@@ -26,6 +27,7 @@ type Action = 'seek' | 'delete' | 'retries' | 'redrive'
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
   const { data, error, reload } = useData<Group>(pathOf('group', group), REFRESH_MS)
   const [dialog, setDialog] = useState<Action | null>(null)
+  const outage = useContext(OutageContext)
   const deadLetterTopic = data?.queue?.deadLetters?.topic
   const may = useRights([...topicsOf(data), ...(deadLetterTopic ? [deadLetterTopic] : [])], [group, `${group}.redrive`])
   const close = (): void => {
@@ -39,7 +41,9 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       </p>
       <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} />}</Title>
       {error !== null && <Problem text={error} />}
-      {data === null ? error === null && <Loading /> : <Details data={data} />}
+      <OutageContext.Provider value={error === null ? outage : 'total'}>
+        {data === null ? error === null && <Loading /> : <Details data={data} />}
+      </OutageContext.Provider>
       {data !== null && data.type !== 'classic' && (
         <section>
           <h2>Settings</h2>
@@ -106,7 +110,10 @@ function Details({ data }: { data: Group }) {
         <div>
           <dt>Records behind</dt>
           <dd>
-            {count(data.lag)} <small>{trendText(data)}</small>
+            {count(data.lag)}{' '}
+            <small>
+              <Trend group={data} />
+            </small>
           </dd>
         </div>
         <div>
@@ -118,7 +125,7 @@ function Details({ data }: { data: Group }) {
         <div>
           <dt>State</dt>
           <dd>
-            <State state={data.state} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
+            <State group={data} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
           </dd>
         </div>
       </dl>

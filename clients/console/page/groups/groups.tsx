@@ -1,7 +1,9 @@
 // The list of groups with their lag in records and in time.
+import { useContext } from 'preact/hooks'
 import type { GroupList, GroupRow } from '../../contract/groups.ts'
 import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
+import { OutageContext } from '../state/outage.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { count, duration, plural, short } from '../text/format.ts'
 
@@ -10,11 +12,15 @@ const SHOWN = 200
 /** A healthy group is up to one commit interval behind, which is 5 seconds by default. */
 const KEEPING_UP_MS = 10_000
 
+type Progress = Pick<GroupRow, 'trend' | 'lag' | 'behindMs' | 'withoutLeader'> & { troubles: readonly unknown[] }
+
+export function Trend({ group }: { group: Progress }) {
+  return useContext(OutageContext) === 'total' ? 'unknown' : trendText(group)
+}
+
 /** Describes in words whether a group is catching up. */
-export function trendText(
-  group: Pick<GroupRow, 'trend' | 'lag' | 'behindMs'> & { troubles?: readonly unknown[] }
-): string {
-  const { trend, lag, behindMs, troubles = [] } = group
+function trendText({ trend, lag, behindMs, withoutLeader, troubles }: Progress): string {
+  if (withoutLeader > 0) return `cannot read ${plural(withoutLeader, 'partition')}`
   if (troubles.length > 0) return 'needs attention'
   if (lag === 0) return 'up to date'
   if (behindMs !== null && behindMs < KEEPING_UP_MS) return 'keeping up'
@@ -30,17 +36,23 @@ const COLUMNS: readonly Column<GroupRow>[] = [
   { name: 'Type', isMinor: true, cell: each => typeText(each.type) },
   { name: 'Time behind', sort: 'behind', isNumber: true, cell: each => duration(each.behindMs) },
   { name: 'Records behind', sort: 'lag', isNumber: true, cell: each => count(each.lag) },
-  { name: 'Trend', isMinor: true, cell: each => trendText(each) },
+  { name: 'Trend', isMinor: true, cell: each => <Trend group={each} /> },
   { name: 'Members', sort: 'members', isNumber: true, isMinor: true, cell: each => count(each.members) },
-  { name: 'State', isMinor: true, cell: each => <State state={each.state} /> },
+  { name: 'State', isMinor: true, cell: each => <State group={each} /> },
   { name: 'Topics', isMinor: true, cell: each => <span class="cut">{each.topics.join(', ')}</span> }
 ]
 
 /** The troubles stand beside the name, because a narrow page leaves out the state. */
-function Name({ row: { group, troubles } }: { row: GroupRow }) {
+function Name({ row: { group, troubles, withoutLeader } }: { row: GroupRow }) {
   return (
     <>
       <a href={linkTo(['groups', group])}>{group}</a>
+      {withoutLeader > 0 && (
+        <>
+          {' '}
+          <span class="state problem">{count(withoutLeader)} without leader</span>
+        </>
+      )}
       {troubles.map(each => (
         <>
           {' '}
@@ -62,8 +74,17 @@ const STATES: Readonly<Record<string, string>> = {
   NotReady: 'Topics that the Streams application needs are missing or have the wrong number of partitions.'
 }
 
-export function State({ state }: { state: string }) {
-  const kind = state === 'Stable' ? 'ok' : state === 'Empty' ? '' : 'warning'
+/** Green only if nothing is known to be wrong: a coordinator also calls a group stable that cannot read or commit. */
+export function State({ group: { state, withoutLeader, troubles } }: { group: Progress & { state: string } }) {
+  const outage = useContext(OutageContext)
+  if (outage === 'total')
+    return (
+      <span class="state" title={`Last known state: ${state}`}>
+        unknown
+      </span>
+    )
+  const ofStable = outage === 'none' && withoutLeader + troubles.length === 0 ? 'ok' : ''
+  const kind = state === 'Stable' ? ofStable : state === 'Empty' ? '' : 'warning'
   return (
     <span class={`state ${kind}`} title={STATES[state]}>
       {state}
@@ -75,6 +96,7 @@ export function GroupsPage({ place }: { place: Place }) {
   const search = place.query.get('search') ?? ''
   const sort = place.query.get('sort') ?? 'behind'
   const { data, error } = useList<GroupList>(`groups${queryText({ search, sort, limit: SHOWN })}`, REFRESH_MS)
+  const outage = useContext(OutageContext)
   const show = (changes: Record<string, string>): void => {
     goTo(linkTo(['groups'], { ...Object.fromEntries(place.query), ...changes }))
   }
@@ -91,7 +113,9 @@ export function GroupsPage({ place }: { place: Place }) {
         />
       </form>
       {error !== null && <Problem text={error} />}
-      {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
+      <OutageContext.Provider value={error !== null || data?.isCurrent === false ? 'total' : outage}>
+        {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
+      </OutageContext.Provider>
     </>
   )
 }
@@ -104,6 +128,14 @@ interface ListProps {
 }
 
 function List({ data: { groups, total }, search, sort, show }: ListProps) {
+  const outage = useContext(OutageContext)
+  if (total === 0 && outage !== 'none') {
+    return (
+      <Empty title="No group was found.">
+        <span>A group cannot be listed while its coordinator is missing.</span>
+      </Empty>
+    )
+  }
   if (total === 0) {
     return search === '' ? (
       <NoneYet things="groups">
@@ -119,6 +151,7 @@ function List({ data: { groups, total }, search, sort, show }: ListProps) {
         {plural(total, 'group')}
         {total > groups.length ? `, the first ${groups.length} are shown; search to find others` : ''}
       </p>
+      {outage === 'total' && <p class="old">These figures may be old: the state of the groups is not known now.</p>}
       <Table
         label="Groups"
         columns={COLUMNS}

@@ -16,7 +16,7 @@ export function parsedJson(text: string): unknown {
   }
 }
 
-class Digits {
+export class Digits {
   readonly text: string
 
   constructor(text: string) {

@@ -1,12 +1,15 @@
 // Shows new records as they arrive, the newest on top. If the topic grows too fast to show all of them, the page shows
 // the newest records and the number of skipped ones.
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { FilterMistake, RecordPage, RecordView } from '../../contract/contract.ts'
 import { Empty } from '../components/ui.tsx'
 import { get, messageOf, mistakeOf, queryText } from '../state/api.ts'
 import { count, short } from '../text/format.ts'
+import { ColumnsButton } from './columns.tsx'
 import { FilterNotes, ReadAsText, SearchProblem } from './filter-notices.tsx'
-import { apiQuery, type RecordsProps } from './question.ts'
+import { HistoryNotice } from './key-history.tsx'
+import { apiQuery, isNarrowed, type RecordsProps } from './question.ts'
 import { RecordList } from './record-list.tsx'
 
 const SHOWN_MAX = 200
@@ -64,7 +67,7 @@ export function LiveRecords(props: RecordsProps) {
           lastMs = nowMs
           // With a search filter, an empty response does not mean that the topic is idle. Polling stays fast then,
           // because slower polling would skip more records.
-          if (page.records.length > 0 || question.search !== '') busyMs = nowMs
+          if (page.records.length > 0 || isNarrowed(question)) busyMs = nowMs
           cursor.current = page.cursor ?? undefined
           setLive(before => after(before, page, seconds))
         } catch (failure) {
@@ -82,18 +85,23 @@ export function LiveRecords(props: RecordsProps) {
   }, [isPaused])
   return (
     <>
+      <HistoryNotice {...props} example={live.records[0]} />
       {live.error !== null && <SearchProblem {...live.error} />}
       {live.records.length === 0 && <ReadAsText search={question.search} pending={live.about?.refusal} />}
       <FilterNotes notes={live.about?.notes} hasRecords={live.records.length > 0} />
-      <p class="searching">
-        <span class={isPaused ? 'muted' : 'pulse'}>
-          {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {count(live.arrived)} since you opened this view
-          {live.skipped > 0 && `, ${count(live.skipped)} not shown`}
-        </span>
-        <button type="button" class="small" onClick={() => setPaused(!isPaused)}>
-          {isPaused ? 'Continue' : 'Pause'}
-        </button>
-      </p>
+      <div class="result-bar">
+        <p class="searching">
+          <span class={isPaused ? 'muted' : 'pulse'}>
+            {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {count(live.arrived)} since you opened this
+            view
+            {live.skipped > 0 && `, ${count(live.skipped)} not shown`}
+          </span>
+          <button type="button" class="small" onClick={() => setPaused(!isPaused)}>
+            {isPaused ? 'Continue' : 'Pause'}
+          </button>
+        </p>
+        <ColumnsButton {...props} records={live.records} />
+      </div>
       {live.records.length === 0 ? (
         live.hasBegun && <Empty title="Waiting for new records…" />
       ) : (

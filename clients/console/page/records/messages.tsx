@@ -1,11 +1,11 @@
 // Shows the records of a topic: the newest records, the records from a given time or offset, or new records as they
 // arrive. The URL contains the whole query, so a link shows the same records again.
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { CopyButton, inputOf, Terminal } from '../components/ui.tsx'
-import { goTo, linkTo, type Place } from '../state/router.ts'
+import { goTo, type Place } from '../state/router.ts'
 import { localInput, plural, utcOf } from '../text/format.ts'
 import { LiveRecords } from './live-records.tsx'
-import { commandFor, FORMS, type Question, questionIn, type RecordsProps, VIEWS } from './question.ts'
+import { commandFor, FORMS, linkFor, type Question, questionIn, type RecordsProps, VIEWS } from './question.ts'
 import { RecordSearch } from './record-search.tsx'
 
 const AN_HOUR_MS = 3_600_000
@@ -13,37 +13,44 @@ const AN_HOUR_MS = 3_600_000
 interface MessagesProps {
   readonly topic: string
   readonly partitions: number
+  readonly mayWrite: boolean
   readonly place: Place
   readonly bootstrap: string
 }
 
-export function Messages({ topic, partitions, place, bootstrap }: MessagesProps) {
+export function Messages({ topic, partitions, place, bootstrap, mayWrite }: MessagesProps) {
   const question = questionIn(place)
   const key = JSON.stringify(question)
-  const props: RecordsProps = { topic, partitions, bootstrap, question }
+  const props: RecordsProps = { topic, partitions, bootstrap, mayWrite, question }
+  const command = commandFor(topic, bootstrap, question)
+  const results = useRef<HTMLDivElement>(null)
+  const shownKey = useRef(key)
+  useLayoutEffect(() => {
+    if (shownKey.current === key) return
+    shownKey.current = key
+    // A link or a button among the results has gone with them.
+    if (document.activeElement !== document.body) return
+    scrollTo(0, 0)
+    results.current?.focus()
+  }, [key])
   return (
     <>
-      <QuestionForm key={`form ${key}`} {...props} />
-      {question.view === 'live' ? <LiveRecords key={key} {...props} /> : <RecordSearch key={key} {...props} />}
-      <Terminal command={commandFor(topic, bootstrap, question)} />
+      <QuestionForm {...props} />
+      <div class="results" ref={results} tabindex={-1}>
+        <h2 class="unseen">Results</h2>
+        {question.view === 'live' ? <LiveRecords key={key} {...props} /> : <RecordSearch key={key} {...props} />}
+      </div>
+      {command !== null && <Terminal command={command} />}
     </>
   )
 }
 
 function QuestionForm({ topic, partitions, question }: RecordsProps) {
   const [draft, setDraft] = useState(question)
+  // The form stays when the question changes, so that its field keeps the focus.
+  useLayoutEffect(() => setDraft(question), [JSON.stringify(question)])
   const set = (changes: Partial<Question>): void => setDraft({ ...draft, ...changes })
-  const ask = (asked: Question): void => {
-    const { view, from, until } = asked
-    const isPlaced = view === 'time' || view === 'offset'
-    const values = {
-      ...asked,
-      view: view === 'newest' ? '' : view,
-      from: isPlaced ? from : '',
-      until: view === 'time' ? until : ''
-    }
-    goTo(linkTo(['topics', topic], values))
-  }
+  const ask = (asked: Question): void => goTo(linkFor(topic, asked))
   const submit = (event: Event): void => {
     event.preventDefault()
     ask(draft)
@@ -99,7 +106,7 @@ function QuestionForm({ topic, partitions, question }: RecordsProps) {
 
 function FormChoice({ part, form, onChoose }: { part: string; form: string; onChoose: (form: string) => void }) {
   return (
-    <select title={`${part} as`} value={form} onChange={event => onChoose(event.currentTarget.value)}>
+    <select aria-label={`${part} as`} value={form} onChange={event => onChoose(event.currentTarget.value)}>
       {FORMS.map(([name, text]) => (
         <option value={name}>
           {part} as {text}

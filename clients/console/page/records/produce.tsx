@@ -1,6 +1,7 @@
-// The dialog that writes a record. It can be prefilled with an existing record.
-import { useState } from 'preact/hooks'
-import type { Bytes, RecordDraft, RecordView } from '../../contract/contract.ts'
+// The dialog that writes a record.
+import type { ComponentChildren } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { RecordDraft } from '../../contract/contract.ts'
 import { Dialog, Field, inputOf, Problem, Terminal, useAction } from '../components/ui.tsx'
 import { SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { request } from '../state/api.ts'
@@ -11,19 +12,15 @@ interface ProduceProps {
   readonly partitions: number
   readonly bootstrap: string
   readonly onClose: () => void
-  /** A record with which the dialog is prefilled. */
-  readonly like?: RecordView
 }
 
-export function Produce({ topic, partitions, bootstrap, onClose, like }: ProduceProps) {
-  const [key, setKey] = useState(textOf(like?.key))
-  const [value, setValue] = useState(textOf(like?.value))
-  const [headers, setHeaders] = useState(headersText(like))
+export function Produce({ topic, partitions, bootstrap, onClose }: ProduceProps) {
+  const [key, setKey] = useState('')
+  const [value, setValue] = useState('')
+  const [headers, setHeaders] = useState('')
   const [partition, setPartition] = useState('')
   const [isDeletion, setDeletion] = useState(false)
-  const [written, setWritten] = useState(0)
-  const schemas = useSchemaChoices(topic, like)
-  const { isBusy, error, run } = useAction()
+  const schemas = useSchemaChoices(topic)
   const draft: RecordDraft = {
     key: key === '' ? null : key,
     value: isDeletion ? null : value,
@@ -32,64 +29,84 @@ export function Produce({ topic, partitions, bootstrap, onClose, like }: Produce
     ...(key !== '' && schemas.key.choice && { keySchema: schemas.key.choice }),
     ...(!isDeletion && schemas.value.choice && { valueSchema: schemas.value.choice })
   }
+  return (
+    <WriteDialog
+      title={`Write a record to ${topic}`}
+      path={`topics/${encodeURIComponent(topic)}/records`}
+      body={draft}
+      command={commandOf(topic, bootstrap, draft)}
+      onClose={onClose}
+    >
+      <Field label="Key" hint="Records with the same key go to the same partition. Empty: no key">
+        <input spellcheck={false} value={key} onInput={inputOf(setKey)} />
+      </Field>
+      {key !== '' && <SchemaFields side="Key" {...schemas.key} />}
+      <Field label="Value">
+        <textarea rows={8} spellcheck={false} disabled={isDeletion} value={value} onInput={inputOf(setValue)} />
+      </Field>
+      {!isDeletion && <SchemaFields side="Value" {...schemas.value} />}
+      <label class="check">
+        <input type="checkbox" checked={isDeletion} onChange={() => setDeletion(!isDeletion)} />
+        No value (deletes the key in a compacted topic)
+      </label>
+      <div class="fields">
+        <Field label="Headers" hint="One on each line: name=value">
+          <textarea rows={2} spellcheck={false} value={headers} onInput={inputOf(setHeaders)} />
+        </Field>
+        <Field label="Partition" hint="Empty: by the key">
+          <input type="number" min="0" max={partitions - 1} value={partition} onInput={inputOf(setPartition)} />
+        </Field>
+      </div>
+    </WriteDialog>
+  )
+}
+
+interface WriteProps {
+  readonly title: string
+  readonly path: string
+  readonly body: object
+  readonly command: string | null
+  readonly onClose: () => void
+  readonly children?: ComponentChildren
+}
+
+/** Stays open after a write, so that the user can write further records. */
+export function WriteDialog({ title, path, body, command, onClose, children }: WriteProps) {
+  const [written, setWritten] = useState(0)
+  const { isBusy, error, run } = useAction()
+  const outcome = useRef<HTMLDivElement>(null)
+  useEffect(() => {
+    if (written > 0 || error !== null) outcome.current?.scrollIntoView({ block: 'center' })
+  }, [written, error])
   const submit = (event: Event): void => {
     event.preventDefault()
+    if (isBusy) return
     void run(async () => {
-      await request('POST', `topics/${encodeURIComponent(topic)}/records`, draft)
+      await request('POST', path, body)
       setWritten(written + 1)
     })
   }
   return (
-    <Dialog title={`Write a record to ${topic}`} onClose={onClose}>
+    <Dialog title={title} onClose={onClose}>
       <form onSubmit={submit}>
-        <Field label="Key" hint="Records with the same key go to the same partition. Empty: no key">
-          <input spellcheck={false} value={key} onInput={inputOf(setKey)} />
-        </Field>
-        {key !== '' && <SchemaFields side="Key" {...schemas.key} />}
-        <Field label="Value">
-          <textarea rows={8} spellcheck={false} disabled={isDeletion} value={value} onInput={inputOf(setValue)} />
-        </Field>
-        {!isDeletion && <SchemaFields side="Value" {...schemas.value} />}
-        <label class="check">
-          <input type="checkbox" checked={isDeletion} onChange={() => setDeletion(!isDeletion)} />
-          No value (deletes the key in a compacted topic)
-        </label>
-        <div class="fields">
-          <Field label="Headers" hint="One on each line: name=value">
-            <textarea rows={2} spellcheck={false} value={headers} onInput={inputOf(setHeaders)} />
-          </Field>
-          <Field label="Partition" hint="Empty: by the key">
-            <input type="number" min="0" max={partitions - 1} value={partition} onInput={inputOf(setPartition)} />
-          </Field>
+        {children}
+        <div ref={outcome}>
+          {error !== null && <Problem text={error} />}
+          {written > 0 && error === null && (
+            <p class="notice ok" role="status">
+              Written{written > 1 ? ` (${written} times)` : ''}.
+            </p>
+          )}
         </div>
-        {error !== null && <Problem text={error} />}
-        {written > 0 && error === null && (
-          <p class="notice ok" role="status">
-            Written{written > 1 ? ` (${written} times)` : ''}.
-          </p>
-        )}
-        <Terminal command={commandOf(topic, bootstrap, draft)} />
+        {command !== null && <Terminal command={command} />}
         <footer>
-          <button class="main" disabled={isBusy}>
+          <button class="main" aria-disabled={isBusy}>
             Write
           </button>
         </footer>
       </form>
     </Dialog>
   )
-}
-
-/** A key or value with a schema is edited as its JSON. */
-const textOf = (bytes: Bytes | null | undefined): string =>
-  (bytes?.schema?.subject ? bytes.decoded?.text : bytes?.text) ?? ''
-
-/** A copy gets the id of its schema in a prefix, and not in a header. */
-function headersText(like: RecordView | undefined): string {
-  const dropped = (['key', 'value'] as const)
-    .filter(side => like?.[side]?.schema?.subject)
-    .map(side => `__${side}_schema_id`)
-  const kept = (like?.headers ?? []).filter(each => !dropped.includes(each.key))
-  return kept.map(each => `${each.key}=${each.value?.text ?? ''}`).join('\n')
 }
 
 function commandOf(topic: string, bootstrap: string, draft: RecordDraft): string {
@@ -104,7 +121,7 @@ function commandOf(topic: string, bootstrap: string, draft: RecordDraft): string
   return `printf '%s\\n' ${quoted(value)} | ${commandLine(bootstrap, ['produce', topic], all)}`
 }
 
-function headersIn(text: string): { key: string; value: string | null }[] {
+export function headersIn(text: string): { key: string; value: string | null }[] {
   return text
     .split('\n')
     .filter(each => each.trim() !== '')

@@ -5,12 +5,12 @@ import type { Bytes, RecordView } from '../../contract/contract.ts'
 import { CopyButton, Problem } from '../components/ui.tsx'
 import { TYPE_NAMES } from '../schemas/words.ts'
 import { get, messageOf, queryText } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
 import { linkTo } from '../state/router.ts'
-import { bytes, time } from '../text/format.ts'
+import { bytes, plural, time } from '../text/format.ts'
 import { hexDump } from '../text/hex.ts'
+import { binaryOf, isWhole } from './bytes.ts'
+import { CopyDialog } from './copy.tsx'
 import { Json, parsedJson } from './json.tsx'
-import { Produce } from './produce.tsx'
 import type { RecordsProps } from './question.ts'
 
 const isCut = (of: Bytes | null): boolean =>
@@ -18,9 +18,9 @@ const isCut = (of: Bytes | null): boolean =>
 
 export function RecordDetails({
   topic,
-  partitions,
+  mayWrite,
   bootstrap,
-  question: { keyAs, valueAs },
+  question: { keyAs, valueAs, columns },
   record
 }: RecordsProps & { readonly record: RecordView }) {
   const { partition, offset } = record
@@ -28,11 +28,14 @@ export function RecordDetails({
   const [whole, setWhole] = useState(record)
   const [error, setError] = useState<string | null>(null)
   const [isCopying, setCopying] = useState(false)
-  const mayWrite = useRights([topic]).topic(topic, 'WRITE')
   useEffect(() => {
     const stop = new AbortController()
     // The record list truncates large keys and values, so a truncated record is fetched again with a higher limit.
-    if (isCut(record.key) || isCut(record.value)) {
+    if (
+      isCut(record.key) ||
+      isCut(record.value) ||
+      record.headers.some(({ value }) => value !== null && !isWhole(value))
+    ) {
       get<RecordView>(`${path}${queryText({ keyAs, valueAs })}`, stop.signal).then(setWhole, failure => {
         if (!stop.signal.aborted) setError(messageOf(failure))
       })
@@ -45,7 +48,8 @@ export function RecordDetails({
     from: String(offset),
     partition: String(partition),
     keyAs,
-    valueAs
+    valueAs,
+    columns
   })
   return (
     <div class="details">
@@ -79,7 +83,8 @@ export function RecordDetails({
       {record.headers.length > 0 && (
         <>
           <h3>Headers</h3>
-          <Headers headers={record.headers} />
+          <Headers headers={whole.headers} />
+          {whole.moreHeaders !== undefined && <p class="muted">and {plural(whole.moreHeaders, 'further header')}</p>}
         </>
       )}
       <div class="actions">
@@ -100,17 +105,14 @@ export function RecordDetails({
         )}
       </div>
       {isCopying && (
-        <Produce
-          topic={topic}
-          partitions={partitions}
-          bootstrap={bootstrap}
-          like={whole}
-          onClose={() => setCopying(false)}
-        />
+        <CopyDialog topic={topic} bootstrap={bootstrap} original={whole} onClose={() => setCopying(false)} />
       )}
     </div>
   )
 }
+
+/** A small number in binary is also valid UTF-8. */
+const isBinary = ({ text }: Bytes): boolean => text === undefined || text.includes('\0')
 
 function Content({ of }: { of: Bytes | null }) {
   if (of === null) return <p class="muted">null</p>
@@ -134,24 +136,28 @@ function Content({ of }: { of: Bytes | null }) {
       </>
     )
   }
-  if (of.text === undefined) {
-    const shown = atob(of.base64 ?? '')
+  if (of.text === undefined || isBinary(of)) {
+    const shown = binaryOf(of)
     const note =
       shown.length < of.size ? `The first ${bytes(shown.length)} of ${bytes(of.size)}` : `${bytes(of.size)}, binary`
     return (
       <>
         <p class="muted">{note}</p>
-        <pre class="content">{hexDump(shown)}</pre>
+        <pre class="content" tabindex={0}>
+          {hexDump(shown)}
+        </pre>
       </>
     )
   }
   const json = parsedJson(of.text)
-  const cut = of.size > new TextEncoder().encode(of.text).length
+  const cut = !isWhole(of)
   return (
     <>
       {cut && <p class="muted">Only the start of {bytes(of.size)} is shown. Save the value to see it all.</p>}
       {json === undefined ? (
-        <pre class="content">{of.text}</pre>
+        <pre class="content" tabindex={0}>
+          {of.text}
+        </pre>
       ) : (
         <div class="content json">
           <Json value={json} />
@@ -184,7 +190,7 @@ function Headers({ headers }: Pick<RecordView, 'headers'>) {
       {headers.map(({ key, value }) => (
         <>
           <dt>{key}</dt>
-          <dd>{value === null ? <em>null</em> : (value.text ?? `${bytes(value.size)} binary`)}</dd>
+          <dd>{value === null ? <em>null</em> : isBinary(value) ? <Content of={value} /> : value.text}</dd>
         </>
       ))}
     </dl>

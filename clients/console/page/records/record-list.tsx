@@ -1,28 +1,35 @@
 // A list of records. Each can be opened to see its whole key, value and headers.
+
 import { useState } from 'preact/hooks'
-import type { Bytes, RecordView } from '../../contract/contract.ts'
-import { bytes, NONE, time } from '../text/format.ts'
+import type { RecordView } from '../../contract/contract.ts'
+import { NONE, time } from '../text/format.ts'
+import { columnsIn } from './columns.tsx'
+import { historyLink } from './key-history.tsx'
+import { Preview, shortened } from './preview.tsx'
 import type { RecordsProps } from './question.ts'
 import { RecordDetails } from './record-details.tsx'
-
-const PREVIEW = 300
 
 export const placeOf = ({ partition, offset }: RecordView): string => `${partition}@${offset}`
 
 export function RecordList(props: RecordsProps & { readonly records: readonly RecordView[] }) {
   const [open, setOpen] = useState<string | null>(null)
+  const { names } = columnsIn(props.question.columns)
   return (
-    <>
+    <div
+      class={names.length > 0 ? 'record-list with-columns' : 'record-list'}
+      style={{ '--columns': String(names.length || 1) }}
+    >
       <div class="record head" aria-hidden="true">
         <span>Time</span>
         <span>Partition@offset</span>
         <span>Key</span>
-        <span>Value</span>
+        {names.length === 0 ? <span>Value</span> : names.map(name => <span title={name}>{name.replace(/^value\./, '')}</span>)}
       </div>
       <ul class="records" aria-label="Records">
         {props.records.map(record => {
           const place = placeOf(record)
           const isOpen = open === place
+          const history = props.question.key === '' ? historyLink(props, record) : null
           return (
             <li key={place} class={isOpen ? 'open' : ''}>
               <button
@@ -36,16 +43,19 @@ export function RecordList(props: RecordsProps & { readonly records: readonly Re
                 <span class="key">
                   <Preview of={record.key} />
                 </span>
-                <span class="value">
-                  <Preview of={record.value} />
-                </span>
+                <Cells record={record} names={names} />
               </button>
+              {history !== null && (
+                <a class="history" href={history} aria-label={`History of the key at ${place}`}>
+                  History
+                </a>
+              )}
               {isOpen && <RecordDetails {...props} record={record} />}
             </li>
           )
         })}
       </ul>
-    </>
+    </div>
   )
 }
 
@@ -59,11 +69,21 @@ function toNeighbour(event: KeyboardEvent): void {
   next.querySelector<HTMLElement>('button.record')?.focus()
 }
 
-function Preview({ of }: { of: Bytes | null }) {
-  if (of === null) return <em>null</em>
-  if (of.misfit !== undefined) return <em title={of.misfit}>{of.misfit}</em>
-  if (of.size === 0 && of.schema === undefined) return <em>empty</em>
-  const { text } = of.decoded ?? of
-  if (text === undefined) return <em title={of.schemaProblem}>{bytes(of.size)} binary</em>
-  return text.length > PREVIEW ? `${text.slice(0, PREVIEW)}…` : text || NONE
+function Cells({ record: { value, cells }, names }: { record: RecordView; names: readonly string[] }) {
+  if (cells === undefined)
+    return (
+      <span class="value">
+        <Preview of={value} />
+      </span>
+    )
+  return (
+    <>
+      {cells.map((cell, index) => (
+        <span class="value">
+          <span class="unseen">{names[index]}: </span>
+          {cell === null ? <em>{NONE}</em> : shortened(cell)}
+        </span>
+      ))}
+    </>
+  )
 }

@@ -1,5 +1,6 @@
 // Finds records step by step: each request searches briefly and returns where to continue. So the page can show the
 // progress of a long search, and can stop the search.
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { FilterMistake, RecordPage, RecordView } from '../../contract/contract.ts'
 import { Empty } from '../components/ui.tsx'
@@ -7,8 +8,11 @@ import { get, messageOf, mistakeOf, queryText } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
 import { anywhere, filtersOf } from '../text/conditions.ts'
 import { count, plural } from '../text/format.ts'
+import { ColumnsButton } from './columns.tsx'
+import { DownloadButton } from './download.tsx'
 import { FilterNotes, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
-import { apiQuery, type RecordsProps } from './question.ts'
+import { HistoryNotice } from './key-history.tsx'
+import { apiQuery, isNarrowed, type RecordsProps } from './question.ts'
 import { RecordList } from './record-list.tsx'
 
 const PAGE = 50
@@ -84,14 +88,21 @@ export function RecordSearch(props: RecordsProps) {
   const { records, error, isRunning, about } = search
   return (
     <>
+      <HistoryNotice {...props} example={records[0]} />
       {error !== null && <SearchProblem {...error} />}
       {records.length === 0 && error === null && <ReadAsText search={props.question.search} pending={about.refusal} />}
       {!isRunning && <FilterNotes notes={about.notes} hasRecords={records.length > 0} />}
-      <Progress {...search} hasFilter={props.question.search !== ''} />
+      <div class="result-bar">
+        <Progress {...search} hasFilter={isNarrowed(props.question)} />
+        {(records.length > 0 || props.question.columns !== '') && <ColumnsButton {...props} records={records} />}
+        {records.length > 0 && <DownloadButton {...props} records={records} />}
+      </div>
       {records.length > 0 && <RecordList {...props} records={records} />}
       {records.length === 0 && !isRunning && error === null && <Nothing {...props} left={search.left} />}
-      {search.more !== null && !isRunning && (
-        <button onClick={search.more}>{records.length === 0 ? 'Continue the search' : 'Show more'}</button>
+      {search.more !== null && (records.length > 0 || !isRunning) && (
+        <button aria-disabled={isRunning} onClick={isRunning ? undefined : search.more}>
+          {records.length === 0 ? 'Continue the search' : 'Show more'}
+        </button>
       )}
     </>
   )
@@ -143,6 +154,7 @@ function Nothing({ topic, question, left }: RecordsProps & { left: number }) {
       </Empty>
     )
   }
+  if (question.key !== '') return <Empty title="No record has this key." />
   return question.view === 'time' || question.view === 'offset' ? (
     <Empty title="There are no records at or after this position." />
   ) : (

@@ -32,12 +32,21 @@ export function Diff({
 }) {
   const { data, error } = useData<SchemaDiff>(pathOf('subject', subject, `/diff/${from}/${to}`), 4 * REFRESH_MS)
   if (data === null) return <ListStatus data={data} error={error} />
+  return (
+    <>
+      <DiffLines lines={data.lines} />
+      <Terminal command={commandLine(bootstrap, ['schema', 'diff', subject, from, to])} />
+    </>
+  )
+}
+
+export function DiffLines({ lines: all }: Pick<SchemaDiff, 'lines'>) {
   const runs: Run[] = []
-  for (const { kind, text } of data.lines) {
+  for (const { kind, text } of all) {
     if (runs.at(-1)?.kind !== kind) runs.push({ kind, lines: [] })
     runs.at(-1)?.lines.push(`${SIGNS[kind]} ${text}\n`)
   }
-  const linesOf = (kind: Run['kind']): string => plural(data.lines.filter(each => each.kind === kind).length, 'line')
+  const linesOf = (kind: Run['kind']): string => plural(all.filter(each => each.kind === kind).length, 'line')
   return (
     <>
       <p class="schema-head" role="status">
@@ -45,7 +54,7 @@ export function Diff({
           ? 'Nothing differs.'
           : `${linesOf('added')} added, ${linesOf('removed')} removed`}
       </p>
-      <pre class="schema diff">
+      <pre class="schema diff" tabindex={0}>
         {runs.map(({ kind, lines }, index) => {
           if (kind === 'added') return <ins>{lines.join('')}</ins>
           if (kind === 'removed') return <del>{lines.join('')}</del>
@@ -54,7 +63,6 @@ export function Diff({
           )
         })}
       </pre>
-      <Terminal command={commandLine(bootstrap, ['schema', 'diff', subject, from, to])} />
     </>
   )
 }
@@ -66,7 +74,7 @@ function Unchanged({ lines, first, last }: { lines: readonly string[]; first: nu
   return (
     <span>
       {lines.slice(0, first).join('')}
-      <button class="small" onClick={() => setOpen(true)}>
+      <button type="button" class="small" onClick={() => setOpen(true)}>
         Show {plural(hidden, 'unchanged line')}
       </button>
       {lines.slice(first + hidden).join('')}

@@ -1,18 +1,22 @@
 // The part of the dialog for writing a record that chooses the subject for the key or for the value.
+
 import { useState } from 'preact/hooks'
 import type { RecordView, SchemaChoice } from '../../contract/contract.ts'
 import { pathOf } from '../../contract/paths.ts'
 import type { SchemaVersion, SubjectsOfTopic } from '../../contract/schemas.ts'
+import { Coloured } from '../components/coloured.tsx'
 import { TextField } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { useData } from '../state/api.ts'
 import { REFRESH_MS, TYPE_NAMES } from './words.ts'
 
-interface ChoiceProps {
+export interface ChoiceProps {
   /** Null while they are not known. */
   readonly subjects: SubjectsOfTopic | null
   /** Null writes the text as it is. */
   readonly choice: SchemaChoice | null
+  /** Whether the user has chosen another schema than the one that was offered. */
+  readonly isChanged: boolean
   readonly set: (choice: SchemaChoice | null) => void
 }
 
@@ -20,7 +24,7 @@ type Side = { readonly side: 'Key' | 'Value' }
 
 /** Until the user chooses, a copy has the schemas of its original, and a new record those of `TOPIC-key` and
  *  `TOPIC-value`. */
-export function useSchemaChoices(topic: string, like: RecordView | undefined): Record<'key' | 'value', ChoiceProps> {
+export function useSchemaChoices(topic: string, like?: RecordView): Record<'key' | 'value', ChoiceProps> {
   const { data: subjects } = useData<SubjectsOfTopic>(pathOf('topic', topic, '/subjects'), 4 * REFRESH_MS)
   const [chosen, setChosen] = useState<{ key?: SchemaChoice | null; value?: SchemaChoice | null }>({})
   const usual = (side: 'key' | 'value'): SchemaChoice | null => {
@@ -32,6 +36,7 @@ export function useSchemaChoices(topic: string, like: RecordView | undefined): R
   const propsOf = (side: 'key' | 'value'): ChoiceProps => ({
     subjects,
     choice: chosen[side] === undefined ? usual(side) : chosen[side],
+    isChanged: chosen[side] !== undefined && JSON.stringify(chosen[side]) !== JSON.stringify(usual(side)),
     set: choice => setChosen({ ...chosen, [side]: choice })
   })
   return { key: propsOf('key'), value: propsOf('value') }
@@ -70,7 +75,9 @@ function Chosen({ side, choice, set }: Pick<ChoiceProps, 'set'> & Side & { choic
         <summary>
           {TYPE_NAMES[data.type]}, version {data.version}
         </summary>
-        <pre class="schema">{data.text}</pre>
+        <pre class="schema" tabindex={0}>
+          <Coloured text={data.text} />
+        </pre>
       </details>
       {data.type === 'PROTOBUF' && (
         <TextField

@@ -1,4 +1,5 @@
 // One subject: its compatibility level, the topics that use it, and one version or the difference between two.
+
 import { Fragment } from 'preact'
 import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
@@ -11,6 +12,7 @@ import { goTo, linkTo, type Place } from '../state/router.ts'
 import { count, NONE, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { Diff } from './diff.tsx'
+import { RegisterButton } from './register.tsx'
 import { Version } from './version.tsx'
 import { LEVEL_MEANINGS, REFRESH_MS } from './words.ts'
 
@@ -29,6 +31,8 @@ export function SubjectPage({ subject, place, bootstrap }: SubjectProps) {
   const may = useRights(data?.rightsOf ? [data.rightsOf] : [])
   const mayChange =
     data !== null && (data.rightsOf === null ? may.cluster('ALTER') : may.topic(data.rightsOf, 'ALTER_CONFIGS'))
+  const mayRegister =
+    data?.mode === 'READWRITE' && (data.rightsOf === null ? may.cluster('ALTER') : may.topic(data.rightsOf, 'WRITE'))
   const close = (): void => {
     setChanging(false)
     reload()
@@ -39,6 +43,15 @@ export function SubjectPage({ subject, place, bootstrap }: SubjectProps) {
         <a href={linkTo(['schemas'])}>Schemas</a>
       </p>
       <Title text={subject}>
+        {data !== null && (
+          <RegisterButton
+            subject={subject}
+            isExisting
+            mayRegister={mayRegister}
+            bootstrap={bootstrap}
+            onRegistered={reload}
+          />
+        )}
         {mayChange && <button onClick={() => setChanging(true)}>Change compatibility</button>}
       </Title>
       <ListStatus data={data} error={error} />

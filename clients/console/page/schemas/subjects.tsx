@@ -5,9 +5,11 @@ import type { SubjectList, SubjectRow, SubjectsOfTopic } from '../../contract/sc
 import { ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, NoneYet, Table, Terminal, Title } from '../components/ui.tsx'
 import { queryText, useData, useList } from '../state/api.ts'
+import { type May, useRights } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { capital, count, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
+import { RegisterButton } from './register.tsx'
 import { REFRESH_MS, TYPE_NAMES } from './words.ts'
 
 const PAGE = 50
@@ -34,10 +36,16 @@ export function SubjectsPage({ place, bootstrap }: { place: Place; bootstrap: st
   const search = place.query.get('search') ?? ''
   const limit = Math.min(LISTED_MAX, Number(place.query.get('shown')) || PAGE)
   const list = useList<SubjectList>(`subjects${queryText({ search, limit })}`, REFRESH_MS)
+  const may = useRights()
+  const mayRegister = list.data?.isOutside ? may.cluster('ALTER') : may.someTopic('WRITE')
   const show = (changes: Record<string, string>): void => goTo(linkTo(['schemas'], { search, ...changes }))
   return (
     <>
-      <Title text="Schemas" />
+      <Title text="Schemas">
+        {list.data?.noRegistry === null && mayRegister && (
+          <RegisterButton subject="" mayRegister bootstrap={bootstrap} />
+        )}
+      </Title>
       {!list.data?.noRegistry && (
         <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
           <input
@@ -100,14 +108,16 @@ const FOUND_BY: Column<Used> = {
   cell: each => (each.foundBy === 'name' ? 'its name' : 'the newest records')
 }
 
-export function TopicSubjects({ topic, bootstrap }: { topic: string; bootstrap: string }) {
+export function TopicSubjects({ topic, may, bootstrap }: { topic: string; may: May; bootstrap: string }) {
   const { data, error } = useData<SubjectsOfTopic>(pathOf('topic', topic, '/subjects'), REFRESH_MS)
   if (data === null) return <ListStatus data={data} error={error} />
   if (data.noRegistry !== null) return <NoRegistry why={data.noRegistry} />
   if (data.subjects.length === 0) {
+    const mayRegister = data.isOutside ? may.cluster('ALTER') : may.topic(topic, 'WRITE')
     return (
       <Empty title="This topic has no subject.">
         <HowToRegister subject={`${topic}-value`} bootstrap={bootstrap} />
+        {mayRegister && <RegisterButton subject={`${topic}-value`} mayRegister bootstrap={bootstrap} />}
       </Empty>
     )
   }

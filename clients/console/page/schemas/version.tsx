@@ -1,6 +1,8 @@
 // One version of a subject: its schema, what it refers to, and what refers to it.
+
 import { pathOf } from '../../contract/paths.ts'
 import type { SchemaVersion } from '../../contract/schemas.ts'
+import { Coloured } from '../components/coloured.tsx'
 import { ListStatus } from '../components/forms.tsx'
 import { type Column, CopyButton, Table, Terminal } from '../components/ui.tsx'
 import { useData } from '../state/api.ts'
@@ -35,7 +37,9 @@ export function Version({ subject, version, bootstrap }: { subject: string; vers
         </span>
         <CopyButton label="Copy schema" text={data.text} />
       </div>
-      <pre class="schema">{data.text}</pre>
+      <pre class="schema">
+        <Coloured text={data.text} />
+      </pre>
       <Terminal command={commandLine(bootstrap, ['schema', 'get', subject, version])} />
       <Related data={data} />
     </>

@@ -30,6 +30,7 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
   const [dialog, setDialog] = useState<'produce' | 'replay' | 'delete' | null>(null)
   const may = useRights([topic])
   const mayRead = may.topic(topic, 'READ')
+  const mayWrite = may.topic(topic, 'WRITE') && data?.mirror === undefined && !data?.isInternal
   const tab = place.path[2] ?? 'records'
   const close = (): void => {
     setDialog(null)
@@ -42,9 +43,7 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
         <a href={linkTo(['topics'])}>Topics</a>
       </p>
       <Title text={topic}>
-        {may.topic(topic, 'WRITE') && data?.mirror === undefined && (
-          <button onClick={() => setDialog('produce')}>Write a record</button>
-        )}
+        {mayWrite && <button onClick={() => setDialog('produce')}>Write a record</button>}
         {mayRead && may.someTopic('WRITE') && <button onClick={() => setDialog('replay')}>Replay</button>}
         {may.topic(topic, 'DELETE') && (
           <button class="danger" onClick={() => setDialog('delete')}>
@@ -61,6 +60,9 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
           </span>
         </p>
       )}
+      {data?.isInternal && (
+        <p class="notice mirrored">This topic is internal: the cluster keeps its own state in it.</p>
+      )}
       {data !== null && <Facts data={data} />}
       <nav class="tabs" aria-label="Parts of the topic">
         {TABS.map(each => (
@@ -73,7 +75,13 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
         ))}
       </nav>
       {tab === 'records' && mayRead ? (
-        <Messages topic={topic} partitions={data?.partitions.length ?? 1} place={place} bootstrap={bootstrap} />
+        <Messages
+          mayWrite={mayWrite}
+          topic={topic}
+          partitions={data?.partitions.length ?? 1}
+          place={place}
+          bootstrap={bootstrap}
+        />
       ) : data === null || !may.isKnown ? (
         error === null && <Loading />
       ) : (
@@ -91,7 +99,7 @@ function Tab(props: { tab: string; may: May; data: Topic; bootstrap: string; rel
   if (tab === 'records') return <Empty title="You need Read on this topic to see its records." />
   if (tab === 'partitions') return <Partitions {...props} mayAdd={may.topic(data.topic, 'ALTER')} />
   if (tab === 'groups') return <Groups data={data} />
-  if (tab === 'schemas') return <TopicSubjects topic={data.topic} bootstrap={props.bootstrap} />
+  if (tab === 'schemas') return <TopicSubjects may={may} topic={data.topic} bootstrap={props.bootstrap} />
   if (tab === 'settings')
     return (
       <Settings

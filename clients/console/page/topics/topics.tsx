@@ -1,9 +1,10 @@
 // The list of topics. Searching, sorting and paging are done by the broker.
 
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
 import type { TopicList, TopicRow } from '../../contract/contract.ts'
 import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
+import { OutageContext } from '../state/outage.ts'
 import { useRights } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, count, perSecond, plural, short } from '../text/format.ts'
@@ -23,7 +24,7 @@ const COLUMNS: readonly Column<TopicRow>[] = [
     isMinor: true,
     cell: each => perSecond(short(each.recordsIn))
   },
-  { name: 'Size of all replicas', sort: 'bytes', isNumber: true, cell: each => bytes(each.bytes) },
+  { name: 'Size of all replicas', sort: 'bytes', isNumber: true, cell: each => <Size row={each} /> },
   { name: 'Partitions', sort: 'partitions', isNumber: true, isMinor: true, cell: each => count(each.partitions) },
   { name: 'Replicas', isNumber: true, isMinor: true, cell: each => count(each.replicas) },
   { name: 'Groups', isNumber: true, isMinor: true, cell: each => count(each.groups) }
@@ -31,10 +32,20 @@ const COLUMNS: readonly Column<TopicRow>[] = [
 const STATE: Column<TopicRow> = { name: 'State', cell: each => <State topic={each} /> }
 const UNKNOWN_STATE: Column<TopicRow> = { name: 'State', cell: () => <span class="state">unknown</span> }
 
-function Name({ row: { topic, isCompacted, mirror } }: { row: TopicRow }) {
+function Size({ row }: { row: TopicRow }) {
+  return (
+    <>
+      {bytes(row.bytes)}
+      {row.storeBytes !== undefined && <small>+ {bytes(row.storeBytes)} in the store</small>}
+    </>
+  )
+}
+
+function Name({ row: { topic, isCompacted, isInternal, mirror } }: { row: TopicRow }) {
   return (
     <>
       <a href={linkTo(['topics', topic])}>{topic}</a> {isCompacted && <span class="tag">compacted</span>}{' '}
+      {isInternal && <span class="tag">internal</span>}
       {mirror !== undefined && (
         <span class="tag" title={`Read-only: mirror ${mirror} copies it`}>
           mirrored
@@ -116,6 +127,7 @@ interface ListProps {
 }
 
 function List({ data: { topics, total, hasController }, search, sort, show }: ListProps) {
+  const isKnown = useContext(OutageContext) !== 'total' && hasController
   if (total === 0) {
     return search === '' ? (
       <NoneYet things="topics">
@@ -133,7 +145,7 @@ function List({ data: { topics, total, hasController }, search, sort, show }: Li
       </p>
       <Table
         label="Topics"
-        columns={[...COLUMNS, hasController ? STATE : UNKNOWN_STATE]}
+        columns={[...COLUMNS, isKnown ? STATE : UNKNOWN_STATE]}
         rows={topics}
         keyOf={(each: TopicRow) => each.topic}
         sort={sort}
