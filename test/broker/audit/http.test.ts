@@ -35,6 +35,8 @@ test('a broker without security', async t => {
   await send('PUT', '/config', { compatibility: 'NONE', defaultMetadata: { properties: { key: 'SECRET' } } })
   await send('DELETE', '/subjects/s')
   await send('DELETE', '/subjects/s?permanent=true')
+  t.equal(await send('POST', '/api/subjects/typed/check', schema), 200)
+  t.equal(await send('POST', '/api/subjects/typed/versions', schema, OTHER), 200)
   t.equal(await send('DELETE', '/api/topics/orders', {}, OTHER), 200)
   await until(() => /"DeleteTopics".*\n/.test(output()))
   const lines = output()
@@ -50,6 +52,7 @@ test('a broker without security', async t => {
     { ...ofRegistry, action: 'replace-settings', details: { set: { compatibilityLevel: 'NONE' } } },
     { ...ofRegistry, action: 'delete' },
     { ...ofRegistry, action: 'delete-version-permanently' },
+    { action: 'register', name: 'typed', address: OTHER, client: 'moldau-console' },
     { action: 'delete', name: 'orders', address: OTHER }
   ])
   t.notMatch(output(), /SECRET/)

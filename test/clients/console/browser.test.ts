@@ -1,4 +1,5 @@
 // Every page and action of the console in Chromium.
+
 import { createServer } from 'node:http'
 import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
@@ -6,6 +7,7 @@ import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { listen } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
+import { isAccessible } from './accessibility.ts'
 import { LONG_IN_CHROMIUM, openPage, WITHOUT_CHROMIUM } from './chromium.ts'
 import { startConsole } from './console-process.ts'
 import { foreignPage } from './foreign-page.ts'
@@ -151,6 +153,7 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   await page.getByRole('button', { name: 'Preview' }).click()
   await page.getByText('10 again').waitFor()
   await page.getByText('Nothing has changed yet. 1 running member continues there.').waitFor()
+  await isAccessible(t, page, 'the preview of a seek')
   await page.getByRole('button', { name: 'Move the group' }).click()
   await page.getByText(/The group was moved/).waitFor()
   shows(t, await member.committed([{ topic: 'orders', partition: 0 }]), [{ offset: 0 }])
@@ -182,6 +185,7 @@ test('the console previews a range of records, and replays it into a new topic',
   await page.getByText(/up to 100 records/).waitFor()
   await page.getByRole('button', { name: 'Copy the records' }).click()
   await page.getByText('100 records copied to orders-again.').waitFor()
+  await isAccessible(t, page, 'a finished replay')
   await page.getByRole('link', { name: 'Open orders-again' }).click()
   await page.getByText('50 records of 100').waitFor()
 })

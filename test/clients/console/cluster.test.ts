@@ -1,4 +1,5 @@
 // The pages about brokers, the quorum and moves, on three broker processes.
+
 import { type Test, test } from 'tap'
 import type { Static, TSchema } from 'typebox'
 import { Value } from 'typebox/value'
@@ -16,6 +17,7 @@ import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { eventually } from '../../harness/waiting.ts'
+import { hasAccessibleDialog, isAccessible } from './accessibility.ts'
 import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
 import { send } from './secured-console.ts'
 
@@ -105,6 +107,11 @@ test('the console shows and changes a cluster of three nodes', longOnly, async t
     shows(t, await ask('POST /api/moves', { preview: id }), { status: 200, data: { state: 'running', moves: 2 } })
     const { moves } = await read('moves', Moves, each => each.moves.length > 0 || each.run?.state !== 'running')
     shows(t, moves[0], { topic: 'orders', from: [1], directory: null })
+    await t.test('the page shows them', { skip: WITHOUT_CHROMIUM }, async t => {
+      const page = await openPage(t, `${address}/#/cluster/moves`)
+      await hasAccessibleDialog(t, page, 'Stop')
+      await isAccessible(t, page, 'moves in progress')
+    })
     await ask('DELETE /api/moves')
     await read('moves', Moves, each => !each.isRunning && each.moves.length === 0)
     shows(t, await ask('POST /api/moves', { preview: id }), { status: 409 }, 'a preview is used once')
@@ -133,7 +140,10 @@ test('the console shows and changes a cluster of three nodes', longOnly, async t
     await read('brokers/1', BrokerDetails, each => each.disks?.[0]?.state === 'online')
     await page.goto(`${address}/#/cluster`)
     await page.getByRole('button', { name: 'Balance' }).click()
-    await page.getByRole('button', { name: /^Begin \d+ move/ }).click({ timeout: 60_000 })
+    const begin = page.getByRole('button', { name: /^Begin \d+ move/ })
+    await begin.waitFor({ timeout: 60_000 })
+    await isAccessible(t, page, 'the plan of a balance')
+    await begin.click()
     await t.resolves(page.getByText('The balance is done').waitFor({ timeout: 60_000 }))
   })
 

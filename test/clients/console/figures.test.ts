@@ -100,7 +100,15 @@ test('the value of a setting is shown with its unit', t => {
 })
 
 test('the overview reports groups that are behind and do not catch up', t => {
-  const group = { group: 'a', state: 'Stable', type: 'classic', members: 1, lag: 5, topics: new Map() }
+  const group = {
+    group: 'a',
+    state: 'Stable',
+    type: 'classic',
+    members: 1,
+    lag: 5,
+    withoutLeader: 0,
+    topics: new Map()
+  }
   const found = (behindMs: number, trend: number | null, members = 1) =>
     groupFindings({ groups: [{ ...group, behindMs, members }], trendOf: () => trend }).map(each => each.text)
   shows(t, found(3_600_000, 2), ['group a is 1h behind, 5 records, and does not catch up'])

@@ -1,7 +1,9 @@
 // The page of a queue in Chromium.
+
 import { test } from 'tap'
 import { shows } from '../../harness/shows.ts'
 import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
+import { isAccessible } from './accessibility.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startProcess } from './console-process.ts'
 
@@ -16,10 +18,12 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     const job = await next()
     const page = await openPage(t, `${address}/#/groups/orders`)
     await page.getByRole('row', { name: /in work for .* moldau-queue/ }).waitFor()
+    await isAccessible(t, page, 'a queue')
     await page.getByRole('button', { name: 'Retries' }).click()
     await page.getByLabel('Pause before a retry').fill('7s')
     await page.getByLabel('Failed records').selectOption('keep')
     await page.getByText('moldau group configure orders --dead-letters --deliveries 5 --retry-pause 7s').waitFor()
+    await isAccessible(t, page, 'the dialog for retries')
     await page.getByRole('button', { name: 'Save' }).click()
     await page.getByRole('row', { name: /moldau.share.retry.backoff.ms .* 7s 7000 milliseconds/ }).waitFor()
     await job.reject()
@@ -29,6 +33,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
       .getByText('Nothing has changed yet. Every other group that reads orders sees these records again.')
       .waitFor()
     await page.getByText('<b>first</b>').waitFor()
+    await isAccessible(t, page, 'the dialog for dead letters')
     await page.setViewportSize({ width: 375, height: 500 })
     const fits = `[...document.querySelectorAll('dialog, dialog .scroll')].every(each => each.scrollWidth <= each.clientWidth)
       && document.querySelector('dialog footer button').getBoundingClientRect().bottom <= innerHeight`

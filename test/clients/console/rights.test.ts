@@ -35,6 +35,9 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
   'POST /api/topics': { body: { name: 'new' } },
   'PATCH /api/topics/{topic}': { body: { partitions: 3, settings: { 'retention.ms': '1h' } } },
   'POST /api/topics/{topic}/records': { body: { value: 'new' } },
+  'POST /api/topics/{topic}/partitions/{partition}/records/{offset}/copy': { body: {} },
+  'POST /api/subjects/{subject}/check': { body: { schema: '"long"' } },
+  'POST /api/subjects/{subject}/versions': { body: { schema: '"long"' } },
   'PATCH /api/subjects/{subject}': { body: { compatibility: 'NONE' } },
   'POST /api/groups/{group}/seek': { body: { to: 'end' } },
   'PATCH /api/groups/{group}': { body: { deadLetterTopic: '' } },
@@ -111,6 +114,27 @@ async function subjects(t: Test, { ask, addUser, addAcls }: Secured): Promise<vo
   t.notMatch((await ask(reader, 'GET /api/topics/orders/subjects')).text, /secret|error/)
   const change = await ask(reader, 'PATCH /api/subjects/orders-value', { compatibility: 'NONE' })
   shows(t, change, { status: 403, text: /AlterConfigs on topic orders/ })
+  const draft = { schema: '"long"' }
+  shows(t, await ask(reader, 'POST /api/subjects/orders-value/check', draft), { status: 200 })
+  shows(t, await ask(reader, 'POST /api/subjects/orders-value/versions', draft), {
+    status: 403,
+    text: /Write on topic orders/
+  })
+  const references = [{ name: 'Other', subject: 'secret-topic-value' }]
+  shows(t, await ask(reader, 'POST /api/subjects/orders-value/check', { ...draft, references }), { status: 403 })
+  for (const operation of ['READ', 'WRITE'] as const) {
+    const user = await addUser(`only-${operation}`)
+    await addAcls(allow(`only-${operation}`, operation, 'TOPIC', 'orders'))
+    shows(
+      t,
+      await ask(user, 'POST /api/topics/orders/partitions/0/records/0/copy', {}),
+      { status: 403 },
+      'a copy needs both rights'
+    )
+    shows(t, await ask(user, 'POST /api/subjects/orders-key/versions', draft), {
+      status: operation === 'WRITE' ? 200 : 403
+    })
+  }
 }
 
 async function everyRoute(t: Test, secured: Secured): Promise<void> {

@@ -51,8 +51,11 @@ test(
 
 test('a user sees only the buttons that the rights allow', LONG_IN_CHROMIUM, async t => {
   const { address, ask, addAcls } = await startSecured(t, ['moldau.topics=orders'])
+  for (const topic of ['orders', 'prices'])
+    await ask(ADMIN, `POST /subjects/${topic}-value/versions`, { schema: '"int"' })
   await ask(ADMIN, 'POST /api/users', { name: 'viewer', password: 'viewer-password' })
   await addAcls(
+    allow('viewer', 'DESCRIBE', 'TOPIC', 'prices'),
     ...(['DESCRIBE', 'DESCRIBE_CONFIGS'] as const).map(each => allow('viewer', each, 'CLUSTER')),
     ...(['WRITE', 'DESCRIBE_CONFIGS'] as const).map(each => allow('viewer', each, 'TOPIC', 'orders'))
   )
@@ -77,4 +80,11 @@ test('a user sees only the buttons that the rights allow', LONG_IN_CHROMIUM, asy
     await page.getByRole('main').getByText(text).first().waitFor()
     t.strictSame(await page.locator('main button:not(.sort)').allTextContents(), buttons, path)
   }
+  await page.goto(`${address}/#/schemas/orders-value`)
+  await page.getByRole('button', { name: 'Register a new version' }).waitFor()
+  await page.goto(`${address}/#/schemas/prices-value`)
+  await page.getByRole('button', { name: 'Check a schema' }).click()
+  await page.getByRole('button', { name: 'Check', exact: true }).click()
+  await page.getByText('This schema is already version 1.').waitFor()
+  t.equal(await page.getByRole('button', { name: 'Register' }).count(), 0)
 })

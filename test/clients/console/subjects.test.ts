@@ -1,53 +1,14 @@
-// Subjects in /api and on the page, and writing records with them.
-import assert from 'node:assert/strict'
-import { type Test, test } from 'tap'
-import type { TSchema } from 'typebox'
+// Subjects in /api, and writing records with them.
+import { test } from 'tap'
 import { Value } from 'typebox/value'
-import { createEach } from '../../../clients/admin/topics.ts'
 import type { RecordPage } from '../../../clients/console/contract/contract.ts'
 import * as contract from '../../../clients/console/contract/schemas.ts'
-import { type Reference, RegistryClient } from '../../../clients/schemas/client.ts'
-import { registryOf } from '../../../clients/schemas/through-broker.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { field, record } from '../../protocol/schema-formats/avro/schemas.ts'
-import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startConsole } from './console-process.ts'
 import { send } from './secured-console.ts'
-
-const ON = 'moldau.schema.registry=on'
-const TO_ADDRESS = { name: 'shop.Address', subject: 'shop/address', version: 1 }
-const FIELDS = [field('id', 'long'), field('to', 'Address')]
-const EMAIL = field('email', ['null', 'string'], { default: null })
-const ORDER = '{"id":9007199254740993,"to":{"city":"Brno"},"email":null}'
-
-async function startShop(t: Test) {
-  const { address, remote } = await startConsole(t, [ON])
-  const client = new RegistryClient(registryOf(remote))
-  const register = (subject: string, schema: unknown, ...references: Reference[]): Promise<number> =>
-    client.register(subject, { schemaType: 'AVRO', schema: JSON.stringify(schema), references })
-  const fill = async (): Promise<void> => {
-    await createEach(
-      remote,
-      ['orders', 'events'].map(name => ({ name, partitions: 1 }))
-    )
-    await register('shop/address', record('shop.Address', field('city', 'string')))
-    await register('orders-value', record('shop.Order', ...FIELDS), TO_ADDRESS)
-    await register('orders-value', record('shop.Order', ...FIELDS, EMAIL), TO_ADDRESS)
-    await register('orders-key', 'string')
-  }
-  const ask = async (line: string, body?: unknown) => {
-    const [method, path] = line.replace(' ', ' /api/').split(' ')
-    const { status, text } = await send(address, { path }, `${method} /`, body)
-    return { status, data: JSON.parse(text) }
-  }
-  const read = async (path: string, schema: TSchema) => {
-    const { status, data } = await ask(`GET ${path}`)
-    assert.deepEqual([status, ...Value.Errors(schema, data)], [200], JSON.stringify(data))
-    return data
-  }
-  return { address, client, register, fill, ask, read }
-}
+import { EMAIL, FIELDS, ORDER, startShop, TO_ADDRESS } from './shop.ts'
 
 test('subjects in /api', async t => {
   const { client, register, fill, ask, read } = await startShop(t)
@@ -135,6 +96,37 @@ test('subjects in /api', async t => {
     t.strictSame(await subjectsOf('events'), ['shop/address records'])
   })
 
+  await t.test('the topic of the registry is internal', async t => {
+    shows(t, (await ask('GET topics?search=_schemas')).data, { total: 0 })
+    shows(t, (await ask('GET topics?search=_schemas&internal=true')).data, { topics: [{ isInternal: true }] })
+    shows(t, (await ask('GET topics/_schemas')).data, { isInternal: true })
+  })
+
+  await t.test('a schema is checked without a write, and registered once', async t => {
+    const draft = (...fields: typeof FIELDS) => ({
+      schema: JSON.stringify(record('shop.Order', ...FIELDS, ...fields)),
+      references: [TO_ADDRESS]
+    })
+    const post = (action: string, body: object) => ask(`POST subjects/drafts-value/${action}`, body)
+    shows(t, (await post('check', draft())).data, { isCompatible: true, comparedWith: [] })
+    shows(t, (await post('versions', draft())).data, { version: 1, isNew: true })
+    shows(t, (await post('versions', draft())).data, { version: 1, isNew: false })
+    const breaking = draft(field('total', 'int'))
+    const { data } = await post('check', breaking)
+    t.ok(Value.Check(contract.SchemaVerdict, data))
+    shows(t, data, { isCompatible: false, findings: [{ path: /total/, breaks: 'new readers' }] })
+    shows(t, await post('versions', breaking), { status: 409 })
+    shows(t, (await post('check', draft(EMAIL))).data, { isCompatible: true, registeredAs: null })
+    t.strictSame(await client.versions('drafts-value'), [1])
+    for (const [type, schema] of Object.entries({
+      PROTOBUF: 'syntax = "proto3"; message A { int32 a = 1; }',
+      JSON: '{"type":"object","properties":{}}'
+    })) {
+      await ask(`POST subjects/${type}/versions`, { schema })
+      shows(t, await client.version(type, 1), { schemaType: type })
+    }
+  })
+
   await t.test('a request that cannot succeed says why', async t => {
     await client.setMode('orders-value', 'READONLY')
     const cases: [string, object | undefined, number, RegExp][] = [
@@ -142,6 +134,10 @@ test('subjects in /api', async t => {
       ['GET subjects/orders-value/versions/3', undefined, 404, /it has versions 1, 2/],
       ['GET subjects/orders-value/diff/0/1', undefined, 400, /'0' is not a version/],
       ['GET topics/none/subjects', undefined, 404, /there is no topic 'none'/],
+      ['POST subjects/orders-value/versions', { schema: '"int"' }, 422, /read-only/],
+      ['POST subjects/new/check', { schema: '{', type: 'AVRO' }, 400, /line 1, column 2/],
+      ['POST subjects/new/versions', { schema: ' ' }, 400, /the schema/],
+      ['POST subjects/new/check', { schema: '{"$ref":"package.json"}', type: 'JSON' }, 404, /no subject package.json/],
       ['PATCH subjects/none', { compatibility: 'FULL' }, 404, /there is no subject 'none'/],
       ['PATCH subjects/orders-key', { compatibility: 'SOME' }, 400, /compatibility/],
       ['PATCH subjects/orders-value', { compatibility: 'FULL' }, 422, /read-only/],
@@ -164,40 +160,4 @@ test('without a registry, the lists say how to turn it on', longOnly, async t =>
     total: 0
   })
   t.equal((await send(address, {}, 'GET /api/subjects/orders-value')).status, 404)
-})
-
-test('the page shows subjects and their changes, and writes a record with its schema', LONG_IN_CHROMIUM, async t => {
-  const { address, fill, ask } = await startShop(t)
-  const page = await openPage(t, `${address}/#/schemas`)
-  await page.getByText('There are no subjects yet.').waitFor()
-  await fill()
-  await ask('PATCH topics/orders', {})
-  await page.reload()
-  await page.getByRole('link', { name: 'shop/address' }).click()
-  await page.getByRole('region', { name: 'Referenced by' }).getByRole('link').last().click()
-  await page.getByRole('link', { name: 'Changes' }).click()
-  await page.locator('ins', { hasText: '"name": "email"' }).waitFor()
-  await page.getByRole('button', { name: 'Change compatibility' }).click()
-  await page.getByLabel('Level').selectOption('FULL')
-  await page.getByText('moldau schema config orders-value --compatibility FULL').waitFor()
-  await page.getByRole('button', { name: 'Save' }).click()
-  await page.locator('.facts', { hasText: 'must read each other' }).waitFor()
-  await page.setViewportSize({ width: 375, height: 700 })
-  t.equal(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), true, 'the page fits a phone')
-  await page.getByRole('link', { name: 'orders', exact: true }).click()
-  await page.getByRole('button', { name: 'Write a record' }).click()
-  await page.getByText('--schema orders-value').waitFor()
-  const write = async (json: string): Promise<void> => {
-    await page.getByRole('textbox', { name: /^Value/ }).fill(json)
-    await page.getByRole('button', { name: 'Write', exact: true }).click()
-  }
-  await write('{"id":1}')
-  await page.getByRole('alert').getByText('Order.to: is missing, and has no default').waitFor()
-  await write(ORDER)
-  await page.getByText('Written.').waitFor()
-  await page.reload()
-  await page.getByRole('button', { name: /Brno/ }).click()
-  await page.getByRole('button', { name: 'Write a copy' }).click()
-  await page.getByText('--schema orders-value --schema-version 2').waitFor()
-  t.equal(await page.getByRole('textbox', { name: /^Value/ }).inputValue(), ORDER)
 })

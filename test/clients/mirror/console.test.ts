@@ -1,12 +1,15 @@
 // The console's page of mirrors in Chromium.
+
 import { test } from 'tap'
 import { Value } from 'typebox/value'
 import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { MirrorList } from '../../../clients/console/contract/mirrors.ts'
 import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/cluster/mirror.ts'
 import { brokerWith } from '../commands/command-process.ts'
+import { isAccessible } from '../console/accessibility.ts'
 import { LONG_IN_CHROMIUM, openPage } from '../console/chromium.ts'
 import { startConsole } from '../console/console-process.ts'
+import { send } from '../console/secured-console.ts'
 import { has, QUICK, trim, until } from './clusters.ts'
 
 const TOPIC = `orders-${'x'.repeat(200)}`
@@ -33,6 +36,7 @@ test('the page shows a stopped partition with its remedy, and its topic is marke
   t.strictSame([...Value.Errors(MirrorList, await (await fetch(`${address}/api/mirrors`)).json())], [])
   const page = await openPage(t, `${address}/#/mirrors`, 375)
   await page.getByText('moldau mirror resume old --accept-losses').waitFor()
+  await isAccessible(t, page, 'a stopped mirror')
   t.equal(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), true, 'long names fit a phone')
   await page
     .getByRole('row', { name: /stopped$/ })
@@ -40,6 +44,10 @@ test('the page shows a stopped partition with its remedy, and its topic is marke
     .click()
   await page.getByText('This topic is read-only: mirror old').waitFor()
   t.equal(await page.getByRole('button', { name: 'Write a record' }).count(), 0)
+  await page.getByRole('button', { name: /0@0/ }).click()
+  await page.getByRole('link', { name: 'Save value' }).waitFor()
+  t.equal(await page.getByRole('button', { name: 'Write a copy' }).count(), 0)
+  t.equal((await send(address, {}, `POST /api/topics/${TOPIC}/partitions/0/records/0/copy`, {})).status, 422)
   await page.goto(`${address}/#/topics`)
   await page.getByRole('row', { name: /^orders-x+ mirrored/ }).waitFor()
 

@@ -1,8 +1,12 @@
 // What the page of the console shows in an outage, and when its own broker has gone.
+
 import { test } from 'tap'
+import { createEach, whenKnown } from '../../../clients/admin/topics.ts'
+import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { needsUnix } from '../../systems.ts'
+import { isAccessible } from '../console/accessibility.ts'
 import { LONG_IN_CHROMIUM, openPage } from '../console/chromium.ts'
-import { allAreContent, threeNodes } from './scene.ts'
+import { allAreContent, threeNodes, withClient } from './scene.ts'
 
 const OPTIONS = { skip: needsUnix('SIGSTOP').skip || LONG_IN_CHROMIUM.skip }
 
@@ -26,13 +30,48 @@ test('the page names the other consoles when its broker hangs, and shows the cau
     [2, 3].map(id => `${from(id).console}/`)
   )
   t.equal(await page.getByText(/^running|Nothing needs attention/).count(), 0)
+  await isAccessible(t, page, 'the page of a lost broker')
 
   await Promise.all([1, 3].map(kill))
   await alert.getByRole('link').first().click()
   await page.getByText('2 of 3 voters are down: 1, 3').waitFor()
   await page.getByText('running, no controller').waitFor()
+  await isAccessible(t, page, 'the overview in an outage')
   t.equal(await page.getByText('Every group has read everything.').count(), 0)
   await page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name: 'Topics' }).click()
   await page.getByText('Figures on this page may be old').waitFor()
   await page.getByRole('link', { name: 'orders' }).waitFor()
+})
+
+test('a group is not shown as healthy while it cannot read, or while nobody knows', LONG_IN_CHROMIUM, async t => {
+  const { addressOf, from, kill } = await threeNodes(t, [
+    'group.initial.rebalance.delay.ms=0',
+    'offsets.topic.num.partitions=1'
+  ])
+  await allAreContent(from(1))
+  await withClient(addressOf(1), async remote => {
+    await createEach(remote, [{ name: 'single', partitions: 3, replicas: 1 }])
+    await whenKnown(remote, 'single')
+    const member = await GroupMember.open(remote, 'billing', ['single'])
+    for (const each of (await member.join()).partitions) member.position({ ...each, offset: 0 })
+    await member.commit()
+    const page = await openPage(t, `${from(1).console}/#/groups`)
+    page.setDefaultTimeout(60_000)
+    await page.locator('.state.ok', { hasText: 'Stable' }).waitFor()
+
+    await kill(3)
+    await page.getByRole('row', { name: /billing 1 without leader .* cannot read 1 partition/ }).waitFor()
+    t.equal(await page.locator('.state.ok').count(), 0)
+    const ofGroup = await openPage(t, `${from(1).console}/#/groups/billing`)
+    ofGroup.setDefaultTimeout(60_000)
+    await ofGroup.getByText('cannot read 1 partition').waitFor()
+    t.match(await (await fetch(`${from(1).console}/api/topics/single/records/export`)).text(), /"withoutLeader":\[\d\]/)
+
+    await kill(2)
+    for (const each of [page, ofGroup]) {
+      await each.locator('.state', { hasText: 'unknown' }).waitFor()
+      t.equal(await each.getByText(/Stable|up to date|keeping up/).count(), 0)
+      await isAccessible(t, each, 'groups in an outage')
+    }
+  })
 })

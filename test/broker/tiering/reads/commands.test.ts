@@ -1,8 +1,10 @@
 // The commands and the console on records that are only in the store: first while it is away, then when it is back.
+
 import { mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
+import { createEach } from '../../../../clients/admin/topics.ts'
 import { GroupMember } from '../../../../clients/remote/group-member.ts'
 import { committedOffsets } from '../../../../clients/remote/groups.ts'
 import { offsetsAt } from '../../../../clients/remote/topics.ts'
@@ -49,6 +51,14 @@ test('consume, replay, group seek and the console read old records, and say when
   const localStart = () => offsetsAt(remote, [{ topic: 'old', partition: 0, timestamp: EARLIEST_LOCAL }])
   await eventually(localStart, ([found]) => found?.offset === 5)
   const page = async (query: string) => (await fetch(`${broker.address}/api/topics/old/records?${query}`)).text()
+  await createEach(remote, [{ name: 'small', partitions: 1 }])
+  await writer.write({ topic: 'small', key: null, value: null })
+  await writer.flush()
+  t.match(
+    await (await fetch(`${broker.address}/api/overview`)).text(),
+    /"topic":"old"[^}]*"storeBytes":[1-9].*"topic":"small"/,
+    'the store counts for the largest topics'
+  )
 
   renameSync(store, `${store}-away`)
   const consume = start(broker, ['consume', 'old', '--from', 'start', '--exit', '--format', '%v'])
