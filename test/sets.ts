@@ -87,6 +87,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/console/limits',
     'clients/console/names',
     'clients/console/queue-browser',
+    'clients/console/records',
     'clients/console/rights',
     'clients/console/sizes',
     'clients/console/subjects',
@@ -118,8 +119,11 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'storage/journal/replay'
   ],
   full: [
+    'clients/console/accessibility',
     'clients/console/cluster',
+    'clients/console/records-browser',
     'clients/console/security-browser',
+    'clients/console/subjects-browser',
     'clients/outages/nodes',
     'clients/outages/page',
     'cluster/roles',
