@@ -110,7 +110,7 @@ async function exportsInParts(t: Test, broker: ConsoleProcess): Promise<void> {
     ...content(`${index}`, 'x'.repeat(8000)),
     partition: 2
   }))
-  await topicWith(broker.remote, 'all', [...ODD_RECORDS, content('large', Buffer.alloc(5_000_000)), ...filling])
+  await topicWith(broker.remote, 'all', [...ODD_RECORDS, content('large', Buffer.alloc(500_000)), ...filling])
   const parts = await exported(broker, 'all')
   t.ok(parts.length > 2)
   t.strictSame(

@@ -1,5 +1,6 @@
 // The results of a search as the lines of a file, with whole keys and values. One request returns a part, so that the
 // broker never holds the file. Each partition is read forwards, so the lines can be produced again in their order.
+import { isUtf8 } from 'node:buffer'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import { inForms, sidesWithoutForm } from '../../../records/forms.ts'
 import { jsonLineOf } from '../../../records/json-line.ts'
@@ -19,7 +20,7 @@ interface ExportQuery extends RecordQuery {
 }
 
 const PART_LENGTH = 1024 * 1024
-/** Escapes can make a line seven times as long as its record, and the heap of the console's thread is small. */
+/** The heap of the console's thread is small, and holds several copies of a line. */
 const RECORD_BYTES_MAX = 2 * 1024 * 1024
 /** A read for one key returns only with a match, so the time is also checked after this many offsets. */
 const STEP = 100_000
@@ -115,6 +116,13 @@ class Lines {
 }
 
 function bytesOf({ key, value, headers }: LogRecord): number {
-  const ofHeaders = headers.reduce((sum, each) => sum + each.key.length + (each.value?.length ?? 0), 0)
-  return (key?.length ?? 0) + (value?.length ?? 0) + ofHeaders
+  const ofHeaders = headers.reduce((sum, each) => sum + each.key.length + escapedBytes(each.value), 0)
+  return escapedBytes(key) + escapedBytes(value) + ofHeaders
+}
+
+/** In JSON, a control character of a text takes up to six bytes. */
+function escapedBytes(bytes: Buffer | null): number {
+  if (bytes === null) return 0
+  if (bytes.length > RECORD_BYTES_MAX || !isUtf8(bytes)) return bytes.length
+  return bytes.reduce((sum, byte) => sum + (byte < 0x20 ? 6 : 1), 0)
 }
