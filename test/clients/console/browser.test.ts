@@ -84,7 +84,7 @@ test(
 
     await page.getByRole('button', { name: 'Write a record' }).click()
     const harmful = '<img src=x onerror="alert(1)"><script>alert(2)</script>'
-    await page.getByLabel('Key', { exact: false }).first().fill(harmful)
+    await page.getByRole('textbox', { name: /^Key/ }).fill(harmful)
     await page.getByLabel('Value', { exact: true }).fill(harmful)
     await page.getByRole('button', { name: 'Write', exact: true }).click()
     await page.getByText('Written.').waitFor()

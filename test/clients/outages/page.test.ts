@@ -67,10 +67,12 @@ test('a group is not shown as healthy while it cannot read, or while nobody know
     await ofGroup.getByText('cannot read 1 partition').waitFor()
     t.match(await (await fetch(`${from(1).console}/api/topics/single/records/export`)).text(), /"withoutLeader":\[\d\]/)
 
+    // Without a controller the member could not leave, and would keep trying after the test.
+    await member.leave()
     await kill(2)
     for (const each of [page, ofGroup]) {
       await each.locator('.state', { hasText: 'unknown' }).waitFor()
-      t.equal(await each.getByText(/Stable|up to date|keeping up/).count(), 0)
+      t.equal(await each.getByText(/Stable|Empty|up to date|keeping up/).count(), 0)
       await isAccessible(t, each, 'groups in an outage')
     }
   })

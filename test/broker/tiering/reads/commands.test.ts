@@ -51,14 +51,6 @@ test('consume, replay, group seek and the console read old records, and say when
   const localStart = () => offsetsAt(remote, [{ topic: 'old', partition: 0, timestamp: EARLIEST_LOCAL }])
   await eventually(localStart, ([found]) => found?.offset === 5)
   const page = async (query: string) => (await fetch(`${broker.address}/api/topics/old/records?${query}`)).text()
-  await createEach(remote, [{ name: 'small', partitions: 1 }])
-  await writer.write({ topic: 'small', key: null, value: null })
-  await writer.flush()
-  t.match(
-    await (await fetch(`${broker.address}/api/overview`)).text(),
-    /"topic":"old"[^}]*"storeBytes":[1-9].*"topic":"small"/,
-    'the store counts for the largest topics'
-  )
 
   renameSync(store, `${store}-away`)
   const consume = start(broker, ['consume', 'old', '--from', 'start', '--exit', '--format', '%v'])
@@ -81,4 +73,13 @@ test('consume, replay, group seek and the console read old records, and say when
   t.strictSame(await offsets('from=450m&limit=2'), [2, 3])
   t.equal((await run(broker, ['replay', 'old', '--from', '390m', '--into', 'again', '--create'])).code, 0)
   t.equal((await run(broker, ['consume', 'again', '--from', 'start', '--exit', '--format', '%v'])).out, '6h\n5h\n')
+
+  await createEach(remote, [{ name: 'small', partitions: 1 }])
+  await writer.write({ topic: 'small', key: null, value: null })
+  await writer.flush()
+  t.match(
+    await (await fetch(`${broker.address}/api/overview`)).text(),
+    /"topic":"old"[^}]*"storeBytes":[1-9].*"topic":"small"/,
+    'the store counts for the largest topics'
+  )
 })
