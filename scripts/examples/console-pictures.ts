@@ -68,6 +68,7 @@ async function busy(remote: Remote): Promise<() => Promise<void>> {
   }
   const start = Date.now() - 26 * HOUR_MS
   for (let i = 0; i < 20_000; i++) await write('orders', start + i * 4680)
+  for (let i = 0; i < 5000; i++) await write('customers', Date.now())
   for (let i = 0; i < 60_000; i++) await write(i % 4 === 0 ? 'payments' : 'page-views', Date.now())
   await writer.flush()
   const members = await Promise.all(
@@ -78,7 +79,8 @@ async function busy(remote: Remote): Promise<() => Promise<void>> {
   let isOver = false
   const producing = (async () => {
     while (!isOver) {
-      for (let i = 0; i < 40; i++) await write(i % 5 === 0 ? 'orders' : 'page-views', Date.now())
+      const records = 40 + 15 * Math.sin(Date.now() / 8000)
+      for (let i = 0; i < records; i++) await write(i % 5 === 0 ? 'orders' : 'page-views', Date.now())
       await pause(60)
     }
     await writer.flush()
@@ -113,20 +115,21 @@ const SCENES: Readonly<Record<string, Scene>> = {
     settleMs: 1500
   },
   busy: {
-    brokers: 1,
+    brokers: 3,
     fill: busy,
     views: {
       overview: '',
       topics: '#/topics',
       topic: TOPIC,
       found: `${TOPIC}?search=value.customer.id%3D7`,
+      columns: `${TOPIC}?columns=value.order,value.customer.city,value.total,header:source`,
       live: `${TOPIC}?view=live`,
       partitions: `${TOPIC}/partitions`,
       settings: `${TOPIC}/settings`,
       groups: '#/groups',
       group: '#/groups/analytics'
     },
-    settleMs: 20_000
+    settleMs: 50_000
   },
   'one-down': {
     brokers: 3,
