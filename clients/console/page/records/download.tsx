@@ -107,8 +107,8 @@ function Outcome({ file, isBusy }: { file: ExportFile; isBusy: boolean }) {
       </p>
       {tooLarge.length > 0 && (
         <p class="notice warning">
-          The file lacks {plural(tooLarge.length, 'record')} above 2 MB as text: {tooLarge.slice(0, NAMED_MAX).join(', ')}. Use
-          moldau consume, or open such a record and save its value.
+          The file lacks {plural(tooLarge.length, 'record')} above 2 MB as text:{' '}
+          {tooLarge.slice(0, NAMED_MAX).join(', ')}. Use moldau consume, or open such a record and save its value.
         </p>
       )}
       {withoutLeader.size > 0 && (

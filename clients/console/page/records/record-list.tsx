@@ -23,7 +23,11 @@ export function RecordList(props: RecordsProps & { readonly records: readonly Re
         <span>Time</span>
         <span>Partition@offset</span>
         <span>Key</span>
-        {names.length === 0 ? <span>Value</span> : names.map(name => <span title={name}>{name.replace(/^value\./, '')}</span>)}
+        {names.length === 0 ? (
+          <span>Value</span>
+        ) : (
+          names.map(name => <span title={name}>{name.replace(/^value\./, '')}</span>)
+        )}
       </div>
       <ul class="records" aria-label="Records">
         {props.records.map(record => {
