@@ -10,6 +10,7 @@ import { deriveListeners } from './listeners.ts'
 import { checkUnread, findMountedFiles, isBeforeVariables } from './mounted-files.ts'
 import { deriveStores, withFileVariables } from './secrets.ts'
 import { deriveDirectories } from './volumes.ts'
+import { checkZooKeeper } from './zookeeper.ts'
 
 export interface Completed {
   readonly sources: Sources
@@ -24,13 +25,15 @@ export async function completeSources(named: Sources, disk: Disk = new NodeFiles
   const found = named.file === undefined ? usual[0] : undefined
   const ofFile = found && { file: found, isFileFound: true, isFileFirst: isBeforeVariables(found.path, env) }
   const sources = { ...named, env, ...ofFile }
-  const draft = new Draft(gather(sources).values, env)
+  const gathered = gather(sources)
+  const draft = new Draft(gathered.values, env)
   if (env.MOLDAU_IMAGE_HTTP_LISTENER) draft.fill('moldau.http.listener', env.MOLDAU_IMAGE_HTTP_LISTENER)
   deriveVoters(draft)
   if (data) {
     deriveListeners(draft)
     await deriveDirectories(draft, disk, data)
   }
+  await checkZooKeeper(draft, gathered, disk)
   await deriveStores(draft, disk)
   await deriveFromBitnami(draft, disk)
   const { file } = sources
@@ -63,9 +66,5 @@ function deriveVoters(draft: Draft): void {
   } else if (first.length > 0) {
     if (first.every(each => /@(\[.*\]|[^:]*):\d+$/.test(each))) draft.fill(voters, first.join(','), origin)
     else draft.fill(servers, first.map(each => each.replace(/^\d+@|:[\w-]{22}$/g, '')).join(','), origin)
-  } else if (draft.text(servers) === '' && Number(draft.text('broker.id')) > 1) {
-    const advice = `this node is a cluster of its own; the nodes of one cluster need ${voters}`
-    if (Object.keys(draft.env).some(name => /^KAFKA_(CFG_)?ZOOKEEPER_CONNECT$/.test(name)))
-      draft.warnings.push(`ZooKeeper is not used, so ${advice}`)
   }
 }

@@ -1,0 +1,83 @@
+// Refuses a new broker that expects to find others through ZooKeeper. Each would be a healthy cluster of its own, and
+// acknowledge records that the consumers of the others never get. A single broker needs no ZooKeeper, and starts.
+import { posix } from 'node:path'
+import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
+import { failSetting } from '../security-properties.ts'
+import type { Gathered } from '../sources/sources.ts'
+import { type Disk, type Draft, exists } from './draft.ts'
+
+const VOTERS = 'controller.quorum.voters'
+const MAP = 'listener.security.protocol.map'
+const OFFSETS_REPLICAS = 'offsets.topic.replication.factor'
+const REPLICA_COUNTS = [OFFSETS_REPLICAS, 'default.replication.factor', 'min.insync.replicas']
+/** Not 9093, which such files often give to the second broker. */
+const CONTROLLER_PORT = 9490
+
+/** Throws ERR_CONFIG. */
+export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered, disk: Disk): Promise<void> {
+  const origin = unused.find(({ key, text }) => key === 'zookeeper.connect' && text.trim() !== '')?.origin
+  if (origin === undefined || draft.text(VOTERS) || draft.text('controller.quorum.bootstrap.servers')) return
+  const alone = `${origin}: ZooKeeper is not used, so this broker`
+  const sign = signOfOthers(draft)
+  const directory = draft.list('log.dirs')[0] ?? draft.list('log.dir')[0] ?? values.get('log.dirs')?.text ?? '.'
+  // A broker that already serves data must survive an upgrade.
+  if (sign === null || (await exists(disk, posix.join(directory, META_PROPERTIES)))) {
+    draft.warnings.push(`${alone} is a cluster of its own; the brokers of one cluster need ${VOTERS}`)
+    return
+  }
+  const prefix = /^KAFKA_(CFG_)?/.exec(origin)?.[0]
+  const lines = Object.entries(settingsOfCluster(draft)).map(([key, value]) =>
+    prefix === undefined ? `  ${key}=${value}` : `  ${prefix}${key.toUpperCase().replaceAll('.', '_')}: ${value}`
+  )
+  const message = [
+    `${alone} would be a cluster of its own, but ${sign} suggests that there are others.`,
+    'To form one cluster, give each broker these lines with its own id and listeners, and start all without data.',
+    'The voters are the same for all: ID@HOST:PORT of each broker.',
+    ...lines,
+    `If this is the only broker, remove ${prefix === undefined ? 'zookeeper.connect' : origin} instead.`
+  ]
+  failSetting(message.join('\n'))
+}
+
+/** Empty if ZooKeeper was to choose the id. */
+function idOf(draft: Draft): string {
+  return [draft.text('node.id'), draft.text('broker.id')].find(each => /^\d+$/.test(each)) ?? ''
+}
+
+function hostsOf(draft: Draft): string[] {
+  return [...draft.listeners('advertised.listeners'), ...draft.listeners()].map(each => each.host)
+}
+
+/** Null if the settings are those of a single broker. */
+function signOfOthers(draft: Draft): string | null {
+  const replicas = REPLICA_COUNTS.find(key => Number(draft.text(key)) > Number(draft.text('moldau.brokers') || 1))
+  if (replicas !== undefined) return `${replicas}=${draft.text(replicas)}`
+  const id = idOf(draft)
+  // Only one broker of a cluster has this id, so it may start if the others do not.
+  if (id === '1') return null
+  // Kafka's own example of a single broker has the id 0 and one replica.
+  if (Number(id) > 1 || (id === '0' && draft.text(OFFSETS_REPLICAS) !== '1')) return `the id ${id}`
+  const numbered = hostsOf(draft).find(host => Number(/(?:kafka|broker)[-_]?(\d+)(\.|$)/i.exec(host)?.[1] ?? 1) !== 1)
+  return numbered === undefined ? null : `the host name ${numbered}`
+}
+
+function settingsOfCluster(draft: Draft): Record<string, string> {
+  const id = idOf(draft) || 'ID'
+  const given = draft.listeners().filter(each => each.name !== 'CONTROLLER')
+  const listeners = given.length > 0 ? given : [{ name: 'PLAINTEXT', protocol: 'PLAINTEXT', host: '', port: '9092' }]
+  const host = hostsOf(draft).find(each => !/^(|localhost|0\.0\.0\.0|127\..*|\[::1?\])$/.test(each)) ?? 'HOST'
+  // The advice must not add an open listener to brokers that protect their own connections.
+  const inner = listeners.find(each => each.name === draft.text('inter.broker.listener.name').toUpperCase())
+  const protocol = inner?.protocol || draft.text('security.inter.broker.protocol') || 'PLAINTEXT'
+  const mechanism = draft.text('sasl.mechanism.inter.broker.protocol')
+  const addresses = listeners.map(each => `${each.name}://${each.host}:${each.port}`)
+  return {
+    'node.id': id,
+    'process.roles': 'broker,controller',
+    [VOTERS]: `${id}@${host}:${CONTROLLER_PORT},...`,
+    'controller.listener.names': 'CONTROLLER',
+    listeners: [...addresses, `CONTROLLER://:${CONTROLLER_PORT}`].join(','),
+    [MAP]: [...listeners.map(each => `${each.name}:${each.protocol}`), `CONTROLLER:${protocol}`].join(','),
+    ...(mechanism !== '' && { 'sasl.mechanism.controller.protocol': mechanism })
+  }
+}

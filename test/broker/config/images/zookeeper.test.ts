@@ -1,0 +1,42 @@
+// Brokers that name a ZooKeeper must not become separate clusters, and a single one still starts.
+import { test } from 'tap'
+import { listenersOf, load } from './container.ts'
+
+const ZOOKEEPER = { KAFKA_ZOOKEEPER_CONNECT: 'zookeeper:2181' }
+const ONE_REPLICA = { KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: '1' }
+const at = (host: string) => ({ KAFKA_ADVERTISED_LISTENERS: `PLAINTEXT://${host}:9092` })
+
+test('a new broker is refused if its settings suggest others', async t => {
+  const signs: [Record<string, string>, RegExp][] = [
+    [{ KAFKA_BROKER_ID: '2', ...ONE_REPLICA }, /the id 2 suggests/],
+    [{ KAFKA_CFG_NODE_ID: '0' }, /the id 0 suggests/],
+    [{ KAFKA_BROKER_ID: '1', KAFKA_DEFAULT_REPLICATION_FACTOR: '3' }, /default.replication.factor=3 suggests/],
+    [{ KAFKA_BROKER_ID: '0', ...ONE_REPLICA, ...at('kafka-0.internal') }, /kafka-0.internal suggests/],
+    [at('broker2'), /broker2 suggests/]
+  ]
+  for (const [env, sign] of signs) await t.rejects(load({ ...ZOOKEEPER, ...env }), sign)
+  await t.rejects(load({ KAFKA_CFG_ZOOKEEPER_CONNECT: 'z', KAFKA_BROKER_ID: '3' }), /KAFKA_CFG_NODE_ID: 3/)
+  await t.rejects(load({}, { file: { path: 'a', text: 'zookeeper.connect=z\nbroker.id=3' } }), /node.id=3/)
+})
+
+test('a single broker, and one that has data, start with a warning', async t => {
+  const singles = [{}, at('kafka1'), at('10.0.0.2'), { KAFKA_BROKER_ID: '1' }, { KAFKA_BROKER_ID: '0', ...ONE_REPLICA }]
+  for (const env of singles) t.match((await load({ ...ZOOKEEPER, ...env })).warnings.join(), /is a cluster of its own/)
+  const files = { '/data/meta.properties': 'version=1\nnode.id=2\ncluster.id=abc\n' }
+  t.match((await load({ ...ZOOKEEPER, KAFKA_BROKER_ID: '2' }, { files })).warnings.join(), /is a cluster of its own/)
+})
+
+test('the lines of the refusal are accepted, and keep the protocol between brokers', async t => {
+  const env = {
+    ...ZOOKEEPER,
+    KAFKA_BROKER_ID: '2',
+    KAFKA_ADVERTISED_LISTENERS: 'OUTER://localhost:9093,INNER://b:19093',
+    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'OUTER:PLAINTEXT,INNER:SSL',
+    KAFKA_INTER_BROKER_LISTENER_NAME: 'INNER'
+  }
+  const advice = String(await load(env).catch(error => error)).replace('...', '1@a:9490')
+  const lines = [...advice.matchAll(/^ +(\w+): (.*)$/gm)].map(each => each.slice(1))
+  const loaded = await load({ ...env, ...Object.fromEntries(lines) })
+  t.strictSame(listenersOf(loaded), ['OUTER PLAINTEXT :9093', 'INNER SSL :19093', 'CONTROLLER SSL :9490'])
+  t.strictSame(loaded.config.get('controller.quorum.voters'), ['2@b:9490', '1@a:9490'])
+})
