@@ -9,17 +9,22 @@ import { systemRandom } from '../../broker/runtime/clock.ts'
 import { type FormatOptions, formatNode } from '../../broker/startup/format.ts'
 import { META_PROPERTIES } from '../../storage/catalog/directory/checkpoints.ts'
 import { fileOfKafkaScript } from './arguments.ts'
-import { ownData } from './own-data.ts'
+import { directoriesOf, ownData } from './own-data.ts'
 
 function printLine(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
 export function define(command: Command): void {
+  const own = process.env.MOLDAU_IMAGE_DATA ?? '/data'
   command
     .command('own-data')
     .argument('[WORDS...]')
-    .action(async (words: string[]) => printLine(await ownData(words, process.env.MOLDAU_IMAGE_DATA ?? '/data')))
+    .action(async (words: string[]) => printLine(await ownData(words, own)))
+  command
+    .command('data-directory')
+    .argument('[WORDS...]')
+    .action(async (words: string[]) => printLine((await directoriesOf(words, own))[0] ?? own))
   const storage = command
     .command('storage')
     .description("Kafka's kafka-storage; 'moldau check-data' replaces its info.")

@@ -31,7 +31,8 @@ export async function ownData(words: readonly string[], own: string): Promise<st
   return `${owner.uid}:${owner.gid}`
 }
 
-async function directoriesOf([command = '', ...words]: readonly string[], own: string): Promise<string[]> {
+/** The data directories of a container with this command. */
+export async function directoriesOf([command = '', ...words]: readonly string[], own: string): Promise<string[]> {
   // The other settings may be incomplete until the command has exported its variables.
   const onlyDirectories = Object.entries(process.env).filter(([name]) => /^MOLDAU_IMAGE_|_DIRS?$/.test(name))
   for (const env of [process.env, Object.fromEntries(onlyDirectories)]) {
