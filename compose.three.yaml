@@ -1,5 +1,6 @@
 # Three brokers with replicas: docker compose -f compose.three.yaml up
 # Clients on this machine use localhost:19092,localhost:29092,localhost:39092; other containers use moldau-1:9092.
+# Each serves the console: at the ports 8080, 28080 and 38080 of localhost.
 # Each serves the schema registry: at the ports 8081, 28081 and 38081 of localhost, and at http://moldau-1:8081 and so on.
 # The brokers have no logins, so their ports are published only on the loopback address.
 # Each service builds an image of its own name, because builds of the same name at the same time can fail.
@@ -19,6 +20,8 @@ x-settings: &settings
   KAFKA_INTER_BROKER_LISTENER_NAME: PLAINTEXT
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
+  # Whoever reaches port 8080 has the same access as at port 9092.
+  MOLDAU_CONSOLE: "on"
   MOLDAU_SCHEMA_REGISTRY_LISTENER: ":8081"
   # An object store for tiered topics and for the back-up (docs/tiered-storage.md):
   # MOLDAU_REMOTE_STORE: s3://BUCKET/PREFIX?endpoint=http://HOST:9000
@@ -29,7 +32,7 @@ services:
   moldau-1:
     <<: *broker
     hostname: moldau-1
-    ports: ["127.0.0.1:19092:19092", "127.0.0.1:8081:8081"]
+    ports: ["127.0.0.1:19092:19092", "127.0.0.1:8080:8080", "127.0.0.1:8081:8081"]
     volumes: ["data-1:/data"]
     environment:
       <<: *settings
@@ -39,7 +42,7 @@ services:
   moldau-2:
     <<: *broker
     hostname: moldau-2
-    ports: ["127.0.0.1:29092:19092", "127.0.0.1:28081:8081"]
+    ports: ["127.0.0.1:29092:19092", "127.0.0.1:28080:8080", "127.0.0.1:28081:8081"]
     volumes: ["data-2:/data"]
     environment:
       <<: *settings
@@ -49,7 +52,7 @@ services:
   moldau-3:
     <<: *broker
     hostname: moldau-3
-    ports: ["127.0.0.1:39092:19092", "127.0.0.1:38081:8081"]
+    ports: ["127.0.0.1:39092:19092", "127.0.0.1:38080:8080", "127.0.0.1:38081:8081"]
     volumes: ["data-3:/data"]
     environment:
       <<: *settings

@@ -1,5 +1,5 @@
 # One broker for clients on this machine (localhost:9092) and in other containers (moldau:9092): docker compose up
-# Its schema registry is at http://localhost:8081 and http://moldau:8081.
+# Its console is at http://localhost:8080, and its schema registry at http://localhost:8081 and http://moldau:8081.
 # The broker has no logins, so its ports are published only on the loopback address.
 services:
   moldau:
@@ -11,6 +11,8 @@ services:
       - "127.0.0.1:8081:8081"
     environment:
       MOLDAU_TOPICS: ""
+      # Whoever reaches port 8080 has the same access as at port 9092.
+      MOLDAU_CONSOLE: "on"
       MOLDAU_SCHEMA_REGISTRY_LISTENER: ":8081"
       # An object store for tiered topics and for the back-up (docs/tiered-storage.md):
       # MOLDAU_REMOTE_STORE: s3://BUCKET/PREFIX?endpoint=http://HOST:9000

@@ -42,17 +42,27 @@ const PAGE_HEADERS = {
   'cache-control': 'no-cache'
 }
 
-/** With moldau.console=auto, only programs on this machine can reach the console. */
-function isConsoleOn({ config, listenerHost }: Pick<HttpContext, 'config' | 'listenerHost'>): boolean {
-  // The console connects to this node's broker as a client, so a controller-only node cannot serve it.
-  if (!config.isBroker) return false
+/** Why this node serves no console, or null. With moldau.console=auto, only programs on this machine can reach it. */
+function whyOff({ config, listenerHost }: HttpContext): string | null {
+  // The console connects to this node's broker as a client.
+  if (!config.isBroker) return 'This node is only a controller. Open the console of a broker.'
   const choice = config.get('moldau.console')
-  return choice === 'auto' ? isLoopback(listenerHost) : choice === 'on'
+  if (choice === 'off') return 'The console is turned off by moldau.console=off.'
+  if (choice === 'on' || isLoopback(listenerHost)) return null
+  return [
+    'The console is off, because other machines may reach this port.',
+    'To turn it on, set moldau.console=on (in a container: MOLDAU_CONSOLE=on).',
+    'Without authentication, whoever reaches it can read and delete all data, so publish the port only on 127.0.0.1.'
+  ].join('\n')
 }
 
 /** Returns false if the settings do not allow the console. */
 export function serveConsole(app: FastifyInstance, context: HttpContext): boolean {
-  if (!isConsoleOn(context)) return false
+  const reason = whyOff(context)
+  if (reason !== null) {
+    app.get('/', async (_, response) => response.code(404).headers(PAGE_HEADERS).send(`${reason}\n`))
+    return false
+  }
   const { config, listenerHost, access, logger } = context
   const allowed: Allowed = { listenerHost, hosts: config.get('moldau.console.hosts') }
   const thread = new ConsoleThread(() => optionsFor(context), logger, config.memory.heapBytes)
