@@ -31,6 +31,7 @@ const ROOMS: Record<string, readonly string[]> = {
   kafkajs: ['clients/'],
   aws4: ['storage/store/s3/'],
   'node:fs': [
+    'storage/files/file-lock.ts',
     'storage/files/files-node.ts',
     'storage/files/spare-descriptors.ts',
     'storage/store/directory-store.ts',
@@ -41,7 +42,7 @@ const ROOMS: Record<string, readonly string[]> = {
   ],
   'node:net': ['broker/net/', 'broker/net/peers.ts', 'storage/store/s3/range-connection.ts', 'clients/'],
   'node:tls': ['broker/net/', 'broker/net/peers.ts', 'storage/store/s3/range-connection.ts', 'clients/'],
-  'node:child_process': ['clients/']
+  'node:child_process': ['clients/', 'storage/files/file-lock.ts']
 }
 /** Only this file may import the code of pino. Its types may be imported everywhere in broker/. */
 const PINO_ROOM = 'broker/runtime/logger.ts'

@@ -1,9 +1,11 @@
 // Caches the replayed state of coordinators, so that a start need not replay their logs from the beginning. The logs
 // remain authoritative: lost, torn or outdated entries cost time but never correctness. Each value has a checksum, and
-// a value with a wrong checksum is ignored. LevelDB's lock also serves as the lock of the log directory.
+// a value with a wrong checksum is ignored. LevelDB's lock also serves as the lock of the log directory. Where
+// LevelDB has no binary, the directory is locked without it, and nothing is cached.
 import { Packr } from 'msgpackr'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
+import { isHeldByFlock, lockFile as takeLock } from '../../files/file-lock.ts'
 import { storageFailure } from '../../files/files.ts'
 import { hardLink, realPath, removeEntries, shortPathTo } from '../../files/files-node.ts'
 
@@ -132,7 +134,9 @@ export const openLevelStore: OpenKeyStore = async (directory, lockFile) => {
     short.release()
   }
   try {
-    return await openLevel(short.path, lockFile, release)
+    const Level = await loadLevel()
+    if (Level instanceof Error) return openWithoutLevel(Level, short.path, lockFile, release)
+    return await openLevel(Level, short.path, lockFile, release)
   } catch (error) {
     release()
     // On Windows, a locked file cannot even be opened.
@@ -141,11 +145,56 @@ export const openLevelStore: OpenKeyStore = async (directory, lockFile) => {
   }
 }
 
-async function openLevel(directory: string, lockFile: string, onClosed: () => void): Promise<KeyStore> {
-  const { Level } = await import('level')
+/** What is used of the package level. Its own types are missing where it cannot be installed. */
+type LevelClass = new (
+  directory: string,
+  options: object
+) => {
+  open(): Promise<void>
+  getSync(key: string): Uint8Array | undefined
+  batch(changes: ({ type: 'del'; key: string } | { type: 'put'; key: string; value: Uint8Array })[]): Promise<void>
+  close(): Promise<void>
+}
+
+let loadedLevel: Promise<LevelClass | Error> | undefined
+
+function loadLevel(): Promise<LevelClass | Error> {
+  // biome-ignore lint/suspicious/noTsIgnore: there is an error only where the optional package is missing
+  // @ts-ignore
+  loadedLevel ??= import('level').then(each => each.Level).catch(error => error)
+  return loadedLevel
+}
+
+/** A store that keeps nothing. Its first write fails, so that the log names the reason once. */
+function openWithoutLevel(cause: Error, directory: string, lockFile: string, onClosed: () => void): KeyStore {
+  hardLink(lockFile, `${directory}/LOCK`)
+  const unlock = takeLock(`${directory}/LOCK`)
+  if (unlock === null) throw locked(lockFile)
+  let isReported = false
+  return {
+    get: () => undefined,
+    async write() {
+      if (isReported) return
+      isReported = true
+      const effect = 'each start reads the offsets of groups from their log'
+      throw new MoldauError('ERR_STORAGE', `the package level is not available here, so ${effect}`, { cause })
+    },
+    async close() {
+      unlock()
+      onClosed()
+    }
+  }
+}
+
+async function openLevel(
+  Level: LevelClass,
+  directory: string,
+  lockFile: string,
+  onClosed: () => void
+): Promise<KeyStore> {
   const attempt = async () => {
     hardLink(lockFile, `${directory}/LOCK`)
-    const level = new Level<string, Uint8Array>(directory, {
+    const level = new Level(directory, {
       valueEncoding: 'view',
       cacheSize: 1024 * 1024,
       writeBufferSize: 1024 * 1024
@@ -163,11 +212,15 @@ async function openLevel(directory: string, lockFile: string, onClosed: () => vo
     if (isFailure(error)) throw error
     // The store is unreadable, but it is only a cache, so it is recreated. The lock file stays, because another process
     // may be waiting for the lock.
-    removeEntries(directory, name => name !== 'LOCK')
+    removeEntries(directory, name => !name.startsWith('LOCK'))
     return attempt().catch(again => {
       throw isFailure(again) ? again : storageFailure('open', directory, systemErrorOf(again as Error))
     })
   })
+  if (isHeldByFlock(`${directory}/LOCK`)) {
+    await level.close()
+    throw locked(lockFile)
+  }
   return {
     get: key => level.getSync(key),
     async write(entries) {
