@@ -1,12 +1,18 @@
-// The entry point of the package for `import`. If the build could not make the script that library.ts loads, it loads the
-// modules of index.ts instead.
+// The entry point of the package, which scripts/build.mjs bundles for `import` and `require`. In an application's own
+// bundle the broker's files are missing, and only queue() works.
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { MoldauError } from '../protocol/failure.ts'
 import { type Library, loadLibrary } from './library.ts'
-import { queue as queueOfModules } from './queue/queue.ts'
+import { queue as queueAlone } from './queue/queue.ts'
 
-const loaded = loadLibrary(fileURLToPath(new URL('../bin/', import.meta.url)))
-const load = async (): Promise<Library> => loaded ?? (await import('./index.ts'))
+const loaded = loadLibrary(join(fileURLToPath(import.meta.url), '../../bin'))
 
-export const queue: Library['queue'] = loaded?.queue ?? queueOfModules
-export const startBroker: Library['startBroker'] = async options => (await load()).startBroker(options)
-export const startCluster: Library['startCluster'] = async options => (await load()).startCluster(options)
+async function refuse(): Promise<never> {
+  const advice = "if this program is bundled, mark the package 'moldau' as external"
+  throw new MoldauError('ERR_USAGE', `a broker needs the files of the installed package; ${advice}`)
+}
+
+export const queue: Library['queue'] = loaded?.queue ?? queueAlone
+export const startBroker: Library['startBroker'] = loaded?.startBroker ?? refuse
+export const startCluster: Library['startCluster'] = loaded?.startCluster ?? refuse

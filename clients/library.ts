@@ -1,5 +1,5 @@
 // Loads the functions of index.ts from the script that the command `moldau` also uses (scripts/code-cache.ts), for
-// `import` (entry.ts) and for `require` (scripts/build.mjs). One script loads several times as fast as hundreds of
+// the entry of the package (entry.ts). One script loads several times as fast as hundreds of
 // modules, needs no support for ES modules, and gets its timers as parameters, so that fake timers do not stop it.
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -58,5 +58,7 @@ function compiled(bin: string): Run | null {
 
 /** Runs a script in the context of this module, which node:vm cannot do. */
 function evaluated<T>(bin: string, name: string): T {
-  return new Function(`return ${readFileSync(join(bin, name), 'utf8')}\n//# sourceURL=${name}`)()
+  const loaded = { exports: null as T }
+  new Function('module', `${readFileSync(join(bin, name), 'utf8')}\n//# sourceURL=${name}`)(loaded)
+  return loaded.exports
 }

@@ -10,7 +10,7 @@ type Run = (load: NodeJS.Require, file: string) => void
  *  start. The script and the compiled code are in one cache file, so that a build replaces them together.
  *  scripts/code-cache.ts writes the cache file: the first four bytes are the length of the compiled code, the compiled
  *  code begins at byte 8, and the script follows it. Returns null if the cache file is missing or was made by another
- *  version of Node. In that case the caller loads the separate modules. */
+ *  version of Node. */
 function compiled(): Run | null {
   try {
     const { readFileSync } = process.getBuiltinModule('node:fs')
@@ -28,14 +28,25 @@ function compiled(): Run | null {
   }
 }
 
-/** Node 22 and later cache compiled code in the temporary directory, which saves 0.1 s. */
+/** Node 22 and later cache compiled code in the temporary directory. */
 interface WithCompileCache {
   enableCompileCache?(): unknown
+  flushCompileCache?(): void
 }
 
-const run = compiled()
-if (run !== null) run(require, `${__dirname}/whole.cjs`)
-else {
-  ;(process.getBuiltinModule?.('node:module') as WithCompileCache | undefined)?.enableCompileCache?.()
-  void import('./cli.ts')
+const whole = `${__dirname}/whole.cjs`
+
+/** Loads the script alone, which is all that the packed package has. Returns null if the build could not make it. */
+function uncompiled(): Run | null {
+  if (!require('node:fs').existsSync(whole)) return null
+  const modules: WithCompileCache = require('node:module')
+  modules.enableCompileCache?.()
+  const loaded = require(whole)
+  // A broker changes flags of V8, and the next process would reject code that is stored after that.
+  modules.flushCompileCache?.()
+  return loaded
 }
+
+const run = compiled() ?? uncompiled()
+if (run !== null) run(require, whole)
+else void import('../clients/cli.ts')

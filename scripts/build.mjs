@@ -8,7 +8,7 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { createRequire } from 'node:module'
+import { createRequire, isBuiltin } from 'node:module'
 import { dirname, join, relative, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -130,7 +130,6 @@ async function compile() {
   await build({
     absWorkingDir: aside, // Keeps the directory's name out of the output, so equal sources give equal files.
     entryPoints: {
-      cli: join(aside, 'clients/cli.js'),
       // These programs have files of their own, because the code that starts their threads looks in its own directory.
       'registry-worker': join(aside, 'broker/schemas/registry-worker.js'),
       'comparison-worker': join(aside, 'broker/schemas/comparison-worker.js'),
@@ -149,34 +148,62 @@ async function compile() {
     logLevel: 'warning'
   })
   fs.copyFileSync(join(aside, 'clients/moldau.cjs'), join(aside, 'bin/moldau.cjs'))
-  await buildCommonJsEntry(build)
-  await buildKafkajs(build)
+  await buildEntries(build)
   await buildPage(build)
 }
 
-/** `moldau/kafkajs` and its types. Like kafkajs, it is CommonJS for both `import` and `require`. */
-async function buildKafkajs(build) {
-  await build({
+/** What applications import, and its types. The code is CommonJS, which every test runner and bundler takes. */
+async function buildEntries(build) {
+  const zstd = replacing(/zstd-package\.js$/, containedZstd)
+  const lazyQueue = replacing(/queue[\\/]queue\.js$/, () => ({
+    contents: "export const queue = (topics, options) => require('./queue.cjs').queue(topics, options)"
+  }))
+  await build(entryOptions('clients/kafkajs/index.js', 'kafkajs', [zstd]))
+  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), "export * from 'kafkajs'\n")
+  await build(entryOptions('clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire]))
+  writeExports('queue', 'clients/queue/index.js', ['queue'])
+  await build(entryOptions('clients/entry.js', 'entry', [lazyQueue, builtInsWithoutRequire]))
+  writeExports('entry', 'clients/index.js', ['queue', 'startBroker', 'startCluster'])
+}
+
+function entryOptions(source, name, plugins) {
+  return {
     absWorkingDir: aside,
-    entryPoints: [join(aside, 'clients/kafkajs/index.js')],
-    outfile: join(aside, 'bin/kafkajs.cjs'),
+    entryPoints: [join(aside, source)],
+    outfile: join(aside, `bin/${name}.cjs`),
     bundle: true,
     format: 'cjs',
     platform: 'node',
     packages: 'external',
-    plugins: [{ name: 'zstd', setup: each => each.onLoad({ filter: /zstd-package\.js$/ }, containedZstd) }],
+    external: ['./queue.cjs'],
+    plugins,
     loader: { '.wasm': 'base64' },
-    // Native codecs are looked for from this file. In an application's bundle, it may have no name.
-    define: { 'import.meta.url': 'ownFile' },
+    // Native codecs and the broker are looked for from this file. In an application's bundle, it may have no name.
+    define: { 'import.meta.url': 'ownUrl' },
     banner: {
       js: `'use strict'
-const ownFile = require('node:path').resolve(typeof __filename === 'string' ? __filename : process.argv[1] ?? 'main')`
+const ownFile = typeof __filename === 'string' ? __filename : process.argv[1] ?? 'main'
+const ownUrl = (process.getBuiltinModule?.('node:url') ?? require('node:url')).pathToFileURL(ownFile).href`
     },
     // A plain object without `__esModule`, so that default imports and spies work as with kafkajs.
     footer: { js: 'module.exports = Object.assign({}, module.exports)' },
     logLevel: 'warning'
-  })
-  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), "export * from 'kafkajs'\n")
+  }
+}
+
+function replacing(filter, load) {
+  return { name: filter.source, setup: ({ onLoad }) => onLoad({ filter }, load) }
+}
+
+/** An application that is bundled as an ES module has no `require`. */
+const builtInsWithoutRequire = {
+  name: 'built-ins',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^[a-z]/ }, ({ path }) => (isBuiltin(path) ? { path, namespace: 'built-in' } : null))
+    onLoad({ filter: /./, namespace: 'built-in' }, ({ path }) => ({
+      contents: `module.exports = process.getBuiltinModule('${path}')`
+    }))
+  }
 }
 
 /** In place of protocol/records/zstd-package.ts. Before Node 22.15, a bundled application has no other zstd. */
@@ -192,30 +219,14 @@ function containedZstd() {
   }
 }
 
-/** What `require('moldau')` loads, and its types. */
-async function buildCommonJsEntry(build) {
-  await build({
-    absWorkingDir: aside,
-    stdin: {
-      contents: `const library = require('./clients/library.js').loadLibrary(__dirname)
-        if (library === null) throw new Error('the build of moldau is not complete: bin/whole.cjs is missing')
-        exports.queue = library.queue
-        exports.startBroker = library.startBroker
-        exports.startCluster = library.startCluster`,
-      resolveDir: aside
-    },
-    outfile: join(aside, 'bin/entry.cjs'),
-    bundle: true,
-    format: 'cjs',
-    platform: 'node',
-    logLevel: 'warning'
-  })
-  const from = "from '../clients/index.js' with { 'resolution-mode': 'import' }"
-  const functions = ['queue', 'startBroker', 'startCluster'].map(
-    name => `export declare const ${name}: typeof library.${name}`
-  )
-  const types = [`import type * as library ${from}`, `export type * ${from}`, ...functions]
-  fs.writeFileSync(join(aside, 'bin/entry.d.cts'), `${types.join('\n')}\n`)
+/** Writes an entry's module for `import`, and its types for `require`. */
+function writeExports(name, source, functions) {
+  const code = `import entry from './${name}.cjs'\nexport const { ${functions.join(', ')} } = entry\n`
+  fs.writeFileSync(join(aside, `bin/${name}.js`), code)
+  const from = `from '../${source}' with { 'resolution-mode': 'import' }`
+  const declarations = functions.map(each => `export declare const ${each}: typeof library.${each}`)
+  const types = [`import type * as library ${from}`, `export type * ${from}`, ...declarations]
+  fs.writeFileSync(join(aside, `bin/${name}.d.cts`), `${types.join('\n')}\n`)
 }
 
 /** Builds the page of the console: one script and one style sheet with all packages in them. clients/console/serve.ts

@@ -1,7 +1,7 @@
 // A step of the build. Writes the whole program as one script, together with the code that V8 has compiled during a
 // start up to the first accepted record. clients/moldau.cts loads this file. It works only with the build of Node
-// that has written it: the same version, system and processor. For other builds, the command loads the modules instead,
-// and clients/library.ts loads the script without compiled code, which is written beside it.
+// that has written it: the same version, system and processor. Other builds, and the packed package, use the script
+// without compiled code, which is written beside it.
 //   node code-cache.js FILE
 import { mkdtempSync, renameSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -44,15 +44,10 @@ const LIMIT_MS = 60_000
 /** Keeps LevelDB's native binding out of the bundle, because native code cannot be bundled. */
 const levelBinding: Plugin = {
   name: 'level-binding',
-  setup({ onResolve, onLoad }) {
+  setup({ onResolve }) {
     onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
-      importer.includes('classic-level') ? { path: 'binding', namespace: 'level' } : null
+      importer.includes('classic-level') ? { path: 'classic-level/binding.js', external: true } : null
     )
-    // The search for the module starts in the package `level`, so the search succeeds in any layout of node_modules.
-    onLoad({ filter: /./, namespace: 'level' }, () => ({
-      contents: `const { resolve } = require
-        module.exports = require(resolve('classic-level/binding.js', { paths: [resolve('level')] }))`
-    }))
   }
 }
 
@@ -88,6 +83,16 @@ const BUNDLE = {
   minifyWhitespace: true
 } as const
 
+/** An optional package is not installed on a system for which it has no binary. */
+function isMissing(name: string): boolean {
+  try {
+    createRequire(whole).resolve(name)
+    return false
+  } catch {
+    return true
+  }
+}
+
 function replace(path: string, content: string | Buffer): void {
   writeFileSync(`${path}.new`, content)
   renameSync(`${path}.new`, path)
@@ -108,7 +113,7 @@ const { outputFiles } = await build({
     contents: "if (__onLibrary) __onLibrary(require('./clients/index.js')); else require('./clients/cli.js')",
     resolveDir: root
   },
-  external: EXTERNAL,
+  external: [...EXTERNAL, ...['level', 'classic-level'].filter(isMissing)],
   plugins: [levelBinding, givenKafkajs],
   // A script that is loaded from V8's code cache cannot use import().
   supported: { 'dynamic-import': false },
@@ -119,8 +124,8 @@ const { outputFiles } = await build({
   footer: { js: '})' }
 })
 const source = outputFiles[0]?.text ?? ''
-replace(join(dirname(file), 'whole-kafkajs.cjs'), kafkajs.outputFiles[0]?.text ?? '')
-replace(join(dirname(file), 'whole.cjs'), source)
+replace(join(dirname(file), 'whole-kafkajs.cjs'), `module.exports = ${kafkajs.outputFiles[0]?.text}`)
+replace(join(dirname(file), 'whole.cjs'), `module.exports = ${source}`)
 
 // Removes the KAFKA_* variables, so that the environment cannot configure the broker that this build starts. The timer
 // ends the build if that broker hangs.

@@ -1,4 +1,4 @@
-// Finds the parts of the WebAssembly package for Zstandard. For `moldau/kafkajs`, scripts/build.mjs replaces this file by
+// Finds the parts of the WebAssembly package for Zstandard. For the client entries, scripts/build.mjs replaces this file by
 // one that contains them, because an application's bundler cannot follow these calls.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'

@@ -18,8 +18,9 @@ function clone(): string {
     clients: {
       'cli.ts': "import { word } from './word.ts'\nprocess.stdout.write(word)\n",
       'word.ts': "export const word = 'one'\n",
-      'library.ts': 'export const loadLibrary = () => null\n',
-      'moldau.cts': "void import('./cli.ts')\n",
+      'entry.ts': 'export {}\n',
+      queue: { 'index.ts': 'export {}\n' },
+      'moldau.cts': "void import('../clients/cli.ts')\n",
       kafkajs: { 'index.ts': 'export {}\n' },
       launch: { 'in-process': { 'decoding-worker.ts': 'export {}\n' } },
       console: {
@@ -49,7 +50,7 @@ const programOf = (root: string) => join(root, 'build', 'bin', 'moldau.cjs')
 const [command, ...unhooked] = UNHOOKED
 const run = (...words: string[]) => spawnSync(command, [...unhooked, ...words], { encoding: 'utf8' })
 const said = (root: string) => run(programOf(root)).stdout
-const madeAt = (root: string) => statSync(join(root, 'build', 'bin', 'cli.js'), { bigint: true }).ino
+const madeAt = (root: string) => statSync(join(root, 'build', 'clients', 'cli.js'), { bigint: true }).ino
 
 function build(root: string, words: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Promise<number | null> {
   const clean = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')))

@@ -1,4 +1,4 @@
-// A start silently falls back to the separate modules if V8 rejects the compiled code, and then takes twice as long.
+// A start silently falls back to the plain script if V8 rejects the compiled code, and then takes twice as long.
 
 import { isAscii } from 'node:buffer'
 import { execFileSync } from 'node:child_process'

@@ -26,8 +26,16 @@ const installed = Object.entries(locked).filter(([path, each]) => path !== '' &&
 const needsOf = (each: Package): Versions => ({ ...each.dependencies, ...each.optionalDependencies })
 const nameOf = (path: string): string => path.replace(/.*node_modules\//, '')
 
+/** The package with all that it needs. */
+const treeOf = (name: string): string[] => [
+  name,
+  ...Object.keys(needsOf(locked[`node_modules/${name}`]!)).flatMap(treeOf)
+]
+
 test('each dependency is bundled, or is named with the version of the lock file', async t => {
-  const fetched = installed.filter(([, each]) => !each.inBundle)
+  // The build copies the JavaScript of level into the program. Only its binary comes from the installed package.
+  const copied = treeOf('level').filter(name => name !== 'classic-level')
+  const fetched = installed.filter(([path, each]) => !each.inBundle && !copied.includes(nameOf(path)))
   const askers = [root, ...fetched.map(([, each]) => each)]
   const open = fetched.filter(([path, { version }]) => !askers.some(each => needsOf(each)[nameOf(path)] === version))
   t.strictSame(
