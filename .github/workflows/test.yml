@@ -1,4 +1,4 @@
-# The README's set-up and the tests on Linux, macOS and Windows. Each week, the full set of .ci/run on Linux.
+# The README's set-up and the tests on Linux, macOS and Windows, and the image. Each week, the full set of .ci/run on Linux.
 name: test
 
 on:
@@ -23,6 +23,9 @@ jobs:
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
         node: [20, 24]
+        include:
+          - { os: ubuntu-latest, node: 26 }
+          - { os: ubuntu-24.04-arm, node: 24 }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     steps:
@@ -37,6 +40,40 @@ jobs:
       - name: One broker, the package's functions, and three brokers
         run: node build/test/interop/systems/main-job-here.js
       - run: npm test -- --long
+
+  # level has no binary for this system, and without scripts none is compiled.
+  windows-on-arm:
+    runs-on: windows-11-arm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm ci --ignore-scripts
+      - run: npm run build
+      - run: node build/test/interop/systems/main-job-here.js
+
+  containers:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - name: Both compose files become healthy, and serve the console
+        run: |
+          for file in compose.yaml compose.three.yaml; do
+            docker compose -f "$file" up --build --wait
+            curl --fail http://localhost:8080/api/topics
+            docker compose -f "$file" down --volumes
+          done
+      - name: Alpine
+        run: >-
+          docker run --rm --init -v "$PWD:/source" -w /source node:24-alpine
+          sh -c 'npm ci && npm run build && node build/test/interop/systems/main-job-here.js'
 
   full:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
