@@ -9,7 +9,7 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
-import { dirname, join, relative, resolve } from 'node:path'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
@@ -294,6 +294,9 @@ async function moveIntoPlace() {
     const age = Date.now() - (fs.statSync(join(target, path), { throwIfNoEntry: false })?.mtimeMs ?? 0)
     if (!isChunk || age > CHUNKS_KEPT_MS) fs.rmSync(join(target, path), { force: true })
   }
+  // The chunks that were kept do not belong in the package.
+  const kept = [...old].filter(path => fs.existsSync(join(target, path))).map(path => basename(path))
+  fs.writeFileSync(join(target, 'bin/.npmignore'), kept.join('\n'))
 }
 
 /** True if npm runs `prepare` for the first `npx moldau` in the clone. In this case moldau.cjs builds the program
