@@ -34,6 +34,7 @@ import { groupProtocols, groupProtocolsThree } from './groups/group-protocols.ts
 import { queueClient } from './groups/queue.ts'
 import { runningGroups } from './groups/running-groups.ts'
 import { streams } from './groups/streams.ts'
+import { installers } from './installers/installers.ts'
 import { javaCluster } from './java/cluster.ts'
 import { javaFiles } from './java/files.ts'
 import { javaGroups } from './java/groups.ts'
@@ -62,6 +63,7 @@ export const SUITES: readonly Suite[] = [
   commands,
   testKit,
   installedPackage,
+  installers,
   kafkajsOwnTests,
   kcat,
   python,
@@ -129,6 +131,8 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
     {
       atOnce: 2,
       suites: [
+        installers,
+        container,
         runningGroups,
         manual,
         chart,
@@ -138,7 +142,6 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         move,
         tiering,
         moveIn,
-        container,
         securing,
         javaGroups,
         mirrorUpgrade,

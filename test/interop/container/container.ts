@@ -1,33 +1,46 @@
-// Runs container/entry, the program of the container image, in Linux namespaces of its own. Checks which addresses
-// clients inside and outside of the container get, who owns the volume, how signals are handled, the start scripts of
-// other images as Testcontainers uses them, and the first voters. The checks are in container.sh, which needs root.
-import { fileURLToPath } from 'node:url'
+// Builds the image with podman, and runs it alone and from the compose files. The checks are in the scripts beside this
+// file, which need root. No image is pulled, and the containers have no way out of their network namespace.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
-import type { Suite } from '../frame/suite.ts'
+import { cache, FOR_DOWNLOADS, repository } from '../frame/cache.ts'
+import type { Checks, Suite } from '../frame/suite.ts'
+import { installed } from '../mended/tools.ts'
 import { checkDeploymentFiles } from './deployment-files.ts'
 
-const CLONE = fileURLToPath(new URL('../../../..', import.meta.url)).replace(/\/$/, '')
-const CANNOT_MOUNT = 3
+const TOOLS = ['podman', 'podman-compose', 'runc', 'debootstrap', 'iptables', 'ip', 'unshare', 'curl']
+const NAMESPACES = ['--mount', '--pid', '--fork', '--mount-proc', '--kill-child']
 
 export const container: Suite = {
   name: 'container',
   settings: {},
   async run({ kind, scratch }, checks) {
     if (kind !== 'moldau') return
-    await checkDeploymentFiles(CLONE, scratch, checks)
-    const missing = ['unshare', 'nsenter', 'setpriv', 'ip'].filter(each => which(each) === undefined)
-    if (missing.length > 0) return checks.skip('all', `${missing.join(', ')}: not installed`)
-    if (process.getuid?.() !== 0) return checks.skip('all', 'namespaces need root')
-    const outcome = await run('bash', [`${CLONE}/test/interop/container/container.sh`, CLONE, scratch], {
-      limitMs: 300_000
-    })
-    if (outcome.code === CANNOT_MOUNT) return checks.skip('all', 'this machine forbids mounts')
-    for (const line of outcome.stdout.split('\n').filter(each => /^(not )?ok /.test(each))) {
-      const [, failure] = /^not ok (.*)$/.exec(line) ?? []
-      await checks.check(line.replace(/^(not )?ok |:.*$/g, ''), async () => {
-        if (failure !== undefined) throw new Error(failure)
-      })
+    await checkDeploymentFiles(repository, scratch, checks)
+    const missing = TOOLS.filter(each => which(each) === undefined)
+    if (missing.length > 0) return checks.skip('the image', `${missing.join(', ')}: not installed`)
+    if (process.getuid?.() !== 0) return checks.skip('the image', 'namespaces need root')
+    const { code, stderr } = await run('unshare', [...NAMESPACES, '--net', 'true'])
+    if (code !== 0) return checks.skip('the image', `this machine does not allow namespaces: ${stderr.trim()}`)
+    const nodePackage = `node-linux-${process.arch}`
+    const node = join(await installed('node', `${nodePackage}@24`), nodePackage, 'bin/node')
+    await runScript('image.sh', NAMESPACES, [scratch, join(cache, 'debian-bookworm.tar'), node], checks)
+    for (const name of ['entry.sh', 'compose.sh'].filter(each => checks.wants(each))) {
+      if (existsSync(join(scratch, 'moldau.tar'))) await runScript(name, [...NAMESPACES, '--net'], [scratch], checks)
+      else checks.skip(name, 'there is no image')
     }
-    if (outcome.stdout === '' || outcome.timedOut) checks.fail('container.sh runs to its end', outcome.stderr)
   }
+}
+
+async function runScript(name: string, namespaces: string[], args: string[], checks: Checks): Promise<void> {
+  const failedBefore = checks.failed
+  const onLine = (line: string): void => {
+    const [, verdict, text = ''] = /^(ok|not ok|skip) (.*)$/.exec(line) ?? []
+    if (verdict === 'ok') checks.pass(text)
+    else if (verdict === 'not ok') checks.fail(text.replace(/:.*/, ''), text)
+    else if (verdict === 'skip') checks.skip(name, text)
+  }
+  const words = [...namespaces, 'bash', join(repository, 'test/interop/container', name), repository, ...args]
+  const { code, stderr } = await run('unshare', words, { env: FOR_DOWNLOADS, limitMs: 1_200_000, onLine })
+  if (code !== 0 && checks.failed === failedBefore) checks.fail(`${name} runs to its end`, stderr.slice(-4000))
 }

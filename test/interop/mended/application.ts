@@ -18,9 +18,25 @@ async function main([bootstrap, topic]) {
 main(process.argv.slice(2))`
 const NAMES = '{ CompressionTypes, Kafka, KafkaJSError, logLevel }'
 
-const TYPED = `import { CompressionTypes, type Consumer, Kafka } from 'moldau/kafkajs'
+/** Reads the topic that EVERY_CODEC has written. */
+const WORKER = `
+async function main([bootstrap, topic]) {
+  const keys = []
+  for await (const job of queue(topic, { group: topic + process.pid, bootstrap })) {
+    await job.accept()
+    if (keys.push(job.key) === 5) break
+  }
+  console.log(keys.join())
+}
+main(process.argv.slice(2))`
+
+const TYPED = `import { type Job, queue } from 'moldau/queue'
+import { CompressionTypes, type Consumer, Kafka } from 'moldau/kafkajs'
 const kafka = new Kafka({ brokers: [] })
 export const consumer: Consumer = kafka.consumer({ groupId: 'billing' })
+queue('jobs', { group: 'billing' }).run((job: Job) => job.accept())
+// @ts-expect-error
+queue('jobs', {})
 // @ts-expect-error
 kafka.producer().send({ topic: 1, compression: CompressionTypes.ZSTD, messages: [] })`
 
@@ -28,6 +44,11 @@ export const APPLICATION: Readonly<Record<string, string>> = {
   'package.json': '{ "name": "shop", "private": true }',
   'required.cjs': `const ${NAMES} = require('moldau/kafkajs')${EVERY_CODEC}`,
   'imported.mjs': `import ${NAMES} from 'moldau/kafkajs'${EVERY_CODEC}`,
+  'worker.cjs': `const { queue } = require('moldau/queue')${WORKER}`,
+  'worker.mjs': `import { queue } from 'moldau/queue'${WORKER}`,
+  'worker-of-main-entry.mjs': `import { queue } from 'moldau'${WORKER}`,
+  'broker.mjs': `import { startBroker } from 'moldau'
+startBroker().catch(error => console.log(error.code, /as external/.test(error.message)))`,
   'typed.ts': TYPED,
   'typed.mts': TYPED,
   'json-schema.mjs': `import { startBroker } from 'moldau'

@@ -1,18 +1,20 @@
-// The packed file, installed by npm outside of the clone: `moldau/kafkajs` in every way that it can be loaded, and JSON
+// The packed file, installed by npm outside of the clone: the client entries in every way that they can be loaded, and JSON
 // Schema, whose packages must find each other there.
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { testRunners } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
-import type { Suite } from '../frame/suite.ts'
+import type { Checks, Suite } from '../frame/suite.ts'
 import { APPLICATION } from './application.ts'
 import { INSTALL, succeed } from './tools.ts'
 
 const LIMIT = { limitMs: 240_000 }
 const FOR_FULL_RUN = [...['common', 'core', 'microservices'].map(each => `@nestjs/${each}@11.1.6`), 'webpack@5.101.3']
 const TSC = join(testRunners, 'node_modules/typescript/bin/tsc')
+const PACKED_BYTES_MAX = 6_000_000
+const CODECS = 'None,GZIP,Snappy,LZ4,ZSTD\n'
 const RESOLUTIONS = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }
 
 export const installedPackage: Suite = {
@@ -26,8 +28,10 @@ export const installedPackage: Suite = {
     const check = (name: string, body: () => Promise<unknown>) => checks.check(name, body, LIMIT)
     const node = (...args: string[]) => succeed(folder, process.execPath, args)
     let topics = 0
-    const prints = async (file: string, text = 'None,GZIP,Snappy,LZ4,ZSTD\n') =>
+    const prints = async (file: string, text = CODECS) =>
       assert.equal(await node(file, bootstrap, `${tag}-${topics++}`), text)
+    await checkContent(folder, checks)
+    await checkWorkers(folder, [bootstrap, `${tag}-jobs`], fast, checks)
     await check('JSON Schema', () => prints('json-schema.mjs', '200 422\n'.repeat(2)))
     await check('require', () => prints('required.cjs'))
     await check('import', () => prints('imported.mjs'))
@@ -70,14 +74,55 @@ export const installedPackage: Suite = {
     }
     if (fast) return
     await check('NestJS: a request and its reply', () => prints('nest.cjs', '42\n'))
-    await check('webpack', async () => {
-      const config = { mode: 'production', target: 'node', entry: './imported.mjs', output: { path: scratch } }
-      const report = "(error, stats) => console.log(error ?? stats.toString('errors-warnings'))"
-      assert.equal(
-        await node('-e', `require('webpack')(${JSON.stringify(config)}, ${report})`),
-        'webpack compiled successfully\n'
-      )
-      await prints(join(scratch, 'main.js'))
-    })
+    await check('webpack', async () => prints(await withWebpack(folder, 'imported.mjs')))
   }
+}
+
+async function checkContent(folder: string, checks: Checks): Promise<void> {
+  await checks.check('the packed file is below 6 MB', async () => {
+    const { size } = statSync(await packedFile())
+    assert.ok(size < PACKED_BYTES_MAX, `${size} bytes`)
+  })
+  await checks.check("of the broker's folders, moldau/queue has only what a connection needs", async () => {
+    const code = readFileSync(join(folder, 'node_modules/moldau/build/bin/queue.cjs'), 'utf8')
+    const parts = new Set(code.match(/(?<=^\/\/ )(broker|storage|replication)\/[\w-]+/gm))
+    const shared = [
+      'broker/config',
+      'broker/net',
+      'broker/runtime',
+      'broker/security',
+      'storage/files',
+      'storage/store'
+    ]
+    assert.deepEqual([...parts].sort(), shared)
+  })
+}
+
+async function checkWorkers(folder: string, args: string[], fast: boolean, checks: Checks): Promise<void> {
+  const output = (file: string) => succeed(folder, process.execPath, [file, ...args])
+  const check = (name: string, make: () => Promise<string>, expected = CODECS) =>
+    checks.check(name, async () => assert.equal(await output(await make()), expected), LIMIT)
+  const withEsbuild = async (file: string, format: 'cjs' | 'esm'): Promise<string> => {
+    const outfile = join(folder, '..', format === 'cjs' ? 'worker.cjs' : 'worker.mjs')
+    await build({ entryPoints: [join(folder, file)], outfile, format, bundle: true, minify: true, platform: 'node' })
+    return outfile
+  }
+  await output('required.cjs')
+  await check('worker.cjs', async () => 'worker.cjs')
+  for (const file of ['worker.mjs', 'worker-of-main-entry.mjs']) {
+    await check(`${file} with esbuild, cjs`, () => withEsbuild(file, 'cjs'))
+    await check(`${file} with esbuild, esm`, () => withEsbuild(file, 'esm'))
+    if (!fast) await check(`${file} with webpack`, () => withWebpack(folder, file))
+  }
+  await check('a bundled startBroker() says what to do', () => withEsbuild('broker.mjs', 'cjs'), 'ERR_USAGE true\n')
+}
+
+/** Returns the path of the bundle. */
+async function withWebpack(folder: string, file: string): Promise<string> {
+  const path = join(folder, '..')
+  const config = { mode: 'production', target: 'node', entry: `./${file}`, output: { path } }
+  const report = "(error, stats) => console.log(error ?? stats.toString('errors-warnings'))"
+  const program = `require('webpack')(${JSON.stringify(config)}, ${report})`
+  assert.equal(await succeed(folder, process.execPath, ['-e', program]), 'webpack compiled successfully\n')
+  return join(path, 'main.js')
 }

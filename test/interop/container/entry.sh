@@ -1,124 +1,73 @@
 #!/bin/bash
-# Runs the image's entry as a container runtime does, with namespaces, on a copy-on-write view of this machine's file
-# system. The machine is 172.31.0.1, the container 172.31.0.2, its neighbour 172.31.0.3. Each check prints one line that
-# begins with "ok" or "not ok". Everything ends with the outer namespaces.
-#   container.sh CLONE SCRATCH
-set -u
-clone=$1 scratch=$2
-if [ "${3:-}" != inside ]; then
-  exec unshare --mount --net --pid --fork --mount-proc --kill-child "$0" "$clone" "$scratch" inside
-fi
+# Runs single containers of the image: addresses, volumes, users, signals, init scripts, the start scripts of other
+# images as Testcontainers uses them, and first voters. The machine is 172.31.0.1, and the container 172.31.0.2.
+. "$(dirname "$0")/engine.sh"
+load_image
+podman network create --subnet 172.31.0.0/24 boxes >&2
 
-root=$scratch/root
-moldau=(node "$clone/build/bin/moldau.cjs")
-mount -t tmpfs tmpfs "$scratch" || exit 3
-mkdir -p "$root" "$scratch/upper" "$scratch/work"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$scratch/upper,workdir=$scratch/work" "$root" || exit 3
-mkdir -p "$root/opt/moldau/node_modules/.bin" "$root/opt/clone"
-mount --bind "$clone" "$root/opt/clone"
-cp "$clone"/container/* "$root/opt/moldau/"
-program=$root/opt/moldau/node_modules/.bin/moldau
-printf '#!/bin/sh\nexec node /opt/clone/build/bin/moldau.cjs "$@"\n' > "$program"
-chmod 755 "$program"
-rm -f "$root/usr/local/bin/moldau"
-chroot "$root" /opt/moldau/install
-touch "$root/.dockerenv"
-
-ip link set lo up
-ip link add bridge type bridge && ip addr add 172.31.0.1/24 dev bridge && ip link set bridge up
-
-# join PID NUMBER: connects the network of a process to the bridge.
-join() {
-  ip link add "host$2" type veth peer name eth0 netns "$1"
-  ip link set "host$2" master bridge up
-  # An earlier container had this address with another hardware address.
-  ip neighbour flush dev bridge
-  nsenter -t "$1" -n sh -c "ip addr add 172.31.0.$2/24 dev eth0; ip link set eth0 up; ip link set lo up
-    ip route add default via 172.31.0.1"
-}
-
-# begin VARIABLE=VALUE... -- COMMAND...: runs a command as process 1 of a container whose volume is $scratch/data.
-# Its root file system is read-only unless root_mode is rw. The volume is at $volume_at, or at /data.
+# begin [VARIABLE=VALUE | --FLAG]... -- COMMAND...: starts the container. Its volume is $volume, or else $scratch/data.
 begin() {
-  local variables=()
-  while [ "$1" != -- ]; do variables+=("$1"); shift; done
-  shift
-  rm -f "$scratch/go"
-  unshare --net --mount --pid --fork --kill-child bash -c '
-    root=$1 scratch=$2 root_mode=$3 volume_at=$4; shift 4
-    mount -o "remount,bind,$root_mode" "$root" || exit
-    mount -t proc proc "$root/proc"; mount --rbind /dev "$root/dev"; mount -t tmpfs tmpfs "$root/tmp"
-    mount --bind "$scratch/data" "$root$volume_at"
-    while [ ! -f "$scratch/go" ]; do sleep 0.05; done
-    exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin "$@"' \
-    sh "$root" "$scratch" "${root_mode:-ro}" "${volume_at:-/data}" "${variables[@]}" chroot "$root" "$@" > "$scratch/log" 2>&1 &
-  outer=$!
-  until box=$(pgrep -P "$outer"); do sleep 0.05; done
-  join "$box" 2
-  touch "$scratch/go"
-}
-
-until_logged() {
-  for _ in $(seq 200); do
-    grep -q "$1" "$scratch/log" && return 0
-    sleep 0.1
+  local flags=()
+  while [ "$1" != -- ]; do
+    if [[ $1 == --* ]]; then flags+=("$1"); else flags+=(--env "$1"); fi
+    shift
   done
-  return 1
+  # An earlier container had this address with another hardware address.
+  ip neighbour flush all
+  podman run --detach --name box --network boxes --ip 172.31.0.2 --volume "${volume:-$scratch/data:/data}" \
+    --read-only "${flags[@]}" --entrypoint "$2" moldau "${@:3}" >&2
 }
 
-check() {
-  local name=$1
-  shift
-  if output=$("$@" 2>&1); then
-    echo "ok $name"
-  else
-    echo "not ok $name: $(echo "$output" | tail -3 | tr '\n' ' ') $(tail -2 "$scratch/log" | tr '\n' ' ')"
-    exit 1
-  fi
-}
+until_logged() { eventually prints "$1" podman logs box; }
+inside() { podman exec box "$@"; }
+remove() { podman rm --force --time 0 box >&2; }
 
-# inside COMMAND...: runs a command as a health check runs, as a root that may not look into other processes.
-inside() {
-  nsenter -t "$box" -a -r -w env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin setpriv --bounding-set -sys_ptrace "$@"
-}
-
-# Ends the container, and makes a new volume and new start scripts.
 reset() {
-  ip link delete host2
-  kill -KILL "$box"
-  wait "$outer"
-  rm -rf "$scratch/data" "$root/data" "$root/etc/kafka" && mkdir "$scratch/data"
-  chroot "$root" /opt/moldau/install
-}
-
-address_for() {
-  "$@" "${moldau[@]}" cluster -b 172.31.0.2:9092 -o json | sed -n 's/.*"address": "\(.*\)".*/\1/p'
+  remove
+  rm -rf "$scratch/data" && mkdir "$scratch/data"
 }
 
 mkdir "$scratch/data" && chown 4321:4321 "$scratch/data"
-begin MOLDAU_TOPICS=orders:3 -- /opt/moldau/entry start
+begin MOLDAU_TOPICS=orders:3 --publish=127.0.0.1:9092:9092 -- /opt/moldau/entry start
 check 'the broker starts' until_logged 'is ready on'
-check 'clients on the machine get localhost' test "$(address_for)" = localhost:9092
-unshare --net sleep infinity &
-neighbour=$!
-while [ "/proc/$neighbour/ns/net" -ef /proc/self/ns/net ]; do sleep 0.05; done
-join "$neighbour" 3
+check 'clients on the machine get localhost' prints '"address": "localhost:9092' "${moldau[@]}" cluster -o json
 check 'a neighbour gets the address of the container' \
-  test "$(address_for nsenter -t "$neighbour" -n)" = 172.31.0.2:9092
-check 'the health check succeeds' nsenter -t "$box" -a -r -w env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin \
-  /opt/moldau/entry health
+  prints '"address": "172.31.0.2:9092' podman run --rm --network boxes moldau cluster -b box:9092 -o json
+check 'the health check succeeds' podman healthcheck run box
+check "Kafka's scripts are there" prints orders inside kafka-topics.sh --bootstrap-server localhost:9092 --list
+check 'the console is off, and names its variable' prints MOLDAU_CONSOLE=on curl --silent --noproxy '*' 172.31.0.2:8080
 check 'data belongs to the owner of the volume' test "$(stat -c %u "$scratch/data/meta.properties")" = 4321
-kill -TERM "$box"
+podman stop box >&2
 check 'process 1 stops in order after SIGTERM' until_logged 'moldau has stopped'
-wait "$outer"
+reset
 
-rm -rf "$scratch/data" && mkdir "$scratch/data"
-script=/tmp/testcontainers_start.sh
+mkdir -m 755 "$scratch/init"
+printf '#!/bin/sh\nprintf a >> $RUNS\n' > "$scratch/init/a seed.sh"
+echo 'printf b >> $RUNS; export KAFKA_NUM_PARTITIONS=2' > "$scratch/init/b.sh"
+echo 'printf c >> $RUNS; echo num.partitions=2 >> /opt/bitnami/kafka/config/server.properties' > "$scratch/init/c.sh"
+echo 'printf d >> $RUNS; test -z "$FAIL"' > "$scratch/init/d.sh"
+chmod +x "$scratch/init/a seed.sh"
 
-write_script() {
-  until [ -d "/proc/$box/root/opt/clone" ]; do sleep 0.05; done # The container has changed its root.
-  nsenter -t "$box" -a -r -w sh -c "cat > $script.new; chmod 777 $script.new; mv $script.new $script"
+# scripts_run LETTERS [VARIABLE=VALUE]: a new container on the same volume runs these scripts.
+scripts_run() {
+  install -m 666 /dev/null "$scratch/data/runs"
+  volume=$scratch/data:/bitnami/kafka begin --read-only=false "--volume=$scratch/init:/docker-entrypoint-initdb.d:ro" \
+    RUNS=/bitnami/kafka/runs "${@:2}" -- /opt/moldau/entry start
+  if [ "${2:-}" = FAIL=yes ]; then timeout 60 podman wait box; else until_logged 'is ready on'; fi || return
+  remove
+  prints "^$1\$" cat <(echo "$(< "$scratch/data/runs")")
 }
+check 'an init script that fails stops the start' scripts_run abcd FAIL=yes
+check 'it runs again, unlike one that has succeeded' scripts_run bcd
+check 'then only those run that change settings' scripts_run bc
+check 'a variable repeats all init scripts' scripts_run abcd MOLDAU_IMAGE_INIT_SCRIPTS=always
+reset
+touch "$scratch/data/.user_scripts_initialized"
+check "init scripts that Bitnami's image has run are not repeated" scripts_run ''
+reset
+
+script=/tmp/testcontainers_start.sh
+write_script() { podman exec --interactive box sh -c "cat > $script.new; chmod 777 $script.new; mv $script.new $script"; }
 
 # The steps of Testcontainers for Java.
 begin KAFKA_LISTENERS=PLAINTEXT://:9092,BROKER://:9093,CONTROLLER://:9094 KAFKA_NODE_ID=1 \
@@ -134,12 +83,9 @@ export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://172.31.0.2:9092,BROKER://container
 END
 check 'Testcontainers finds its start script and its line' until_logged 'Transitioning from RECOVERY to RUNNING'
 check 'a topic can be created then' "${moldau[@]}" topic create orders -b 172.31.0.2:9092
-ip link delete host2
-kill -KILL "$box"
-wait "$outer"
+reset
 
 # The steps of @testcontainers/kafka 12 for Node, with a tag from 8.0.0 on. It replaces the entry by a shell.
-rm -rf "$scratch/data" && mkdir "$scratch/data"
 begin KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092,CONTROLLER://0.0.0.0:9094 \
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT \
   KAFKA_ADVERTISED_LISTENERS=BROKER://localhost:9092 KAFKA_BROKER_ID=1 KAFKA_NODE_ID=1 \
@@ -166,7 +112,7 @@ single=(KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092,CONTROLLE
   KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094 CLUSTER_ID=4L6g3nShT-eMCtK--X86sw)
 waiting="while [ ! -f $script ]; do sleep 0.1; done; sh $script"
 for entry in env /opt/moldau/entry; do
-  root_mode=rw begin "${single[@]}" -- "$entry" sh -c "$waiting"
+  begin --read-only=false "${single[@]}" -- "$entry" sh -c "$waiting"
   write_script << 'END'
 . /etc/confluent/docker/bash-config
 set -e
@@ -179,7 +125,7 @@ $steps/configure
 $steps/launch
 END
   check "configure and launch start the broker behind $entry" until_logged 'KafkaServer id=1. started'
-  check "the formatted volume is used behind $entry" grep -q 'formatted log directory /data' "$scratch/log"
+  check "the formatted volume is used behind $entry" until_logged 'formatted log directory /data'
   check "a topic can be created behind $entry" "${moldau[@]}" topic create orders -b 172.31.0.2:9093
   check "configure can run again behind $entry" inside /etc/confluent/docker/configure
   reset
@@ -187,7 +133,7 @@ done
 
 # withSaslSslListener of the module for Node, whose user comes from a step in configure.
 (cd "$scratch" && "${moldau[@]}" secure > /dev/null)
-install -m 644 "$scratch"/moldau-secrets/node-1.pem "$root/etc/kafka/secrets/node.pem"
+install -m 644 "$scratch"/moldau-secrets/node-1.pem "$scratch/node.pem"
 cat > "$scratch/client.properties" << END
 security.protocol=SASL_SSL
 ssl.truststore.type=PEM
@@ -196,7 +142,8 @@ ssl.endpoint.identification.algorithm=
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="word";
 END
-root_mode=rw begin "${single[@]}" "${single[0]},SECURE://0.0.0.0:9096" KAFKA_SSL_KEYSTORE_TYPE=PEM \
+begin --read-only=false "--volume=$scratch/node.pem:/etc/kafka/secrets/node.pem" \
+  "${single[@]}" "${single[0]},SECURE://0.0.0.0:9096" KAFKA_SSL_KEYSTORE_TYPE=PEM \
   KAFKA_SSL_KEYSTORE_FILENAME=node.pem KAFKA_SSL_PROTOCOL=TLSv1.2 KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512 \
   'KAFKA_LISTENER_NAME_SECURE_SCRAM-SHA-512_SASL_JAAS_CONFIG=org.apache.kafka.common.security.scram.ScramLoginModule required;' \
   -- sh -c "$waiting"
@@ -208,28 +155,26 @@ check 'run executes the steps in configure' until_logged 'Kafka Server started'
 check 'the user of that step logs in' "${moldau[@]}" topic create orders -b 172.31.0.2:9096 --config "$scratch/client.properties"
 reset
 
-printf 'listeners=PLAINTEXT://:9092\n' > "$root/etc/kafka/own.properties"
-begin -- /__cacert_entrypoint.sh kafka-server-start.sh /etc/kafka/own.properties --override listeners=PLAINTEXT://:9192
+printf 'listeners=PLAINTEXT://:9092\n' > "$scratch/own.properties"
+begin "--volume=$scratch/own.properties:/etc/kafka/own.properties" -- \
+  /__cacert_entrypoint.sh kafka-server-start.sh /etc/kafka/own.properties --override listeners=PLAINTEXT://:9192
 check 'kafka-server-start takes a file and overrides' until_logged 'is ready on localhost:9192'
 check 'the health check knows the overrides' inside moldau health
 reset
 
-without_rights=(setpriv --bounding-set -all --inh-caps -all --no-new-privs)
 for user in 0 4321; do
-  chown --reference "$root/data" "$scratch/data" && chmod --reference "$root/data" "$scratch/data"
-  begin -- "${without_rights[@]}" --reuid $user --regid $user --clear-groups /opt/moldau/entry start
+  volume=new-$user:/data begin --cap-drop=all --security-opt=no-new-privileges --user=$user:$user -- /opt/moldau/entry start
   check "user $user starts the broker without capabilities" until_logged 'is ready on'
   reset
 done
 
 mkdir "$scratch/data/data" && chown -R 1001:0 "$scratch/data"
-volume_at=/bitnami/kafka begin -- /opt/bitnami/scripts/kafka/entrypoint.sh /opt/bitnami/scripts/kafka/run.sh
+volume=$scratch/data:/bitnami/kafka begin -- /opt/bitnami/scripts/kafka/entrypoint.sh /opt/bitnami/scripts/kafka/run.sh
 check "the broker starts with Bitnami's scripts" until_logged 'is ready on'
 check "Bitnami's volume keeps its owner" test "$(stat -c %u "$scratch/data/data/meta.properties")" = 1001
 reset
 
-controller=(KAFKA_NODE_ID=1 KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER)
-echo '172.31.0.2 service' >> "$root/etc/hosts"
+controller=(KAFKA_NODE_ID=1 KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER --network-alias=service)
 begin "${controller[@]}" KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=service:9093 -- /opt/moldau/entry start
 check 'a node that is its own bootstrap server starts a cluster' until_logged 'is ready on'
 reset
@@ -248,8 +193,8 @@ start_voter() {
 }
 start_voter 1
 start_voter 2
-check 'two of three first voters start a cluster' until_logged 'is ready on 127.0.0.1:9202'
+check 'two of three first voters start a cluster' eventually grep -q 'is ready on 127.0.0.1:9202' "$scratch/log"
 start_voter 3
-check 'the third joins later' until_logged 'is ready on 127.0.0.1:9203'
+check 'the third joins later' eventually grep -q 'is ready on 127.0.0.1:9203' "$scratch/log"
 check 'it votes only after it has caught up, because it may have lost a volume' grep -q metadata-quorum-past-lost "$scratch/log"
 check 'the voters can change at run time' grep -Eq 'kraft.version +1' <("${moldau[@]}" features list -b 127.0.0.1:9203)

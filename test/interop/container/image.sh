@@ -1,0 +1,34 @@
+#!/bin/bash
+# Builds the unchanged Dockerfile into SCRATCH/moldau.tar. Its two base images are made here, from Debian's packages and
+# from the program NODE. BASE is the file that keeps Debian between runs. npm uses the network of this machine.
+#   image.sh CLONE SCRATCH BASE NODE
+. "$(dirname "$0")/engine.sh"
+base=$3 node=$4
+
+if [ ! -f "$base" ]; then
+  # Its mounts stay in a namespace of their own, and so out of the archive.
+  needs debootstrap unshare --mount debootstrap --variant=minbase bookworm /var/lib/containers/debian
+  tar -C /var/lib/containers/debian --exclude '*.deb' -cf "$base.new" . && mv "$base.new" "$base"
+fi
+podman import --quiet --change "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
+  "$base" docker.io/library/debian:bookworm-slim > /dev/null || exit
+needs containers podman run --rm --network none debian:bookworm-slim true
+
+context=/var/lib/containers/node
+mkdir -p "$context"/{bin,lib}
+cp "$node" "$context/bin/node"
+cp -rL "$(dirname "$(realpath "$(command -v npm)")")/.." "$context/lib/npm"
+ln -s ../lib/npm/bin/npm-cli.js "$context/bin/npm"
+cp "${NODE_EXTRA_CA_CERTS:-/dev/null}" "$context/lib/authorities.pem"
+cat > "$context/Dockerfile" << END
+FROM debian:bookworm-slim
+COPY . /usr/local
+ENV NODE_EXTRA_CA_CERTS=/usr/local/lib/authorities.pem npm_config_registry=$(npm config get registry)
+ENV npm_config_audit=false npm_config_update_notifier=false
+END
+build=(podman build --pull-never --layers=false --network host)
+check 'a base image with Node.js is made' "${build[@]}" --tag docker.io/library/node:24-bookworm-slim "$context"
+check 'both stages of the Dockerfile build' "${build[@]}" --tag moldau "$clone"
+check 'the image has compiled code for its Node.js' podman run --rm --network none moldau \
+  sh -c 'test -s /opt/moldau/node_modules/moldau/build/bin/whole-$(node --version)-*.cache'
+podman save --quiet --output "$scratch/moldau.tar" moldau
