@@ -22,7 +22,7 @@ const bin = join(root, 'bin')
 const whole = join(bin, 'whole.cjs')
 const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`))
 /** Packages that are not part of the script. Some have native code or need files of their own, and others are not
- *  needed for a start. */
+ *  needed for a start. Each must have a CommonJS form, because yarn's Plug'n'Play cannot `require` an ES module. */
 const EXTERNAL = [
   '@bufbuild/protobuf',
   'ajv',
@@ -33,7 +33,6 @@ const EXTERNAL = [
   '@node-rs/crc32',
   'fastify',
   '@fastify/swagger',
-  'jose',
   'kafkajs',
   'lz4-napi',
   'msgpackr-extract',

@@ -38,7 +38,8 @@ const WINDOWS_ON_ARM = {
 const WAYS: Readonly<Record<string, Way>> = {
   'file, npm with checked engines': { env: { npm_config_engine_strict: 'true' } },
   'file, pnpm': { tool: PNPM },
-  'file, yarn 1': { tool: YARN_1 },
+  // yarn resolves bundled packages anew, and finds one for fastify's own tests that asks for Node.js 22.
+  'file, yarn 1': { tool: YARN_1, env: { YARN_IGNORE_ENGINES: String(process.version.startsWith('v20.')) } },
   'file, yarn 4 with node_modules': { tool: YARN_4, env: { YARN_NODE_LINKER: 'node-modules' } },
   "file, yarn 4 with Plug'n'Play": { tool: YARN_4 },
   'no optional packages': { env: { npm_config_omit: 'optional', WITHOUT_BINARIES: 'true' } },
@@ -85,10 +86,18 @@ async function variablesOf(tool: Way['tool'], scratch: string): Promise<Record<s
     : { YARN_NPM_REGISTRY_SERVER: registry, YARN_GLOBAL_FOLDER: cache, YARN_ENABLE_TELEMETRY: '0' }
 }
 
+async function gitUrl(): Promise<string> {
+  const commit = await succeed(repository, 'git', ['rev-parse', 'HEAD'])
+  return `git+${pathToFileURL(repository)}#${commit.trim()}`
+}
+
 async function installAndUse({ tool, fromGit, env }: Way, scratch: string): Promise<void> {
   const inProject = newProject({ ...(await variablesOf(tool, scratch)), ...env })
   const manager = tool === undefined ? 'npm' : join(await installed(tool[1], tool[0]), '.bin', tool[1])
-  await inProject(manager, 'add', fromGit ? `git+${pathToFileURL(repository)}` : await packedFile())
+  const source = fromGit ? await gitUrl() : await packedFile()
+  // pnpm builds a package from git only if the project allows it.
+  const flags = fromGit && tool === PNPM ? [`--allow-build=moldau@${source}`] : []
+  await inProject(manager, 'add', ...flags, source)
   const exec = tool === undefined ? ['exec', '--no', '--'] : []
   assert.ok((await inProject(manager, ...exec, 'moldau', '--version')).includes(VERSION))
   const node = (...args: string[]) =>

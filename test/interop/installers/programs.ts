@@ -47,6 +47,7 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 const root = join(createRequire(import.meta.url).resolve('moldau/package.json'), '..')
 const program = join(root, 'scripts/moldau.cjs')
 const [bootstrap, http] = process.argv.slice(2).map(port => '127.0.0.1:' + port)
@@ -91,7 +92,12 @@ const found = code.join('\\n').matchAll(/(?:\\brequire\\(|\\bimport\\(|\\burl\\)
 const names = new Set([...found].map(each => each[1]).filter(name => !isBuiltin(name)))
 for (const name of ['aws4', 'jose', 'snappy']) assert.ok(names.has(name), name)
 const isNative = name => name.split('/')[0] in optionalDependencies || /crc32|lz4|snappy/.test(name)
-for (const name of names) if (!process.env.WITHOUT_BINARIES || !isNative(name)) load(name)
+const whole = readFileSync(join(bin, 'whole.cjs'), 'utf8')
+for (const name of names) {
+  if (process.env.WITHOUT_BINARIES && isNative(name)) continue
+  if (whole.includes('require("' + name + '")')) load(name)
+  else await import(pathToFileURL(load.resolve(name)))
+}
 console.log('done')`
 
 export const PROGRAMS: Readonly<Record<string, string>> = {
