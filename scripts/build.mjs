@@ -306,7 +306,17 @@ function isFirstNpx() {
   return process.env.npm_command === 'exec' && isNpmInClone()
 }
 
+/** pnpm builds a package from git in a copy in its store, and then deletes that copy's node_modules. It would not
+ *  install the packages that package.json calls bundled. */
+function unbundleInCopyOfPnpm() {
+  if (!/[\\/]v\d+[\\/]tmp[\\/]_tmp_\w+$/.test(root)) return
+  const file = join(root, 'package.json')
+  const manifest = JSON.parse(fs.readFileSync(file, 'utf8'))
+  fs.writeFileSync(file, JSON.stringify({ ...manifest, bundleDependencies: undefined }, null, 2))
+}
+
 async function main() {
+  unbundleInCopyOfPnpm()
   if (process.argv.includes('--prepare') && (isInstallInClone() || isFirstNpx())) return
   const isForced = process.argv.includes('--force')
   const isDone = () => isBuiltFrom(hashOfInputs()) && fs.existsSync(join(target, COMPILED_CODE))
