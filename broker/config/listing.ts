@@ -19,11 +19,13 @@ const TITLES: Readonly<Record<string, string>> = {
   moldau: 'Settings of moldau alone',
   connections: 'Connections',
   log: 'Logs',
-  groups: 'Consumer groups',
+  groups: 'Groups and committed offsets',
+  'consumer groups': 'Groups with the consumer protocol (KIP-848)',
+  'share groups': 'Queues (share groups)',
   replication: 'Replication',
   quorum: 'Metadata quorum',
   quotas: 'Quotas',
-  security: 'Users and rights',
+  security: 'Authentication and permissions',
   tls: 'TLS',
   oauth: 'OAuth',
   topic: 'Settings of one topic',
@@ -168,7 +170,7 @@ function section(area: string, of: readonly Row[]): string {
     return `| \`${name}\` | ${shown} | ${setting.allowed} | ${change} | ${setting.doc.replaceAll('|', '\\|')} |`
   })
   return [
-    `## ${TITLES[area] ?? area}`,
+    `## ${TITLES[area] ?? area.charAt(0).toUpperCase() + area.slice(1)}`,
     '',
     '| setting | default | allowed | change | |',
     '|---|---|---|---|---|',

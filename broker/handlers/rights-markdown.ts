@@ -1,4 +1,4 @@
-// Renders the table of rights for docs/security.md. APIs that need the same rights share a line.
+// Renders the table of rights for docs/permissions.md. APIs that need the same rights share a line.
 import type { Right } from './base/check.ts'
 import { DEFINITIONS } from './index.ts'
 
@@ -9,7 +9,7 @@ export function rightsAsMarkdown(): string {
     apisByRights.set(text, [...(apisByRights.get(text) ?? []), api.name])
   }
   const lines = [...apisByRights].map(([text, apis]) => `| ${apis.join(', ')} | ${text} |`)
-  return ['| API | rights |', '|---|---|', ...lines].join('\n')
+  return ['| API | permissions |', '|---|---|', ...lines].join('\n')
 }
 
 /** Operations are spelled as in kafka-acls, for example DescribeConfigs. */

@@ -1,5 +1,5 @@
-// `npm run example`: runs the example with orders in the README from beginning to end. It starts its own broker in this
-// process, unless MOLDAU_BOOTSTRAP names another one. The README shows the output, and test/example.test.ts compares
+// `npm run example`: runs the example with orders in the manual from beginning to end. It starts its own broker in this
+// process, unless MOLDAU_BOOTSTRAP names another one. The manual shows the output, and test/example.test.ts compares
 // the two.
 import { Kafka, logLevel } from 'kafkajs'
 import { startBroker } from '../../clients/index.ts'

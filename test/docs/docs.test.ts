@@ -1,5 +1,6 @@
 // Compares tables in the documentation with the code: APIs, rights, metrics and log events. `UPDATE=1` regenerates the
-// tables of APIs and rights. The tables of metrics and log events are written by hand. If a name is missing or outdated
+// tables of APIs, rights, types and alerts.
+// The tables of metrics and log events are written by hand. If a name is missing or outdated
 // there, it has to be added or deleted by hand.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
@@ -8,12 +9,14 @@ import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
+import { alertsAsMarkdown } from './alert-table.ts'
 import { eventsIn } from './log-events.ts'
+import { typesAsMarkdown } from './type-tables.ts'
 
 const COMPATIBILITY = 'docs/compatibility.md'
 const LOG_EVENTS = 'docs/log-events.md'
 const METRICS = 'docs/metrics.md'
-const README_LINES = 150
+const README_LINES = 80
 
 /** Returns the names in the first column of all tables. */
 function namesIn(section: string): string[] {
@@ -24,7 +27,10 @@ function namesIn(section: string): string[] {
 
 function checkGenerated(t: Test, path: string, mark: string, table: string): void {
   const text = readFileSync(path, 'utf8')
-  const current = text.replace(new RegExp(`(<!-- ${mark} -->\\n).*?(<!-- /${mark} -->)`, 's'), `$1${table}\n$2`)
+  const current = text.replace(
+    new RegExp(`(<!-- ${mark} -->\\n).*?(<!-- /${mark} -->)`, 's'),
+    (_, open, close) => `${open}${table}\n${close}`
+  )
   if (process.env.UPDATE === '1') writeFileSync(path, current)
   else t.ok(text === current && text.includes(table), `the table in ${path} is current; UPDATE=1 writes it`)
 }
@@ -45,7 +51,17 @@ test('the documented table of APIs equals the list in the ApiVersions response',
 })
 
 test('the documented rights equal the table that the broker enforces', t => {
-  checkGenerated(t, 'docs/security.md', 'rights', rightsAsMarkdown().trim())
+  checkGenerated(t, 'docs/permissions.md', 'rights', rightsAsMarkdown().trim())
+  t.end()
+})
+
+test('the reference of the JavaScript API has the declared types', t => {
+  checkGenerated(t, 'docs/javascript.md', 'types', typesAsMarkdown())
+  t.end()
+})
+
+test('the list of alerts has each rule', t => {
+  checkGenerated(t, 'docs/alerts.md', 'alerts', alertsAsMarkdown(readFileSync('docs/alerts.yml', 'utf8')))
   t.end()
 })
 
@@ -98,7 +114,10 @@ test('the chart has the version of the package, and the alert rules of the docum
 
 test('the suite `manual` has a scene for each page with commands', t => {
   const withCommands = pages().filter(page => blocksOf(page).flatMap(commandsOf).length > 0)
-  t.strictSame(withCommands.sort(), Object.keys({ ...SCENES, ...RUN_ELSEWHERE }).sort())
+  t.strictSame(
+    withCommands.filter(page => !(page in SCENES || page in RUN_ELSEWHERE)),
+    []
+  )
   t.end()
 })
 

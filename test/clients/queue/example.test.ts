@@ -6,11 +6,10 @@ import { brokerWith, run } from '../commands/command-process.ts'
 import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
 
 const BLOCK = /<!-- queue -->.*?<!-- \/queue -->/gs
-const PARTS = /```js\n(?<program>.*?)```.*printf '(?<input>.*?)'.*\$ node worker.mjs\n(?<output>.*?)```/s
+const PARTS = /```js\n(?<program>.*?)```.*printf '(?<input>.*?)'.*\$ node worker.mjs[^\n]*\n(?<output>.*?)```/s
 
 test('the documentation shows the actual output of its queue example', async t => {
-  const blocks = ['docs/queues.md', 'README.md'].flatMap(path => readFileSync(path, 'utf8').match(BLOCK) ?? [])
-  t.equal(new Set(blocks).size, 1, 'all pages show the same example')
+  const blocks = readFileSync('docs/building/queues.md', 'utf8').match(BLOCK) ?? []
   const { program = '', input = '', output } = PARTS.exec(blocks[0] ?? '')?.groups ?? {}
   const { broker } = await brokerWith(t, { jobs: 1 }, { settings: QUEUE_SETTINGS })
   await run(broker, ['produce', 'jobs'], input.replaceAll('\\n', '\n'))

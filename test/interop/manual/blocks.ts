@@ -1,6 +1,6 @@
 // The fenced blocks of the README and the manual, and the shell commands in them.
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const CLONE = fileURLToPath(new URL('../../../..', import.meta.url))
@@ -19,9 +19,14 @@ export interface ShownCommand {
 const COMMAND =
   /^(\w+=\S+ )*(moldau|npx|npm|node|echo|printf|curl|source|export|docker|kind|helm|kubectl|kafka-[\w-]+) /
 
-export function pages(): string[] {
-  const manual = readdirSync(join(CLONE, 'docs')).filter(name => name.endsWith('.md'))
-  return ['README.md', ...manual.map(name => `docs/${name}`)]
+export function pages(root = CLONE): string[] {
+  const files = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+  return ['README.md', ...files.filter(name => name.endsWith('.md')).map(name => `docs/${name.replaceAll(sep, '/')}`)]
+}
+
+/** The file that a block stands for, if its first line is a comment with a file name. */
+export function fileOf({ language, lines }: Block): string | undefined {
+  return language === '' ? undefined : /^(?:\/\/|#) ([\w./-]+\.\w+)(;|$)/.exec(lines[0] ?? '')?.[1]
 }
 
 export function blocksOf(page: string): Block[] {

@@ -1,18 +1,18 @@
-// Installs moldau into an empty project in both ways that the README names.
+// Installs moldau into an empty project in both ways that the manual names.
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
 import { FOR_DOWNLOADS } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Checks } from '../frame/suite.ts'
-import { blocksOf, CLONE, commandsOf } from './blocks.ts'
+import { blocksOf, CLONE, commandsOf, pages } from './blocks.ts'
 
 const LONG = { limitMs: 600_000 }
 const USE = `import { startBroker } from 'moldau'; await import('kafkajs'); await (await startBroker()).stop()`
 
 export async function checkInstallation(scratch: string, checks: Checks): Promise<void> {
-  const { line } = blocksOf('README.md')
+  const { line } = blocksOf('docs/building/install.md')
     .flatMap(commandsOf)
     .find(each => each.line.startsWith('npm install'))!
   const [fromGit = '', fromFile = ''] = line.split('# or: ')
@@ -49,8 +49,7 @@ export async function checkInstallation(scratch: string, checks: Checks): Promis
 
 /** The links of the README and the manual that lead to no file of the package. */
 function brokenLinks(root: string): string[] {
-  const manual = readdirSync(join(root, 'docs')).filter(name => name.endsWith('.md'))
-  return ['README.md', ...manual.map(name => `docs/${name}`)].flatMap(page => {
+  return pages(root).flatMap(page => {
     const targets = [...readFileSync(join(root, page), 'utf8').matchAll(/\]\((?!\w+:)([^)#]+)/g)].map(each => each[1]!)
     return targets.filter(target => !existsSync(join(root, dirname(page), target))).map(target => `${page}: ${target}`)
   })

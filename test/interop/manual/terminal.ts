@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { end, launch, type Outcome, run, which } from '../../../scripts/kafka/process.ts'
 import { until } from '../frame/suite.ts'
 import { CLONE } from './blocks.ts'
@@ -36,7 +36,14 @@ export class Terminal {
   }
 
   write(name: string, lines: readonly string[]): void {
+    mkdirSync(dirname(join(this.directory, name)), { recursive: true })
     writeFileSync(join(this.directory, name), `${lines.join('\n')}\n`)
+  }
+
+  /** Stands in for `npm install`, with entries of the node_modules in `folder`. */
+  link(folder: string, ...names: string[]): void {
+    for (const name of names)
+      symlinkSync(join(folder, 'node_modules', name), join(this.directory, 'node_modules', name))
   }
 
   attempt(line: string, input = ''): Promise<Outcome> {

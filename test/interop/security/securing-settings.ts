@@ -1,5 +1,5 @@
 // The changes to a node's settings file in each of the three rolling restarts that secure a running cluster. They are
-// those of "Securing a running cluster" in docs/operating.md.
+// those of docs/running/secure-running-cluster.md.
 import { join } from 'node:path'
 import { storeSettings } from '../../../clients/admin/secure/node-settings.ts'
 import type { Changes } from '../../../clients/admin/secure/properties-edit.ts'

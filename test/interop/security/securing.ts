@@ -1,5 +1,5 @@
 // Turns an open cluster into one with TLS, logins and ACLs in three rolling restarts, while kafkajs produces and
-// consumes. No acknowledged record is lost. The steps are those of "Securing a running cluster" in docs/operating.md.
+// consumes. No acknowledged record is lost. The steps are those of docs/running/secure-running-cluster.md.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { Partitioners } from 'kafkajs'

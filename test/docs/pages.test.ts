@@ -1,0 +1,101 @@
+// Checks the form of the documentation: links and anchors, the index, tables, and the size and the code of the guides.
+import { existsSync, readFileSync } from 'node:fs'
+import { posix } from 'node:path'
+import { test } from 'tap'
+import { projectFiles } from '../harness/project.ts'
+import { blocksOf, fileOf, pages } from '../interop/manual/blocks.ts'
+import { SCENES } from '../interop/manual/scenes.ts'
+
+const GUIDE_WORDS = 1000
+const GUIDES = pages().filter(page => /^docs\/\w+\//.test(page))
+/** Messages, alerts and charts of released versions send their readers to these. */
+const NAMED_BY_RELEASES = ['alerts.yml', 'kubernetes.md', 'limits.md', 'metrics.md', 'settings.md']
+
+const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^ *```.*?^ *```/gms, '')
+
+/** As GitHub makes them. */
+function anchorsOf(page: string): string[] {
+  const headings = proseOf(page).match(/(?<=^#+ ).+/gm) ?? []
+  return headings.map(heading =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-')
+  )
+}
+
+/** Relative to the root of the project. */
+function linksOf(page: string): string[] {
+  const targets = proseOf(page).match(/(?<=\]\()(?!\w+:)[^)\s]+(?=\))/g) ?? []
+  return targets.map(target => (target.startsWith('#') ? page + target : posix.join(posix.dirname(page), target)))
+}
+
+function isDead(link: string): boolean {
+  const [path = '', anchor] = link.split('#')
+  return !existsSync(path) || (anchor !== undefined && !anchorsOf(path).includes(anchor))
+}
+
+function found(paths: readonly string[], find: (path: string) => readonly string[] | null): string[] {
+  return paths.flatMap(path => (find(path) ?? []).map(each => `${path}: ${each}`))
+}
+
+test('every link leads to a file and a heading', async t => {
+  const all = projectFiles().filter(path => path.endsWith('.md'))
+  t.strictSame(
+    found(all, page => linksOf(page).filter(isDead)),
+    []
+  )
+})
+
+test('every page that a message, an alert or a comment names exists', async t => {
+  const sources = projectFiles().filter(path => /\.(tsx?|ya?ml|tpl|txt|md)$|^container\/|^Dockerfile$/.test(path))
+  const named = (path: string) => readFileSync(path, 'utf8').match(/(?<![\w/])docs\/[\w/-]+\.(md|yml)(#[\w-]+)?/g) ?? []
+  t.strictSame(
+    found(sources, path => [...named(path)].filter(isDead)),
+    []
+  )
+  t.strictSame(NAMED_BY_RELEASES.map(name => `docs/${name}`).filter(isDead), [])
+})
+
+test('the index has every page', async t => {
+  const listed = ['README.md', 'docs/README.md', ...linksOf('docs/README.md')]
+  t.strictSame(
+    pages().filter(page => !listed.includes(page)),
+    []
+  )
+})
+
+test('no page has a heading twice, or rows outside of a table', async t => {
+  t.strictSame(
+    found(pages(), page => anchorsOf(page).filter((each, at, all) => all.indexOf(each) < at)),
+    []
+  )
+  t.strictSame(
+    found(pages(), page => proseOf(page).match(/(?<!\|\n)^\|.*\n(?!\|-)/gm)),
+    []
+  )
+})
+
+test('a guide is short', async t => {
+  const wordsOf = (page: string): number => proseOf(page).match(/\S*\w\S*/g)?.length ?? 0
+  t.strictSame(
+    GUIDES.filter(page => wordsOf(page) > GUIDE_WORDS),
+    []
+  )
+})
+
+test('each program in a guide is a file that the suite `manual` writes', async t => {
+  const unused = (page: string): string[] =>
+    blocksOf(page)
+      .filter(block => /^[jt]s$/.test(block.language) && (fileOf(block) === undefined || !(page in SCENES)))
+      .map(block => block.lines[0]!)
+  t.strictSame(found(GUIDES, unused), [])
+})
+
+test('the manual has the words that people search for', async t => {
+  const OWN_WORDS = /\b(back-ups?|rights(?! -->)|move in)\b/gi
+  t.strictSame(
+    found(pages(), page => proseOf(page).match(OWN_WORDS)),
+    []
+  )
+})
