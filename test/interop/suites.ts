@@ -205,7 +205,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'node-rdkafka': ['librdkafka', 'node-rdkafka'],
     'test-kit': ['test-runners'],
     installed: ['test-runners'],
-    manual: ['schemas-npm'],
+    manual: ['schemas-npm', 'guides', 'test-runners', 'librdkafka', 'confluent-binding'],
     schemas: ['schemas-npm', 'schemas-pip', 'schemas-go'],
     'avro-java': ['avro'],
     streams: ['streams'],

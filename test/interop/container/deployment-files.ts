@@ -1,5 +1,5 @@
 // Checks the files that other programs read when moldau is installed: the Dockerfile, the systemd unit in
-// docs/operating.md, and the hosted workflow.
+// docs/running/machines.md, and the hosted workflow.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
@@ -16,10 +16,10 @@ export async function checkDeploymentFiles(clone: string, scratch: string, check
   }
   await check('hadolint accepts the Dockerfile', 'hadolint', join(clone, 'Dockerfile'))
   await check('actionlint accepts the hosted workflow', 'actionlint', join(clone, '.github/workflows/test.yml'))
-  const page = readFileSync(join(clone, 'docs/operating.md'), 'utf8')
+  const page = readFileSync(join(clone, 'docs/running/machines.md'), 'utf8')
   const [, unit = ''] = /```\n(\[Unit\]\n[^`]*)```/.exec(page) ?? []
   const file = join(scratch, 'moldau.service')
   // systemd refuses a unit whose program is not installed.
   writeFileSync(file, unit.replace('/usr/bin/moldau', process.execPath))
-  await check('systemd accepts the unit in operating.md', 'systemd-analyze', 'verify', file)
+  await check('systemd accepts the unit in the manual', 'systemd-analyze', 'verify', file)
 }

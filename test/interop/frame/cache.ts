@@ -61,6 +61,16 @@ export const schemaClients = {
   go: join(schemaFolder('go', readFileSync(goSource, 'utf8')), 'schemas')
 }
 
+/** What the guides tell their readers to install. Version 2 of Platformatic's client needs Node.js 22. */
+const GUIDE_PACKAGES =
+  '@nestjs/common@12.7.2 @nestjs/core@12.7.0 @nestjs/microservices@12.6.3 kafkajs@2.2.4 reflect-metadata@0.2.2' +
+  ' rxjs@7.8.2 @platformatic/kafka@1.35.0'
+export const guidePackages = join(
+  cache,
+  `guides-${createHash('sha256').update(GUIDE_PACKAGES).digest('hex').slice(0, 12)}`
+)
+export const confluentBinding = join(librdkafkaTests, '../../../build/Release/confluent-kafka-javascript.node')
+
 interface Step {
   done: string
   folder: string
@@ -73,7 +83,7 @@ const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
 const librdkafka = dirname(librdkafkaTests)
 const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each)).join(':')
 
-/** These run one after the other, because node-rdkafka uses the librdkafka of the first. They need g++, make, python3 and
+/** These run one after the other, because the bindings use the librdkafka of the first. They need g++, make, python3 and
  *  the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
 const NATIVE_STEPS = {
   librdkafka: {
@@ -93,6 +103,14 @@ const NATIVE_STEPS = {
       ['CPATH', 'LIBRARY_PATH', 'LD_RUN_PATH'].map(name => ` ${name}='${librdkafkaFolders}'`).join('') +
       // The headers of the running Node.js, which node-gyp would download otherwise.
       ` npm_config_nodedir='${resolve(process.execPath, '../..')}' BUILD_LIBRDKAFKA=0 CXXFLAGS=-O0 npm rebuild node-rdkafka`
+  },
+  'confluent-binding': {
+    done: confluentBinding,
+    folder: join(cache, 'rdk'),
+    command:
+      ['CPATH', 'LIBRARY_PATH', 'LD_RUN_PATH'].map(name => `${name}='${librdkafkaFolders}'`).join(' ') +
+      ` npm_config_nodedir='${resolve(process.execPath, '../..')}' npm_config_build_from_source=true` +
+      ' BUILD_LIBRDKAFKA=0 CKJS_LINKING=dynamic CXXFLAGS=-O0 npm rebuild @confluentinc/kafka-javascript'
   }
 } satisfies Record<string, Step>
 
@@ -117,6 +135,11 @@ const STEPS = {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),
     command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${SCHEMA_CLIENTS.npm} && touch installed`
+  },
+  guides: {
+    done: join(guidePackages, 'installed'),
+    folder: guidePackages,
+    command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${GUIDE_PACKAGES} && touch installed`
   },
   'schemas-pip': {
     done: schemaClients.pip,
