@@ -82,7 +82,7 @@ external:
 schemaRegistry:
   enabled: true
 
-# The object store for tiered topics and for the back-up of the cluster.
+# The object store for tiered topics and for the backup of the cluster.
 store:
   # Such as s3://BUCKET/PREFIX?region=eu-west-1, or file:///DIRECTORY on a volume that all brokers share. Empty: none.
   url: ""

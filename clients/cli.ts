@@ -136,7 +136,7 @@ program
     assignment,
     []
   )
-  .option('--secure', 'enable TLS, logins and ACLs, as moldau secure does')
+  .option('--secure', 'enable TLS, authentication and ACLs, as moldau secure does')
   .action(async (options: { brokers: number; data: string; port?: number; set: readonly string[]; secure?: true }) => {
     const { dev } = await import('./launch/dev/dev.ts')
     const command = [process.execPath, ...process.execArgv, process.argv[1] as string]
@@ -223,7 +223,7 @@ program
   .option('--machines <N>', 'number of machines that the brokers share; by default each broker has its own')
   .option('--with <LIST>', 'a comma-separated list of voters, directories, throttles, racks and tiering, or all')
   .option('--mirror', 'two clusters, of which the second mirrors the first and is promoted')
-  .option('--backup', 'a cluster with a back-up, and restores, take-overs, old disks and clones')
+  .option('--backup', 'a cluster with a backup, and restores, take-overs, old disks and clones')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',

@@ -163,7 +163,7 @@ export class Backup {
     const { tiering, config, metadata } = this.parts
     if (!tiering.access.isNamed) return 'no store is named; see moldau.remote.store'
     if (!this.#isStarted) return 'the broker is starting or stopping'
-    if (config.get(BACKUP_INTERVAL) < 0) return `back-ups are turned off: ${BACKUP_INTERVAL}=-1`
+    if (config.get(BACKUP_INTERVAL) < 0) return `backups are turned off: ${BACKUP_INTERVAL}=-1`
     if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
     const old = nodeWithout(KNOWS_CUTS, metadata.image, [])
     return old && `${old} cannot take part in a cut; upgrade it, or unregister it if it is gone`

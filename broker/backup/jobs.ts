@@ -87,7 +87,7 @@ export class Jobs {
     if (this.#running.size >= this.#jobsMax)
       throw new MoldauError(
         'ERR_LIMIT',
-        `this broker is already busy with ${this.#jobsMax} back-ups, restores and verifications`
+        `this broker is already busy with ${this.#jobsMax} backups, restores and verifications`
       )
     const job = new Running()
     this.#running.set(id, job)

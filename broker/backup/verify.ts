@@ -131,9 +131,9 @@ class Verification {
     const ageMs = clock.nowMs() - (backedUpMs ?? 0)
     if (isRestoring(metadata.image))
       this.#note('backup', 'a restore is unfinished, and nothing is backed up until it is repeated')
-    else if (intervalMs > 0 && backedUpMs === null) this.#note('backup', 'the store has no back-up of the metadata')
+    else if (intervalMs > 0 && backedUpMs === null) this.#note('backup', 'the store has no backup of the metadata')
     else if (intervalMs > 0 && ageMs > lateAfterMs(intervalMs))
-      this.#note('backup', `the back-up of the metadata is ${Math.round(ageMs / 1000)} s old`)
+      this.#note('backup', `the backup of the metadata is ${Math.round(ageMs / 1000)} s old`)
     return backedUpMs
   }
 

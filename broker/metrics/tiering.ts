@@ -138,7 +138,7 @@ function backupLines({ backup: { status }, clock }: TieringSources): string[] {
   if (status === null || status.intervalMs < 0) return []
   const ageMs = backupAgeOf(status, clock.nowMs())
   return [
-    ...gauge('moldau_backup_age_seconds', "Time since the last complete back-up of this broker's part.", ageMs / 1000),
+    ...gauge('moldau_backup_age_seconds', "Time since the last complete backup of this broker's part.", ageMs / 1000),
     ...gauge('moldau_backup_interval_seconds', 'moldau.remote.backup.interval.ms.', status.intervalMs / 1000)
   ]
 }

@@ -43,7 +43,7 @@ async function stillHolds(reason: DeletionReason, keys: readonly string[]): Prom
   if (reason.kind === 'no-data') {
     assert(
       keys.every(key => WITHOUT_DATA.test(key)),
-      'records and back-ups are deleted only by their owner'
+      'records and backups are deleted only by their owner'
     )
     return true
   }

@@ -108,7 +108,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has completed no back-up for {{ $value | humanizeDuration }}. moldau doctor has the cause."
+          summary: "{{ $labels.instance }} has completed no backup for {{ $value | humanizeDuration }}. moldau doctor has the cause."
       - alert: MoldauMirrorStopped
         expr: sum by (job, namespace, mirror) (moldau_mirror_partitions{state="stopped"}) > 0
         for: 1m

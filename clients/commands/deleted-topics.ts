@@ -24,7 +24,7 @@ interface UndeleteFlags extends ConnectionFlags {
 
 export function defineUndelete(command: Command): void {
   withConnection(command)
-    .description("Bring a deleted topic back, with its records, settings and groups' positions.")
+    .description("Bring a deleted topic back, with its records, settings and groups' offsets.")
     .argument('<TOPIC>')
     .option('--as <NAME>', 'give it another name')
     .option('--id <ID>', "one of 'topic list --deleted' (default: the last deleted topic of that name)")

@@ -11,12 +11,12 @@ interface Definition {
 export const COMMANDS: readonly Definition[] = [
   {
     name: 'topic',
-    description: 'List, describe, create, alter, trim or delete topics; move their replicas and elect leaders.',
+    description: 'List, describe, create, alter, trim, delete or undelete topics; move their replicas and elect leaders.',
     load: () => import('./topic.ts')
   },
   {
     name: 'group',
-    description: 'List, describe, configure, move or delete groups and queues.',
+    description: 'List, describe, configure or delete consumer groups and queues; show lag, reset offsets.',
     load: () => import('./groups/group.ts')
   },
   {
@@ -31,18 +31,18 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'secure',
-    description: 'Switch on TLS, logins and ACLs: make certificates and an administrator, and change the settings.',
+    description: 'Switch on TLS, SASL authentication and ACLs: make certificates and an administrator, and change the settings.',
     load: () => import('./security/secure.ts')
   },
-  { name: 'user', description: 'List, add or delete users.', load: () => import('./security/user.ts') },
+  { name: 'user', description: 'List, add or delete users for SASL/SCRAM authentication.', load: () => import('./security/user.ts') },
   {
     name: 'acl',
-    description: 'List, add, remove or check the rights of users.',
+    description: 'List, add, remove or check the permissions of users.',
     load: () => import('./security/acl.ts')
   },
   {
     name: 'quota',
-    description: 'List, set or remove the limits of clients.',
+    description: 'List, set or remove the rate limits of clients.',
     load: () => import('./security/quota.ts')
   },
   {
@@ -62,17 +62,17 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'store',
-    description: 'Check the object store, or back up now.',
+    description: 'Check the object store, or take a backup now.',
     load: () => import('./store/store.ts')
   },
   {
     name: 'restore',
-    description: 'Bring back a lost cluster, or an earlier state of one topic, from the object store.',
+    description: 'Bring back a lost cluster, or an earlier state of one topic, from the backup in the object store.',
     load: () => import('./store/restore.ts')
   },
   {
     name: 'mirror',
-    description: 'Copy topics from another cluster with their offsets, and take over from it.',
+    description: 'Copy topics from another cluster with their offsets, to migrate or as a standby.',
     load: () => import('./mirror/mirror.ts')
   },
   {
@@ -92,12 +92,12 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'move-in',
-    description: 'Check and follow the change of a running Kafka cluster to moldau, node by node, and back.',
+    description: 'Migrate a running Kafka cluster to moldau node by node, or back: check it, and follow the steps.',
     load: () => import('./cluster/move-in.ts')
   },
   {
     name: 'doctor',
-    description: 'Find out what is wrong with a cluster, and what to do.',
+    description: 'Troubleshoot: find out what is wrong with a cluster, and what to do.',
     load: () => import('./doctor.ts')
   },
   {
@@ -107,7 +107,7 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'profile',
-    description: 'Save the address and login of a cluster under a name.',
+    description: 'Save the address and credentials of a cluster under a name.',
     load: () => import('./profile.ts')
   },
   {

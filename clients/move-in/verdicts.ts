@@ -145,7 +145,7 @@ function remarksOnKafka3({ nodes }: Cluster): Remark[] {
 function backRemarks({ ownFeatures, ownsStore, levels }: Cluster): Remark[] {
   const needed = `the levels of the cluster's features need Kafka ${oldestReleaseFor(levels)} or later`
   const ending =
-    'back-ups to the object store end with the first node of Kafka; after a later move in, name a new prefix'
+    'backups to the object store end with the first node of Kafka; after a later migration, name a new prefix'
   const warnings = [needed, ...(ownsStore ? [ending] : [])].map(text => ({ text, isWarning: true as const }))
   return [...ownFeatures.map(text => ({ text })), ...warnings]
 }

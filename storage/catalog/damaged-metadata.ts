@@ -9,6 +9,6 @@ export function withMetadataAdvice(error: unknown, directory: string): unknown {
     'ERR_LOG_CORRUPT',
     `${error.message}; if a majority of the voters runs without this node, move ${directory} out of its log directory ` +
       '(on a node that is only a controller, move the whole log directory) and start again, which fetches the ' +
-      'metadata; otherwise restore the node from a back-up'
+      'metadata; otherwise restore the node from a backup'
   )
 }

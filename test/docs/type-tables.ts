@@ -16,7 +16,7 @@ export function typesAsMarkdown(): string {
       return (names.match(/\b[A-Z]\w+/g) ?? []).map(name => sectionOf(name, source))
     }
   )
-  return [...own, ...others].join('\n\n')
+  return [...own, ...others].filter(section => section !== '').join('\n\n')
 }
 
 function cell(text: string): string {
@@ -31,7 +31,7 @@ function sectionOf(name: string, source: string): string {
   if (found === null) return aliasOf(name, source)
   const [, parent, body = ''] = found
   const rows = [...body.matchAll(MEMBER)].map(({ groups: { comment = '', member = '' } = {} }) => {
-    return `| \`${cell(member.replace(/readonly | \| undefined/g, ''))}\` | ${cell(comment)} |`
+    return `| \`${cell(member.replace(/^readonly | \| undefined/g, ''))}\` | ${cell(comment)} |`
   })
   const inherited = parent === undefined ? '' : `Extends \`${parent}\`.\n\n`
   return `### ${name}\n\n${inherited}| member | meaning |\n|---|---|\n${rows.join('\n')}`
@@ -44,6 +44,7 @@ function aliasOf(name: string, source: string): string {
   assert.ok(found, `the declaration of ${name}`)
   const [, comment = '', type = ''] = found
   // A type that is derived from a table of the source tells a reader nothing.
-  const definition = /typeof|Exclude</.test(type) ? '' : `\`${type.replace(/\s+/g, ' ').replace(/^[ |]+/, '')}\``
+  if (/typeof|Exclude</.test(type)) return ''
+  const definition = ['```ts', `type ${name} =${type}`, '```'].join('\n')
   return [`### ${name}`, cell(comment), definition].filter(part => part !== '').join('\n\n')
 }

@@ -36,7 +36,7 @@ export async function readDocuments(store: ObjectStore, image: MetadataImage): P
   }
   if (found === null) {
     const advice = 'the URL must be the moldau.remote.store of the lost cluster, with its prefix'
-    throw new MoldauError('ERR_REMOTE_CORRUPT', damages[0] ?? `${store.url} has no back-up of a cluster; ${advice}`)
+    throw new MoldauError('ERR_REMOTE_CORRUPT', damages[0] ?? `${store.url} has no backup of a cluster; ${advice}`)
   }
   const { content, version } = (await readCurrent<SignOfLife>(store, versions, ALIVE)).found ?? {}
   const takenMs = (version ?? versions.get(ALIVE)?.[0] ?? found.version).takenMs

@@ -50,7 +50,7 @@ export async function restoreTopic(
   const { coverage, restored } = topics[0]!
   const refusals = [
     ...newTopicRefusals(metadata.image, name),
-    ...(found.kind === null ? [`the records of ${options.topic} were not covered by the back-up`] : []),
+    ...(found.kind === null ? [`the records of ${options.topic} were not covered by the backup`] : []),
     ...plan.refusals,
     ...(losses.length > 0 && !acceptsLosses ? [LOSS_REFUSAL] : [])
   ]

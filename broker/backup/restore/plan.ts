@@ -137,7 +137,7 @@ function planTopic(found: FoundTopic, cluster: SavedCluster, context: Context): 
         name
       )
   }
-  if (kind === null) notes.add('not covered by the back-up, so the records are not in the store', name)
+  if (kind === null) notes.add('not covered by the backup, so the records are not in the store', name)
   const isCopied = kind === 'compacted' && !policiesOf({ ...found, settings }, cluster).includes('compact')
   const leaderEpoch = found.partitions.reduce(
     (max, each) => Math.max(max, each.uploaderEpoch + EPOCH_MARGIN),
@@ -160,9 +160,9 @@ function settingsOf(found: FoundTopic, cluster: SavedCluster, { broker, notes }:
     settings['remote.storage.enable'] = String(isTiered)
     if (found.isUnknown) Object.assign(settings, { 'retention.ms': '-1', 'retention.bytes': '-1' })
     const unknown =
-      'created after the last back-up, so the settings are unknown and there may have been more partitions; nothing expires'
+      'created after the last backup, so the settings are unknown and there may have been more partitions; nothing expires'
     notes.add(
-      found.isUnknown ? unknown : `became ${isTiered || compacts ? found.kind : 'covered'} after the last back-up`,
+      found.isUnknown ? unknown : `became ${isTiered || compacts ? found.kind : 'covered'} after the last backup`,
       found.name
     )
   }

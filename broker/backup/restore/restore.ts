@@ -188,7 +188,7 @@ class Restore {
     if (!this.#isOwn) return notOwned === null ? [] : [notOwned]
     if (isWrittenBy(cluster, metadata.image))
       return [
-        `${url} has only the back-up of this cluster itself; the URL must be the moldau.remote.store of the lost cluster`
+        `${url} has only the backup of this cluster itself; the URL must be the moldau.remote.store of the lost cluster`
       ]
     const ageMs = clock.nowMs() - Math.max(signOfLife.takenMs, uploadedMs)
     const leftMs = lateAfterMs(signOfLife.intervalMs) - ageMs

@@ -118,7 +118,7 @@ export class PartitionCopies {
         partition,
         folder: folderOf('compacted', partitionIdOf(partition)),
         entry: ENTRIES.compacted,
-        subject: 'the back-up',
+        subject: 'the backup',
         hasEnded: () => this.#isStopped
       }
     )

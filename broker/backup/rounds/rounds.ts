@@ -58,7 +58,7 @@ export class BackupSchedule {
   /** Resolves when a round that began after the call has ended, and rejects with its failure. */
   async now(): Promise<void> {
     if (this.#rounds.isRunning) await this.#rounds.run()
-    if (this.#intervalMs === null) throw new MoldauError('ERR_CLOSED', 'the back-up has stopped')
+    if (this.#intervalMs === null) throw new MoldauError('ERR_CLOSED', 'the backup has stopped')
     await this.#rounds.run()
     if (this.#lastError !== null) throw this.#lastError
   }

@@ -58,7 +58,7 @@ export const ownSettings = {
     { min: 10, update: 'cluster-wide' }
   ),
   'moldau.mirror.secret': password(
-    'Encrypts the logins of mirrors in the metadata log. It must be the same on all brokers. Without it, whoever can read that log can recover them.'
+    'Encrypts the credentials of mirrors in the metadata log. It must be the same on all brokers. Without it, whoever can read that log can recover them.'
   ),
   'moldau.check.compressed.batches': boolean(
     true,
@@ -123,7 +123,7 @@ export const ownSettings = {
   }),
   'moldau.allow.unsecured': boolean(
     false,
-    'Whether a directory that was secured may be served without logins. After one start with this setting, the directory counts as open.'
+    'Whether a directory that was secured may be served without authentication. After one start with this setting, the directory counts as open.'
   ),
   'moldau.topics': text(
     '',
@@ -145,7 +145,7 @@ export const ownSettings = {
   'moldau.console': word(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the browser console and its API (/api) are available at moldau.http.listener. Callers log in as on the listeners for clients, and have the same rights. On a broker without security, everyone who can reach that address can read and change everything. auto: available only if moldau.http.listener is a loopback address.'
+    'Whether the browser console and its API (/api) are available at moldau.http.listener. Callers log in as on the listeners for clients, and have the same permissions. On a broker without security, everyone who can reach that address can read and change everything. auto: available only if moldau.http.listener is a loopback address.'
   ),
   'moldau.console.hosts': list(
     '',
@@ -162,7 +162,7 @@ export const ownSettings = {
   ),
   'moldau.console.schema.registry.ssl.truststore.location': text(
     null,
-    'A PEM file with the authority of the registry at moldau.console.schema.registry.url. By default, the public authorities are trusted.'
+    'A PEM file with the certificate authority of the registry at moldau.console.schema.registry.url. By default, the public authorities are trusted.'
   ),
   'moldau.log.level': word(
     'info',

@@ -65,7 +65,7 @@ export const oauthSettings = {
       'A Java class that fetches tokens.'
     )
   }),
-  ...ignoredRows('rights come from ACLs, not from scopes', {
+  ...ignoredRows('permissions come from ACLs, not from scopes', {
     'sasl.oauthbearer.scope.claim.name': text('scope', 'The claim that contains the scope.')
   })
 }

@@ -7,7 +7,7 @@ const LIVE = { update: 'cluster-wide' } as const
 const storeSettings = {
   'moldau.remote.store': text(
     '',
-    'The object store for tiered topics and for the back-up of the cluster: s3://BUCKET/PREFIX or file:///DIRECTORY. An s3 URL takes the parameters endpoint, region, path-style and ca, which take precedence over the settings below.',
+    'The object store for tiered topics and for the backup of the cluster: s3://BUCKET/PREFIX or file:///DIRECTORY. An s3 URL takes the parameters endpoint, region, path-style and ca, which take precedence over the settings below.',
     { ...LIVE, parsed: { by: parseStoreUrl, says: 's3://BUCKET/PREFIX or file:///DIRECTORY' } }
   ),
   'moldau.remote.store.endpoint': text(
@@ -28,7 +28,7 @@ const storeSettings = {
   ),
   'moldau.remote.store.ssl.truststore.location': text(
     '',
-    "A PEM file with the authority of the S3 server's certificate. Default: the variable AWS_CA_BUNDLE, else the public authorities.",
+    "A PEM file with the S3 server's certificate authority. Default: the variable AWS_CA_BUNDLE, else the public authorities.",
     LIVE
   ),
   'moldau.remote.store.access.key.id': password(

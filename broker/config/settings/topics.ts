@@ -88,7 +88,7 @@ export const topicSettings = {
   'moldau.remote.backup.enable': word(
     'auto',
     ['auto', 'true', 'false'],
-    "Whether the topic's records are in the back-up of a cluster with a store.",
+    "Whether the topic's records are in the backup of a cluster with a store.",
     { onlyIfSet: true }
   ),
   'moldau.deletion.protection': boolean(false, 'Whether requests to delete the topic are refused.', {

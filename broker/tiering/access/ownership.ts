@@ -182,7 +182,7 @@ export class Ownership {
       )
     if (standing === 'shared') {
       const choice =
-        'restore that cluster with moldau restore, or name another prefix; moldau store claim gives its back-up up'
+        'restore that cluster with moldau restore, or name another prefix; moldau store claim gives its backup up'
       throw new NotOwner(
         standing,
         `${url} also has the claim of another cluster, so this one neither writes nor deletes there; ${choice}`

@@ -102,7 +102,7 @@ function adviceFor(partitions: readonly Named[], nodes: readonly NodeState[], fu
   const wait =
     'a replica that was just started may need some minutes to catch up; otherwise check the logs of the brokers'
   if (partitions.some(each => each.leader >= 0)) return wait
-  return `${wait}; if the disks of all replicas are lost, 'moldau topic elect TOPIC --unclean' goes on with what the back-up has`
+  return `${wait}; if the disks of all replicas are lost, 'moldau topic elect TOPIC --unclean' goes on with what the backup has`
 }
 
 function partitionFindings({ all, behind, topics, minimum, nodes, full, machines }: Observed): readonly Finding[] {

@@ -53,7 +53,7 @@ function coverageFindings(working: readonly Store[]): Finding[] {
   if (ages.length > 0)
     findings.push({
       level: isLate ? 'warning' : 'ok',
-      text: `the newest whole cut of the back-up is ${ageText(Math.min(...ages))} old`
+      text: `the newest whole cut of the backup is ${ageText(Math.min(...ages))} old`
     })
   return findings
 }
@@ -113,7 +113,7 @@ function backupFindings(stores: readonly Store[], working: readonly Store[]): Fi
   const late = working.filter(each => each.isBackupLate)
   if (late.length === 0) return []
   const { backupAgeMs, backupFailure } = largest(late, 'backupAgeMs')
-  const text = `${brokersText(late)} completed no back-up for ${ageText(backupAgeMs)}${backupFailure ? `: ${backupFailure}` : ''}`
+  const text = `${brokersText(late)} completed no backup for ${ageText(backupAgeMs)}${backupFailure ? `: ${backupFailure}` : ''}`
   return [{ level: 'warning', text, advice: 'a restore would lack the changes since then; see the log of the broker' }]
 }
 

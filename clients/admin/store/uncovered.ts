@@ -3,10 +3,10 @@ import type { UncoveredTopic } from '../../../broker/backup/reports.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 
 const REASONS: Readonly<Record<string, string>> = {
-  excluded: 'not in the back-up, because of moldau.remote.backup.enable=false',
+  excluded: 'not in the backup, because of moldau.remote.backup.enable=false',
   'earlier-scope':
-    'not in the back-up, which has only tiered and compacted topics until moldau.remote.backup.enable=true is set',
-  'late-uploads': 'in the back-up only up to the last upload, because of remote.copy.lag.* or remote.log.copy.disable'
+    'not in the backup, which has only tiered and compacted topics until moldau.remote.backup.enable=true is set',
+  'late-uploads': 'in the backup only up to the last upload, because of remote.copy.lag.* or remote.log.copy.disable'
 }
 
 /** `names` are the first of `count` topics. */
@@ -20,7 +20,7 @@ export function uncoveredText({
   readonly names: readonly string[]
 }): string {
   const more = count > names.length ? ` and ${count - names.length} more` : ''
-  return `${names.join(', ')}${more} ${count === 1 ? 'is' : 'are'} ${REASONS[reason] ?? 'not in the back-up'}`
+  return `${names.join(', ')}${more} ${count === 1 ? 'is' : 'are'} ${REASONS[reason] ?? 'not in the backup'}`
 }
 
 export function uncoveredLines(topics: readonly UncoveredTopic[]): string[] {

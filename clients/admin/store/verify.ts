@@ -22,11 +22,11 @@ export async function verify(remote: Remote, readsAll: boolean, watch?: Watch): 
 }
 
 function troubleOf(report: BrokerReport | null): string | null {
-  if (report === null) return 'does not respond, so the state of its back-ups is unknown'
+  if (report === null) return 'does not respond, so the state of its backups is unknown'
   const { backup, nowMs } = report
   if (backup === null) return 'names no store'
   if (backup.intervalMs < 0 || backup.isRestoring) return null
   const ageMs = nowMs - Math.max(backup.succeededMs, backup.sinceMs)
   if (ageMs <= lateAfterMs(backup.intervalMs)) return null
-  return `has not completed a back-up for ${ageText(ageMs)}${backup.failure === null ? '' : `: ${backup.failure}`}`
+  return `has not completed a backup for ${ageText(ageMs)}${backup.failure === null ? '' : `: ${backup.failure}`}`
 }

@@ -23,7 +23,7 @@ export function parsedList<T>(
   return (text, earlier = []) => earlier.concat(one(text))
 }
 
-export const PLACES_HELP = `A PLACE is
+export const PLACES_HELP = `A PLACE is an offset or a time:
   4                 an offset
   -10               so many records before the end of each partition
   2026-12-18T09:00  a time, local or with a zone (2026-12-18T09:00Z)

@@ -17,7 +17,7 @@ const UPGRADED = 'raised kraft.version to 1: from now on, a voter whose disk is 
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('describe')))
-    .description('Show the voters and the observers, with their positions in the metadata log.')
+    .description('Show the voters and the observers, with their offsets in the metadata log.')
     .action(describe)
   withConnection(command.command('add'))
     .description('Make a running controller a voter. Raises kraft.version to 1 if necessary.')

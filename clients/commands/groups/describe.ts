@@ -26,7 +26,7 @@ const RANGES_SHOWN = 20
 
 export function defineDescribe(command: Command): void {
   withOutput(withConnection(command))
-    .description('Show the position of a group in each partition, or the records of a queue, with their members.')
+    .description('Show the offsets, lag and members of a group or queue, and why it is stuck.')
     .argument('<GROUP...>')
     .option('--rebalances', 'also show the latest rebalances with their causes')
     .action(describe)

@@ -31,9 +31,9 @@ const HELP = `
 ${PLACES_HELP}
 
 A SHIFT is -100 or +100 (records), or -2h or +30m (time), from the committed
-position.
+offset.
 
-A running group continues from the new position within seconds; its members need
+A running group continues from the new offsets within seconds; its members need
 no restart. Only moldau can do this. On Apache Kafka, stop the members first.
 The members of a share group must always be stopped first.
 
@@ -46,8 +46,8 @@ export function defineSeek(command: Command): void {
   withOutput(withConnection(command))
     .description('Reset the offsets of a group, even while its members are running.')
     .argument('<GROUP>')
-    .option('--to <PLACE>', 'the next record to read', parsePlaceOf('--to'))
-    .option('--by <SHIFT>', 'move from the committed position: -100, -2h', parsed('--by', parseShift))
+    .option('--to <PLACE>', 'the offset or time of the next record to read', parsePlaceOf('--to'))
+    .option('--by <SHIFT>', 'move from the committed offsets: -100, -2h', parsed('--by', parseShift))
     .option(
       '--topic <TOPIC>',
       'only this topic, or orders:1 for a partition; may be repeated',

@@ -62,7 +62,7 @@ export function defineCreate(command: Command): void {
 
 export function defineUpdate(command: Command): void {
   withSettings(command.argument('<MIRROR>'), false)
-    .description("Change a mirror's patterns, rate, addresses or login.")
+    .description("Change a mirror's patterns, rate, addresses or credentials.")
     .option('--new-source', 'go on with a cluster that was restored or mirrored from the source')
     .option('--no-acls', 'stop copying ACLs')
     .option('--no-schemas', 'stop copying schemas')

@@ -20,7 +20,7 @@ something differs, or could not be reached.`
 
 export function defineVerify(command: Command): void {
   withTopics(withTarget(command))
-    .description("Compare records, groups, settings and rights with the source's.")
+    .description("Compare records, groups, settings and permissions with the source's.")
     .argument('<MIRROR>')
     .option('--quick', 'read no records')
     .addHelpText('after', HELP)

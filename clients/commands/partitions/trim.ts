@@ -38,7 +38,7 @@ export function defineTrim(command: Command): void {
   withOutput(withConnection(command))
     .description('Delete the oldest records of topics.')
     .argument('<TOPIC...>', 'a topic, or orders:1 for a partition', parsedList('TOPIC', parseTopicChoice))
-    .requiredOption('--before <PLACE>', 'the first record to keep', parsePlaceOf('--before'))
+    .requiredOption('--before <PLACE>', 'the offset or time of the first record to keep', parsePlaceOf('--before'))
     .option('--dry-run', 'only show what would be deleted')
     .addOption(yesOption())
     .addHelpText('after', HELP)

@@ -80,7 +80,7 @@ export function define(command: Command): void {
       'where to begin (default: the end; with --to or --exit: the start)',
       parsePlaceOf('--from')
     )
-    .option('--to <PLACE>', 'end before this place', parsePlaceOf('--to'))
+    .option('--to <PLACE>', 'end before this offset or time', parsePlaceOf('--to'))
     .option('--exit', 'exit after the last record that exists when the command starts')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('-n, --number <N>', 'end after this number of records', parsed('--number', parseCount))

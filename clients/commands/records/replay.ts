@@ -53,8 +53,8 @@ Examples:
 export function define(command: Command): void {
   withOutput(withRegistryFlag(withConnection(command)))
     .argument('<TOPIC>')
-    .requiredOption('--from <PLACE>', 'the first record', parsePlaceOf('--from'))
-    .option('--to <PLACE>', 'end before this place (default: the present end)', parsePlaceOf('--to'))
+    .requiredOption('--from <PLACE>', 'the offset or time of the first record', parsePlaceOf('--from'))
+    .option('--to <PLACE>', 'end before this offset or time (default: the present end)', parsePlaceOf('--to'))
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('--filter <FILTER>', 'only records that match; may be repeated', addFilter)

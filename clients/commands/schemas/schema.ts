@@ -20,7 +20,7 @@ const STILL_REFERENCED = 42206
 const REFERRERS_NAMED = 10
 
 const HELP = `
-The commands use the registry of the broker, with your login and rights, or the
+The commands use the broker's registry, with your user and permissions, or the
 one that --registry URL names.
 
 Examples:

@@ -34,7 +34,7 @@ export function defineTransfer(parent: Command): void {
   subcommand(parent, 'import', 'Add what an export or a running registry has, with the same ids. Can be repeated.')
     .argument('[FILE]', 'an export; - is standard input')
     .option('--from <URL>', 'copy this registry')
-    .option('--from-config <FILE>', `its login, and its ${REGISTRY_URL}, as the properties of a client`)
+    .option('--from-config <FILE>', `its credentials, and its ${REGISTRY_URL}, as the properties of a client`)
     .option('--dry-run', 'only count what would be changed, and look for conflicts')
     .action(importAll)
 }

@@ -24,7 +24,7 @@ const EXAMPLES = `
 Examples:
   moldau secure                                  one broker on this machine
   moldau secure node-*.properties                all nodes of a cluster
-  moldau secure --renew                          new certificates from the same authority
+  moldau secure --renew                          keeps the certificate authority (CA)
   moldau secure --certificates-only --node 1=kafka-1.example.com --node 2=10.0.0.2`
 const PROTECTIONS = {
   PLAINTEXT: 'open to everyone',

@@ -45,7 +45,7 @@ const SHARED = /^(security\.protocol|ssl\.(truststore\..+|endpoint\.identificati
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('list')))
-    .description('List the users that log in with SCRAM.')
+    .description('List the users that authenticate with SCRAM.')
     .action(list)
   withOutput(withConnection(command.command('add')))
     .description('Add a user. By default, a password is generated and printed once.')

@@ -185,7 +185,7 @@ function printFinished(finished: FinishedRestore, isJson: boolean): void {
 function printPreview(report: RestoreReport): void {
   const { clusterId, backedUpMs, topics, groups } = report
   printLine(
-    `back-up of cluster ${printable(clusterId)} from ${timeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
+    `backup of cluster ${printable(clusterId)} from ${timeText(backedUpMs)}, ${ageText(Date.now() - backedUpMs)} ago: ${contentsText(report)}`
   )
   printPartitions(topics)
   const lowered = groups.filter(group => group.offsets.some(each => each.isLowered))

@@ -24,7 +24,7 @@ interface Flags extends ConnectionFlags, OutputFlags {
 
 const HELP = `
 Checks that the store belongs to this cluster, that every object exists with its
-size, and that the back-up is recent. This reads one index for each segment.
+size, and that the backup is recent. This reads one index for each segment.
 Exits with 1 if there is a problem. Leftovers are no problem.`
 
 const BACKUP_HELP = `
@@ -34,7 +34,7 @@ absent. The brokers take one every moldau.remote.backup.interval.ms anyway.`
 const CLAIM_HELP = `
 For a cluster that has stopped writing to its store: after a mistaken restore
 with --take-over, or after a start on older disks. The other cluster stops
-writing there, and its back-up is deleted when the history has passed.`
+writing there, and its backup is deleted when the history has passed.`
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('verify')))
@@ -107,7 +107,7 @@ function printReport({
   moreProblems
 }: VerifyReport): void {
   printLine(`${store}: ${plural(segments, 'segment')} of ${plural(partitions, 'partition')}, ${bytesText(sizeInBytes)}`)
-  printLine(backedUpMs === null ? 'there is no back-up' : `the back-up is ${ageText(Date.now() - backedUpMs)} old`)
+  printLine(backedUpMs === null ? 'there is no backup' : `the backup is ${ageText(Date.now() - backedUpMs)} old`)
   if (cuts)
     printLine(
       `the newest whole cut is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${timeText(cuts.oldestMs)}`

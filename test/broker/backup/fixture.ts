@@ -242,7 +242,7 @@ export class Site {
     await this.uploaded()
     await Promise.all(this.all.map(each => each.tiering.state.catchUp()))
     const nowMs = Date.now()
-    await until(() => this.all.every(each => each.backup.status!.succeededMs > nowMs), 'a back-up')
+    await until(() => this.all.every(each => each.backup.status!.succeededMs > nowMs), 'a backup')
   }
 
   /** Resolves with the time of the cut, when the clock has passed it. */

@@ -102,7 +102,7 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
   t.strictSame(coverageOf(preview), ['orders tiered 0-8', 'orders tiered 0-0', 'plain none 0-0', 'table compacted 0-8'])
   t.strictSame(preview.notes, [
     'orders, plain, table: retention.ms=-1 is set, because the old brokers had that default',
-    'plain: not covered by the back-up, so the records are not in the store',
+    'plain: not covered by the backup, so the records are not in the store',
     'producers have used this cluster; restart them before they write to the restored topics'
   ])
   t.strictSame([preview.refusals, preview.losses], [[], []])
@@ -197,9 +197,9 @@ test('a restore is refused without a store, without a back-up, and in a cluster 
   await t.rejects(verify(site.remote, false), /this cluster has no store/)
   t.equal(site.services.backup.status, null)
   await site.set(ALL_BROKERS, { 'moldau.remote.store': own.url })
-  await until(() => own.keys('backup/cluster').length > 0, 'a back-up')
-  await t.rejects(site.preview(new Bucket()), /has no back-up of a cluster/)
-  await t.rejects(site.restore(own), /has only the back-up of this cluster itself/)
+  await until(() => own.keys('backup/cluster').length > 0, 'a backup')
+  await t.rejects(site.preview(new Bucket()), /has no backup of a cluster/)
+  await t.rejects(site.restore(own), /has only the backup of this cluster itself/)
   await t.rejects(
     storeJob(site.remote, { action: 'finish', ...optionsOf(bucket) }),
     /no restore from .* is in progress/
@@ -219,7 +219,7 @@ test('a copy of a bucket without its claims is not taken for an empty one', long
   const bucket = (await copyOfLost(t)).copy(['backup/', 'topics/', 'compacted/', 'cuts/'])
   const keys = bucket.lasting()
   const site = await Site.start(t, bucket)
-  await until(() => site.services.backup.status!.failure ?? bucket.keys('owners/').length > 0, 'the first back-up')
+  await until(() => site.services.backup.status!.failure ?? bucket.keys('owners/').length > 0, 'the first backup')
   t.match(site.services.backup.status!.failure, /has no owner, but the objects of another cluster/)
   t.strictSame(bucket.lasting(), keys)
   await site.restore(bucket)
@@ -298,7 +298,7 @@ test('what happened after the last back-up of the metadata is found from the obj
   )
   t.match(
     preview.notes.join('\n'),
-    /^again: created after the last back-up.*\nlater: became tiered.*\norders: records are past their retention/
+    /^again: created after the last backup.*\nlater: became tiered.*\norders: records are past their retention/
   )
   await site.restore(bucket, { keepsExpired: true })
   await site.backedUp()

@@ -219,7 +219,7 @@ test("the way back names moldau's own features, and the oldest Kafka that can jo
     obstacles: [{ text: 'topic a is tiered' }],
     warnings: [{ text: /Kafka 4\.4 or later/ }]
   })
-  t.match(status({ ...mixed, ownsStore: true }, 'kafka').warnings[1]?.text, /^back-ups to the object store end/)
+  t.match(status({ ...mixed, ownsStore: true }, 'kafka').warnings[1]?.text, /^backups to the object store end/)
   shows(t, status(mixed, 'moldau'), { next: 1, obstacles: [] })
   const oldest = (levels: Record<string, number>) => oldestReleaseFor(new Map(Object.entries(levels)))
   t.equal(oldest({ 'metadata.version': 14 }), '3.9')

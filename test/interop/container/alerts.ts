@@ -149,7 +149,7 @@ const SCENES: readonly Scene[] = [
     first: { [FAILING_UPLOADS]: always(1) },
     fires: ['MoldauDiskFillsWithoutUploads', 'MoldauUploadsFail']
   },
-  { name: 'a late back-up', first: { moldau_backup_age_seconds: always(181) }, fires: ['MoldauBackupLate'] },
+  { name: 'a late backup', first: { moldau_backup_age_seconds: always(181) }, fires: ['MoldauBackupLate'] },
   { name: 'a stopped mirror', first: { [MIRROR_STOPPED]: always(1) }, fires: ['MoldauMirrorStopped'] },
   { name: 'a mirror behind', first: { [MIRROR_LAG]: always(301) }, fires: ['MoldauMirrorBehind'] },
   { name: 'a mirror without offsets', first: { [MIRROR_FAILING]: always(1) }, fires: ['MoldauMirrorIncomplete'] },

@@ -129,6 +129,6 @@ test('each trouble with the store is one finding', async t => {
     said({ failingPartitions: 2, uploadFailure: 'why' }),
     /^warning .* of 2 partitions fail, .* fill no disk: why$/
   )
-  t.equal(said({}, { isBackupLate: true, backupFailure: 'why' }), 'warning broker 1 completed no back-up for 10m: why')
+  t.equal(said({}, { isBackupLate: true, backupFailure: 'why' }), 'warning broker 1 completed no backup for 10m: why')
   t.match(said({ isRestoring: true, isBackupLate: true }), /^warning a restore is not finished[^\n]*$/)
 })
