@@ -8,7 +8,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer. Start it, or check its HTTP listener and the login of Prometheus."
+          summary: "{{ $labels.instance }} does not answer. Start it, or check its HTTP listener and the credentials of Prometheus."
       # Service discovery removes dead targets, and `up` with them.
       - alert: MoldauAllNodesDown
         expr: (group by (job, namespace) (last_over_time(moldau_heap_used_bytes[1d]) or up{job=~".*moldau.*"}) unless group by (job, namespace) (moldau_heap_used_bytes)) or on () absent(moldau_heap_used_bytes)

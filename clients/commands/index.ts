@@ -11,7 +11,8 @@ interface Definition {
 export const COMMANDS: readonly Definition[] = [
   {
     name: 'topic',
-    description: 'List, describe, create, alter, trim, delete or undelete topics; move their replicas and elect leaders.',
+    description:
+      'List, describe, create, alter, trim, delete or undelete topics; move their replicas and elect leaders.',
     load: () => import('./topic.ts')
   },
   {
@@ -31,10 +32,15 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'secure',
-    description: 'Switch on TLS, SASL authentication and ACLs: make certificates and an administrator, and change the settings.',
+    description:
+      'Switch on TLS, SASL authentication and ACLs: make certificates and an administrator, and change the settings.',
     load: () => import('./security/secure.ts')
   },
-  { name: 'user', description: 'List, add or delete users for SASL/SCRAM authentication.', load: () => import('./security/user.ts') },
+  {
+    name: 'user',
+    description: 'List, add or delete users for SASL/SCRAM authentication.',
+    load: () => import('./security/user.ts')
+  },
   {
     name: 'acl',
     description: 'List, add, remove or check the permissions of users.',

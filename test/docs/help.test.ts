@@ -11,7 +11,8 @@ function helpOf(command: Command): string {
 
 test('the list of commands has the usual words for their tasks', async t => {
   const list = COMMANDS.map(each => each.description.toLowerCase()).join(' ')
-  for (const word of ['authentication', 'permissions', 'backup', 'migrate', 'reset offsets', 'undelete']) t.match(list, word)
+  for (const word of ['authentication', 'permissions', 'backup', 'migrate', 'reset offsets', 'undelete'])
+    t.match(list, word)
 })
 
 test('no help text has another word for them', async t => {
@@ -19,6 +20,10 @@ test('no help text has another word for them', async t => {
     const command = new Command(name).description(description)
     const { define } = await load()
     define(command)
-    t.strictSame(helpOf(command).match(/.{0,30}\b(back-ups?|rights|logins?|(?<!certificate )authority)\b/gi), null, name)
+    t.strictSame(
+      helpOf(command).match(/.{0,30}\b(back-ups?|rights|logins?|(?<!certificate )authority)\b/gi),
+      null,
+      name
+    )
   }
 })

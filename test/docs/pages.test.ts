@@ -6,7 +6,7 @@ import { projectFiles } from '../harness/project.ts'
 import { blocksOf, fileOf, pages } from '../interop/manual/blocks.ts'
 import { SCENES } from '../interop/manual/scenes.ts'
 
-const GUIDE_WORDS = 1000
+const GUIDE_WORDS = 900
 const GUIDES = pages().filter(page => /^docs\/\w+\//.test(page))
 /** Messages, alerts and charts of released versions send their readers to these. */
 const NAMED_BY_RELEASES = ['alerts.yml', 'kubernetes.md', 'limits.md', 'metrics.md', 'settings.md']
