@@ -17,7 +17,7 @@ await consumer.run({ eachMessage: async ({ message }) => console.log('read', JSO
 const MISTAKES = {
   ECONNREFUSED: 's/9092/9099/',
   'Closed connection': '/ssl:/d',
-  'unable to verify the first certificate': 's/ssl: .*/ssl: true,/',
+  'self-signed certificate in certificate chain': 's/ssl: .*/ssl: true,/',
   "does not match certificate's altnames": 's/ssl: {/& servername: "other",/',
   'authentication failed': 's/.trim()//',
   'does not support the requested SASL mechanism': 's/scram-sha-512/plain/',
