@@ -11,7 +11,10 @@ const FAILING_CONSUMER = `import { Kafka } from 'moldau/kafkajs'
 const kafka = new Kafka({ clientId: 'billing', brokers: ['localhost:9092'] })
 const consumer = kafka.consumer({ groupId: 'billing', retry: { retries: 1 } })
 await consumer.subscribe({ topic: 'orders', fromBeginning: true })
-await consumer.run({ eachMessage: async ({ message }) => console.log('read', JSON.parse(message.value)) })`
+await consumer.run({ eachMessage: async ({ message }) => {
+  if (message.offset === '1') throw new Error('bad record')
+  console.log('read ' + message.value)
+} })`
 
 /** Edits of the guide's connect.mjs, as scripts of sed, by the message that each one causes. */
 const MISTAKES = {
