@@ -121,6 +121,14 @@ test('the suite `manual` has a scene for each page with commands', t => {
   t.end()
 })
 
+test('the headline figures of the README are those of the page on performance', t => {
+  const page = readFileSync('docs/performance.md', 'utf8')
+  const pairs = readFileSync('README.md', 'utf8').match(/\| \d[^|]+\| \d[^|]+\|$/gm) ?? []
+  t.ok(pairs.length > 0)
+  for (const pair of pairs) t.ok(page.includes(pair), pair)
+  t.end()
+})
+
 test('the README does not exceed its maximum number of lines', t => {
   const lines = readFileSync('README.md', 'utf8').split('\n')
   t.ok(lines.length <= README_LINES + 1, `${lines.length} lines`)
