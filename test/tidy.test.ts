@@ -350,12 +350,13 @@ const leftovers: Rule = tree =>
     )
 
 /** Each top folder, and each part of broker/ and storage/, must have a README.md. That of any folder has at most 60
- *  lines. */
+ *  lines, except for the index of the manual. */
 const readmes: Rule = tree => {
   const parts = sources(tree).flatMap(([path]) => path.match(/^(broker|storage)\/[^/]+(?=\/)/)?.[0] ?? [])
   const used = FOLDERS.filter(folder => [...tree.keys()].some(path => path.startsWith(`${folder}/`)))
   const described = [...tree.keys()].flatMap(path => path.match(/^.+(?=\/README\.md$)/)?.[0] ?? [])
   return [...new Set([...used, ...parts, ...described])]
+    .filter(folder => folder !== 'docs')
     .filter(folder => (tree.get(`${folder}/README.md`)?.split('\n').length ?? Number.POSITIVE_INFINITY) > 61)
     .map(folder => `${folder}/README.md is missing or longer than 60 lines`)
 }

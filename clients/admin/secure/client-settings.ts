@@ -46,7 +46,7 @@ sasl.password=${password}
 export function kafkajsCode({ servers, user, authorityFile }: Login, passwordFile: string): string {
   const literal = JSON.stringify
   return `import { readFileSync } from "node:fs"
-import { Kafka } from "kafkajs"
+import { Kafka } from "moldau/kafkajs"
 const password = readFileSync(${literal(passwordFile)}, "utf8").trim()
 const kafka = new Kafka({
   brokers: ${literal(servers)},
