@@ -43,7 +43,7 @@ reset
 
 mkdir -m 755 "$scratch/init"
 printf '#!/bin/sh\nprintf a >> $RUNS\n' > "$scratch/init/a seed.sh"
-echo 'printf b >> $RUNS; export KAFKA_NUM_PARTITIONS=2' > "$scratch/init/b.sh"
+echo 'printf b >> $RUNS; declare -x STORE_PASSWORD=2' > "$scratch/init/b.sh"
 echo 'printf c >> $RUNS; echo num.partitions=2 >> /opt/bitnami/kafka/config/server.properties' > "$scratch/init/c.sh"
 echo 'printf d >> $RUNS; test -z "$FAIL"' > "$scratch/init/d.sh"
 chmod +x "$scratch/init/a seed.sh"
@@ -61,9 +61,12 @@ check 'an init script that fails stops the start' scripts_run abcd FAIL=yes
 check 'it runs again, unlike one that has succeeded' scripts_run bcd
 check 'then only those run that change settings' scripts_run bc
 check 'a variable repeats all init scripts' scripts_run abcd MOLDAU_IMAGE_INIT_SCRIPTS=always
+echo '# edited' >> "$scratch/init/a seed.sh"
+echo 'export KAFKA_NUM_PARTITIONS=2' >> "$scratch/init/d.sh"
+check 'an edited init script runs again if it changes settings' scripts_run bcd
 reset
 touch "$scratch/data/.user_scripts_initialized"
-check "init scripts that Bitnami's image has run are not repeated" scripts_run ''
+check "init scripts that Bitnami's image has run are repeated only for their settings" scripts_run bcd
 reset
 
 script=/tmp/testcontainers_start.sh
