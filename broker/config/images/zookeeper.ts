@@ -19,9 +19,8 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
   if (origin === undefined || draft.text(VOTERS) || draft.text('controller.quorum.bootstrap.servers')) return
   const alone = `${origin}: ZooKeeper is not used, so this broker`
   const sign = signOfOthers(draft)
-  const directory = draft.list('log.dirs')[0] ?? draft.list('log.dir')[0] ?? values.get('log.dirs')?.text ?? '.'
   // A broker that already serves data must survive an upgrade.
-  if (sign === null || (await exists(disk, posix.join(directory, META_PROPERTIES)))) {
+  if (sign === null || (await hasData(draft, values, disk))) {
     draft.warnings.push(`${alone} is a cluster of its own; the brokers of one cluster need ${VOTERS}`)
     return
   }
@@ -31,12 +30,20 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
   )
   const message = [
     `${alone} would be a cluster of its own, but ${sign} suggests that there are others.`,
-    'To form one cluster, give each broker these lines with its own id and listeners, and start all without data.',
+    'To form one cluster, give each broker these lines with its own id and listeners, and a new volume.',
+    'Keep the volumes of brokers that have run, because they may have records.',
     'The voters are the same for all: ID@HOST:PORT of each broker.',
     ...lines,
     `If this is the only broker, remove ${prefix === undefined ? 'zookeeper.connect' : origin} instead.`
   ]
   failSetting(message.join('\n'))
+}
+
+async function hasData(draft: Draft, values: Gathered['values'], disk: Disk): Promise<boolean> {
+  const named = ['log.dirs', 'log.dir'].map(key => draft.list(key)).find(each => each.length > 0)
+  const directories = named ?? [values.get('log.dirs')?.text ?? '.']
+  const found = await Promise.all(directories.map(each => exists(disk, posix.join(each, META_PROPERTIES))))
+  return found.includes(true)
 }
 
 /** Empty if ZooKeeper was to choose the id. */

@@ -24,6 +24,8 @@ test('a single broker, and one that has data, start with a warning', async t => 
   for (const env of singles) t.match((await load({ ...ZOOKEEPER, ...env })).warnings.join(), /is a cluster of its own/)
   const files = { '/data/meta.properties': 'version=1\nnode.id=2\ncluster.id=abc\n' }
   t.match((await load({ ...ZOOKEEPER, KAFKA_BROKER_ID: '2' }, { files })).warnings.join(), /is a cluster of its own/)
+  const withNewDisk = { ...ZOOKEEPER, KAFKA_BROKER_ID: '2', KAFKA_LOG_DIRS: '/new,/data' }
+  t.match((await load(withNewDisk, { files })).warnings.join(), /is a cluster of its own/)
 })
 
 test('the lines of the refusal are accepted, and keep the protocol between brokers', async t => {
