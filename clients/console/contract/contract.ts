@@ -251,6 +251,7 @@ export const ExportPart = Type.Object({
   text: Type.String({ description: 'One line for each record' }),
   records: count(),
   rest: Type.Array(Type.String(), { description: 'What is left to read. Pass these as `range` to get the next part' }),
+  deleted: Type.Array(Type.String(), { description: 'The parts of the given ranges that the log has deleted' }),
   tooLarge: Type.Array(Type.String(), { description: 'PARTITION@OFFSET of matches above 2 MiB, which are left out' }),
   withoutLeader: Type.Array(count(), { description: 'Partitions that are left out, because they cannot be read' })
 })

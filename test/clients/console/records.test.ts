@@ -5,6 +5,7 @@ import { Value } from 'typebox/value'
 import { ExportPart, RecordPage, type RecordView } from '../../../clients/console/contract/contract.ts'
 import { parseJsonLine } from '../../../clients/records/json-line.ts'
 import { partitionOfKey } from '../../../clients/remote/partitioner.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { shows } from '../../harness/shows.ts'
 import { type ConsoleProcess, startConsole } from './console-process.ts'
 import { content, hex, ODD_RECORDS, printed, storedIn, topicWith } from './odd-records.ts'
@@ -127,6 +128,9 @@ async function exportsInParts(t: Test, broker: ConsoleProcess): Promise<void> {
     ['289', '299']
   )
   shows(t, await read(broker, 'all/records/export', { range: '2' }), { error: /invalid range/ })
+  const topics = [{ name: 'all', partitions: [{ partitionIndex: 2, offset: 290 }] }]
+  await broker.remote.to(1, deleteRecords, { topics, timeoutMs: 10_000 })
+  shows(t, await exported(broker, 'all', { range: '2@280-300' }), [{ records: 10, deleted: ['2@280-290'] }])
 }
 
 test('records in /api', async t => {

@@ -32,7 +32,7 @@ export async function exportPart(
   query: ExportQuery
 ): Promise<ExportPart> {
   const wanted = await wantedBy(remote, decoder, topic, query)
-  const { ranges, withoutLeader } = await rangesOf(remote, topic, query)
+  const { ranges, withoutLeader, deleted } = await rangesOf(remote, topic, query)
   const lines = new Lines(topic, wanted, query.format === 'csv')
   const rest: string[] = []
   for (const range of ranges) {
@@ -51,7 +51,8 @@ export async function exportPart(
     records,
     rest,
     tooLarge,
-    withoutLeader
+    withoutLeader,
+    deleted
   }
 }
 
@@ -66,7 +67,11 @@ async function rangesOf(remote: Remote, topic: string, query: ExportQuery) {
     const found = bounds.get(partition)
     return found ? [{ partition, from: Math.max(from, found.start), to: Math.min(to, found.end) }] : []
   })
-  return { ranges, withoutLeader: asked.filter(each => !bounds.has(each)) }
+  const deleted = (given ?? []).flatMap(range => {
+    const to = Math.min(range.to, bounds.get(range.partition)?.start ?? 0)
+    return range.from < to ? [rangeText({ ...range, to })] : []
+  })
+  return { ranges, deleted, withoutLeader: asked.filter(each => !bounds.has(each)) }
 }
 
 class Lines {

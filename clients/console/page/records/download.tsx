@@ -89,7 +89,7 @@ function DownloadDialog({ topic, bootstrap, question, records, onClose }: Props 
 }
 
 function Outcome({ file, isBusy }: { file: ExportFile; isBusy: boolean }) {
-  const { tooLarge, withoutLeader } = file
+  const { tooLarge, deleted, withoutLeader } = file
   const amount = `${plural(file.records, 'record')}, ${bytes(file.bytes)}`
   if (isBusy)
     return (
@@ -109,6 +109,11 @@ function Outcome({ file, isBusy }: { file: ExportFile; isBusy: boolean }) {
         <p class="notice warning">
           The file lacks {plural(tooLarge.length, 'record')} above 2 MB as text:{' '}
           {tooLarge.slice(0, NAMED_MAX).join(', ')}. Use moldau consume, or open such a record and save its value.
+        </p>
+      )}
+      {deleted.length > 0 && (
+        <p class="notice warning">
+          The file lacks records that were deleted meanwhile: {deleted.slice(0, NAMED_MAX).join(', ')}.
         </p>
       )}
       {withoutLeader.size > 0 && (

@@ -15,6 +15,7 @@ export class ExportFile {
   records = 0
   bytes = 0
   readonly tooLarge: string[] = []
+  readonly deleted: string[] = []
   readonly withoutLeader = new Set<number>()
   readonly #topic: string
   readonly #question: Question
@@ -36,7 +37,7 @@ export class ExportFile {
   }
 
   get name(): string {
-    const isComplete = this.isAtEnd && this.tooLarge.length + this.withoutLeader.size === 0
+    const isComplete = this.isAtEnd && this.tooLarge.length + this.deleted.length + this.withoutLeader.size === 0
     return `${this.#topic}${isComplete ? '' : '-incomplete'}.${this.#format}`
   }
 
@@ -54,6 +55,7 @@ export class ExportFile {
     this.records += part.records
     this.bytes += blob.size
     this.tooLarge.push(...part.tooLarge)
+    this.deleted.push(...part.deleted)
     for (const each of part.withoutLeader) this.withoutLeader.add(each)
   }
 
