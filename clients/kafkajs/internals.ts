@@ -42,6 +42,7 @@ export interface PlainConnection {
   readonly socket?: Socket
   readonly authHandlers: { onError(): void } | null
   readonly requestQueue: { pending: unknown[]; scheduleCheckPendingRequests(): void; destroy(): void }
+  logger: Public.Logger
   connectionStatus: string
   versions: unknown
   supportAuthenticationProtocol: unknown

@@ -38,6 +38,13 @@ class Connection extends PlainConnection {
     queue.scheduleCheckPendingRequests = () => {
       if (queue.pending.length > 0) schedule()
     }
+    // kafkajs would log a connection that is closed during its authentication as a failed authentication.
+    const { logger } = this
+    const namespace = (name: string): typeof logger => {
+      const inner = logger.namespace(name)
+      return { ...inner, error: (message, extra) => inner[this.#isSpent ? 'debug' : 'error'](message, extra) }
+    }
+    this.logger = { ...logger, namespace }
   }
 
   get isSpent(): boolean {

@@ -211,12 +211,20 @@ test('a connection that breaks during the login is tried again, and a wrong pass
     }
   })
   t.teardown(() => secured.stop())
+  const logged: string[] = []
+  const logCreator: plain.logCreator = () => entry => void logged.push(entry.log.message)
   const withPassword = (password: string) =>
-    new Stage(t, secured, { sasl: { mechanism: 'plain', username: 'a', password } })
+    new Stage(t, secured, {
+      sasl: { mechanism: 'plain', username: 'a', password },
+      logLevel: plain.logLevel.ERROR,
+      logCreator
+    })
   const stage = withPassword('b')
   stage.loseResponse('SaslAuthenticate')
   await t.resolves(stage.producer())
+  t.notMatch(logged.join(), /authentication failed/)
   await t.rejects(withPassword('c').producer(), plain.KafkaJSSASLAuthenticationError)
+  t.match(logged.join(), /authentication failed/)
 })
 
 test('large sends at once do not share a request that the broker would refuse', async t => {
