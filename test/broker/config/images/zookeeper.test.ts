@@ -12,7 +12,10 @@ test('a new broker is refused if its settings suggest others', async t => {
     [{ KAFKA_CFG_NODE_ID: '0' }, /the id 0 suggests/],
     [{ KAFKA_BROKER_ID: '1', KAFKA_DEFAULT_REPLICATION_FACTOR: '3' }, /default.replication.factor=3 suggests/],
     [{ KAFKA_BROKER_ID: '0', ...ONE_REPLICA, ...at('kafka-0.internal') }, /kafka-0.internal suggests/],
-    [at('broker2'), /broker2 suggests/]
+    [at('broker2'), /broker2 suggests/],
+    [at('kafka-node-3'), /kafka-node-3 suggests/],
+    [at('kafka-b.internal'), /kafka-b.internal suggests/],
+    [at('kafka_two'), /kafka_two suggests/]
   ]
   for (const [env, sign] of signs) await t.rejects(load({ ...ZOOKEEPER, ...env }), sign)
   await t.rejects(load({ KAFKA_CFG_ZOOKEEPER_CONNECT: 'z', KAFKA_BROKER_ID: '3' }), /KAFKA_CFG_NODE_ID: 3/)
@@ -20,7 +23,8 @@ test('a new broker is refused if its settings suggest others', async t => {
 })
 
 test('a single broker, and one that has data, start with a warning', async t => {
-  const singles = [{}, at('kafka1'), at('10.0.0.2'), { KAFKA_BROKER_ID: '1' }, { KAFKA_BROKER_ID: '0', ...ONE_REPLICA }]
+  const named = ['kafka1', 'kafka-a', 'kafka-e2e', 'kafka-node', '10.0.0.2'].map(at)
+  const singles = [{}, ...named, { KAFKA_BROKER_ID: '1' }, { KAFKA_BROKER_ID: '0', ...ONE_REPLICA }]
   for (const env of singles) t.match((await load({ ...ZOOKEEPER, ...env })).warnings.join(), /is a cluster of its own/)
   const files = { '/data/meta.properties': 'version=1\nnode.id=2\ncluster.id=abc\n' }
   t.match((await load({ ...ZOOKEEPER, KAFKA_BROKER_ID: '2' }, { files })).warnings.join(), /is a cluster of its own/)
