@@ -177,7 +177,7 @@ export class Access {
    */
   #requireStarted(): void {
     if (this.#o.broker.readiness !== 'starting') return
-    throw new Refusal(503, 'the broker is starting and does not know the users and their rights yet; try again')
+    throw new Refusal(503, 'the broker is starting and does not know the users and their permissions yet; try again')
   }
 
   #requireCertificate({ raw }: FastifyRequest): void {

@@ -139,10 +139,10 @@ function replayProblem(caller: HttpCaller, { topic, into }: RunningReplay, acces
   const { principal } = caller
   if (!caller.isValid()) return `the login of ${principal} has ended: deleted, changed or expired`
   if (!access.may(caller, 'READ', 'TOPIC', topic))
-    return `${principal} lacks a right: this needs Read on topic ${topic}`
+    return `${principal} lacks a permission: this needs Read on topic ${topic}`
   return access.may(caller, 'WRITE', 'TOPIC', into)
     ? null
-    : `${principal} lacks a right: this needs Write on topic ${into}`
+    : `${principal} lacks a permission: this needs Write on topic ${into}`
 }
 
 async function passOn(

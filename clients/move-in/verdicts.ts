@@ -96,7 +96,7 @@ function kindRemarks({ mode, hosts }: Cluster): Remark[] {
 
 function rightsRemarks({ lackingRights }: Cluster): Remark[] {
   const advice = "log in as an administrator with --config FILE; if a provider runs the cluster, use 'moldau mirror'"
-  return lackingRights.map(right => ({ text: `not all was checked: this user lacks the right ${right}`, advice }))
+  return lackingRights.map(right => ({ text: `not all was checked: this user lacks the permission ${right}`, advice }))
 }
 
 function versionRemarks({ nodes, levels }: Cluster): Remark[] {

@@ -140,7 +140,7 @@ function check(
   needed: Operation
 ): void {
   if (errorCode === ErrorCode.NONE) return
-  const disabled = "the cluster checks no rights; set authorizer.class.name, or run 'moldau secure'"
+  const disabled = "the cluster checks no permissions; set authorizer.class.name, or run 'moldau secure'"
   throw new ResponseError(
     errorCode,
     'ACLs',

@@ -434,7 +434,7 @@ export class ResponseError extends MoldauError {
   constructor(errorCode: number, what: string, message?: string | null, needed?: Operation) {
     // For an authorization error the broker's message is not used, because Kafka may put a dump of the whole request in
     // that message.
-    const right = needed === undefined ? 'a right' : `the right ${needed}`
+    const right = needed === undefined ? 'a permission' : `the permission ${needed}`
     const resource = DENIED_RESOURCES[errorCode]
     const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`
     const reason = denial || message || errorMessage(errorCode)

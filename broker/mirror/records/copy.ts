@@ -43,7 +43,7 @@ const STOPPED_BACKOFF_MS = 10_000
 const TRUSTED_MS = 10_000
 const OUTDATED_MS = 30_000
 const NO_BYTES = Buffer.alloc(0)
-export const LACKS_READ = "the source's user lacks the right Read on the topic"
+export const LACKS_READ = "the source's user lacks the permission Read on the topic"
 
 export class PartitionCopy {
   readonly partition: Partition

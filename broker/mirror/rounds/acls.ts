@@ -83,7 +83,7 @@ export async function readAcls(source: Source): Promise<Acl[] | string> {
     return resources.flatMap(({ acls, ...resource }) => acls.map(each => ({ ...resource, ...each })))
   if (errorCode === ErrorCode.SECURITY_DISABLED) return NO_AUTHORIZER
   const isDenied = errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-  const why = isDenied ? "the source's user lacks the right Describe on the cluster" : errorName(errorCode)
+  const why = isDenied ? "the source's user lacks the permission Describe on the cluster" : errorName(errorCode)
   return `the ACLs cannot be copied: ${why}`
 }
 

@@ -160,7 +160,7 @@ export class GroupCopies {
     const findings = this.#findingsOf(await Promise.all(commits))
     const unknown = pending.flatMap(each => each.offsets).find(each => endOf(each) === undefined)
     if (unknown === undefined) return findings
-    const advice = 'it has no leader, or the brokers lack the right Describe on it'
+    const advice = 'it has no leader, or the brokers lack the permission Describe on it'
     throw new MoldauError(
       'ERR_REQUEST_FAILED',
       `the end of ${unknown.topic}-${unknown.partition} here is unknown: ${advice}`

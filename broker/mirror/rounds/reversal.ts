@@ -31,7 +31,7 @@ async function mirrorsAt(source: Source, topics?: readonly string[]): Promise<Br
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     throw new MoldauError(
       'ERR_REQUEST_FAILED',
-      "for --reverse, the source's user needs the right Describe on the cluster"
+      "for --reverse, the source's user needs the permission Describe on the cluster"
     )
   checkAnswer(errorCode, 'its mirrors')
   if (answer?.failure !== null)

@@ -19,7 +19,7 @@ export async function compareRights(context: MirrorContext, topics: readonly str
     }
   if (!config.get('authorizer.class.name'))
     return {
-      differences: ['the source checks rights, and everybody has all of them here; see authorizer.class.name'],
+      differences: ['the source checks permissions, and everybody has all of them here; see authorizer.class.name'],
       unchecked: []
     }
   const here = [...metadata.image.acls.values()]

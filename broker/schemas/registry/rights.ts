@@ -78,7 +78,7 @@ export class SubjectRights {
     this.#caller.denied = need
     const right = operation.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())
     const named = need.kind === 'CLUSTER' ? 'the cluster' : `topic ${need.name}`
-    return forbidden(`${this.#caller.principal} lacks a right: this needs ${right} on ${resource ?? named}`)
+    return forbidden(`${this.#caller.principal} lacks a permission: this needs ${right} on ${resource ?? named}`)
   }
 
   /** A schema cannot be used without its references, so the right to read it extends to them. */

@@ -96,7 +96,8 @@ function fieldsOf(request: MirrorRequest): { mirrorRequest: Buffer } {
 function answerIn<Answer>(response: ResponseOf<typeof describeCluster>, { action }: MirrorRequest): Answer {
   const { errorCode, errorMessage, mirrorResponse } = response
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
-    const rights = action === 'status' ? 'the right DESCRIBE' : 'one of the rights ALTER, ALTER_CONFIGS and CREATE'
+    const rights =
+      action === 'status' ? 'the permission DESCRIBE' : 'one of the permissions ALTER, ALTER_CONFIGS and CREATE'
     const denial = new ResponseError(errorCode, 'mirrors')
     denial.message = `this user lacks ${rights} on the cluster; see 'moldau acl allow'`
     throw denial

@@ -22,8 +22,8 @@ export interface Watch {
 }
 
 const RIGHTS: Readonly<Record<string, string>> = {
-  verify: 'the right DESCRIBE_CONFIGS',
-  backup: 'one of the rights ALTER and DESCRIBE_CONFIGS'
+  verify: 'the permission DESCRIBE_CONFIGS',
+  backup: 'one of the permissions ALTER and DESCRIBE_CONFIGS'
 }
 
 /** Throws ERR_CLOSED after `signal`. */
@@ -65,7 +65,7 @@ function answerIn(
   action: StoreRequest['action']
 ) {
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
-    const rights = RIGHTS[action] ?? 'one of the rights ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
+    const rights = RIGHTS[action] ?? 'one of the permissions ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
     throw new MoldauError('ERR_REQUEST_FAILED', `this user lacks ${rights} on the cluster; see 'moldau acl allow'`)
   }
   if (answer === undefined)

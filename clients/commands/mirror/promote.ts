@@ -79,7 +79,7 @@ async function carryOut(remote: Remote, name: string, flags: Flags): Promise<Pro
     if (topics.length === 0 && !flags.now)
       throw new MoldauError(
         'ERR_REQUEST_FAILED',
-        `mirror ${name} has no topics; check its pattern, and the rights of the source's user`
+        `mirror ${name} has no topics; check its pattern, and the permissions of the source's user`
       )
     if (risks.length > 0) say('what may be missing:')
     for (const each of risks) say(`  ${printable(each)}`)

@@ -50,7 +50,7 @@ async function exportAll(path: string | undefined, flags: Flags): Promise<void> 
   else onDisk(path, () => writeFileSync(path, text))
   note(`exported ${summaryOf(contents)}`)
   for (const each of missingReferences(contents))
-    note(`moldau: the export refers to ${each}, but lacks it; check your rights`)
+    note(`moldau: the export refers to ${each}, but lacks it; check your permissions`)
 }
 
 async function importAll(path: string | undefined, flags: ImportFlags): Promise<void> {

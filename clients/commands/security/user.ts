@@ -134,7 +134,7 @@ async function remove(name: string, flags: ConnectionFlags): Promise<void> {
     })
     if (acls.length === 0) return
     note(
-      `Its open connections keep the rights of ${plural(acls.length, 'ACL')}; to end that: ${commandText(['acl', 'remove'], [name], ['--all'])}`
+      `Its open connections keep the permissions of ${plural(acls.length, 'ACL')}; to end that: ${commandText(['acl', 'remove'], [name], ['--all'])}`
     )
   })
 }

@@ -146,7 +146,7 @@ async function run(
     if (!isDenied(error)) throw error
     const names: Record<string, unknown> = { ...(request.body as object), ...(request.params as object) }
     const rights = route.needs.replace(/\{(\w+)\}/g, (_, name: string) => String(names[name]))
-    throw new Refusal(403, `${security?.caller.principal ?? 'the caller'} lacks a right: this needs ${rights}`)
+    throw new Refusal(403, `${security?.caller.principal ?? 'the caller'} lacks a permission: this needs ${rights}`)
   }
 }
 

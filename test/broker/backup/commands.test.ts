@@ -47,7 +47,7 @@ test(
     rmSync(bucket.path(bucket.keys('topics/')[0]!))
     const [again, verified] = await Promise.all([restore(), moldau('store', 'verify')])
     t.strictSame([again.code, verified.code], [1, 1])
-    t.match(again.err, /lacks one of the rights ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE on the cluster/)
+    t.match(again.err, /lacks one of the permissions ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE on the cluster/)
     t.match(
       verified.out,
       /: 1 segment of 1 partition, 70 B\n.*\norders-0: topics\/\S+ in \S+ is missing\n\d problems?\n$/s

@@ -22,6 +22,9 @@ test('the rights to describe the cluster are enough to verify and to list mirror
   await site.backedUp()
   t.strictSame((await verify(site.remote, false)).problems, [])
   t.strictSame((await askAny(site.remote, { action: 'status', name: null })).mirrors, [])
-  await t.rejects(site.restore(bucket), /lacks one of the rights/)
-  await t.rejects(askAny(site.remote, { action: 'delete', name: 'm', deletesTopics: true }), /lacks one of the rights/)
+  await t.rejects(site.restore(bucket), /lacks one of the permissions/)
+  await t.rejects(
+    askAny(site.remote, { action: 'delete', name: 'm', deletesTopics: true }),
+    /lacks one of the permissions/
+  )
 })

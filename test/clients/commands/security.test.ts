@@ -47,7 +47,10 @@ test('commands work against a broker that was set up by moldau secure', async t 
     t.ok(isPrivate(alice))
     await withLogin(admin, 'acl allow alice --producer --topic ord --prefix')
     shows(t, await withLogin(alice, 'produce orders', 'x\n'), { code: 0 })
-    shows(t, await withLogin(alice, 'consume orders --exit'), { code: 1, err: /^moldau: .*lacks the right READ.*\n$/ })
+    shows(t, await withLogin(alice, 'consume orders --exit'), {
+      code: 1,
+      err: /^moldau: .*lacks the permission READ.*\n$/
+    })
     t.match((await withLogin(alice, 'doctor')).out, /warning this user may not describe the cluster/)
     await withLogin(admin, 'acl deny alice --producer --topic orders --host 10.0.0.7')
     shows(t, await withLogin(admin, 'acl check alice --producer --topic orders --host 10.0.0.7'), {

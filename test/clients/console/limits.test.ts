@@ -96,11 +96,11 @@ test('a replay ends with the login or the rights of its user, and an administrat
   t.equal((await ask(bob.user, `DELETE ${dan.path}`)).status, 404)
 
   await ask(ADMIN, 'DELETE /api/users/ann')
-  t.match(await endOf(ann), /^failed: (the login of User:ann has ended|User:ann lacks a right)/)
+  t.match(await endOf(ann), /^failed: (the login of User:ann has ended|User:ann lacks a permission)/)
   await ask(ADMIN, 'PATCH /api/users/bob', {})
   t.match(await endOf(bob), /^failed: the login of User:bob has ended/)
   await ask(ADMIN, `DELETE /api/acls?${new URLSearchParams(allow('cat', 'READ', 'TOPIC', 'orders'))}`)
-  t.equal(await endOf(cat), 'failed: User:cat lacks a right: this needs Read on topic orders')
+  t.equal(await endOf(cat), 'failed: User:cat lacks a permission: this needs Read on topic orders')
   t.strictSame(await listed(ADMIN), ['User:dan'])
   await ask(ADMIN, `DELETE ${dan.path}`)
   t.equal(await endOf(dan), 'stopped: null')

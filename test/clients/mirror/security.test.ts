@@ -47,7 +47,7 @@ test('each cluster gets its own login, and nothing shows the password of the sou
   const refused = await Promise.all([create(wrong, admin), create(right, viewer)])
   shows(t, refused, [
     { code: 1, err: new RegExp(`login at ${source.bootstrap} failed`) },
-    { code: 1, err: /lacks one of the rights ALTER, ALTER_CONFIGS and CREATE on the cluster/ }
+    { code: 1, err: /lacks one of the permissions ALTER, ALTER_CONFIGS and CREATE on the cluster/ }
   ])
   const created = await create(right, admin)
   shows(t, created, { code: 0 })

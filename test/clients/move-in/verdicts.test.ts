@@ -142,7 +142,7 @@ test('no node may stop, and the move is not done, while anything is out of order
     [third({ directories: { ...DIRECTORIES, isMoving: true } }), /between the directories of broker 3/],
     [{ topics: [topic('a', [1, 2, 3], {}, [1, 2])] }, /not all replicas are in sync: a-0/],
     [{ reassignments: [{ topic: 'a', partition: 0 }] }, /being reassigned: a-0/],
-    [{ lackingRights: ['Describe on all topics'] }, /lacks the right Describe on all topics/]
+    [{ lackingRights: ['Describe on all topics'] }, /lacks the permission Describe on all topics/]
   ]
   for (const [changes, text] of cases) {
     shows(t, obstaclesOf(changes), [text])

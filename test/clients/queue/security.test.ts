@@ -32,9 +32,9 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await addAcls(allow('bob', 'DESCRIBE', 'TOPIC', 'orders'))
   await t.rejects(rejectOne(), /group billing: this user lacks/)
   await addAcls(allow('bob', 'READ', 'GROUP', 'billing'))
-  await t.rejects(rejectOne(), /lacks the right READ on the topic/, 'when it sets the start offsets')
+  await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it sets the start offsets')
   await ask(ADMIN, 'POST /api/groups/billing/seek', { to: 'start', topics: ['orders'] })
-  await t.rejects(rejectOne(), /lacks the right READ on the topic/, 'when it fetches')
+  await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it fetches')
   await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
   await rejectOne()
 

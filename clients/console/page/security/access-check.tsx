@@ -16,7 +16,7 @@ export function AccessCheck({ bootstrap }: { bootstrap: string }) {
   const { isBusy, error, run } = useAction()
   const may = useRights()
   if (!may.isKnown) return <Loading />
-  if (!may.cluster('DESCRIBE')) return <Empty title="You need Describe on the cluster to check rights." />
+  if (!may.cluster('DESCRIBE')) return <Empty title="You need Describe on the cluster to check permissions." />
   const offered = OPERATIONS_OF[subject.resourceType]
   const operation = offered.find(each => each === chosen) ?? (offered[0] as string)
   const path = `acls/check${queryText({ ...subject, patternType: undefined, operation })}`

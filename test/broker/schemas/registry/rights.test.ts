@@ -58,7 +58,7 @@ test('a reader sees the subjects of its topics and their references, and nothing
   }
   t.equal(
     registry.register('orders-value', '"int"').message,
-    'User:shop lacks a right: this needs Write on topic orders'
+    'User:shop lacks a permission: this needs Write on topic orders'
   )
 })
 
