@@ -11,6 +11,8 @@ const HERE = path.dirname(fileURLToPath(import.meta.url))
 const RULES = new URL('./as-on-windows.js', import.meta.url).href
 const PRELOAD = new URL('../runner/preload.js', import.meta.url).href
 const SEED = new URL('../runner/fixed-seed.js', import.meta.url).href
+/** Syncs overlap only on Linux. */
+const ONLY_ON_LINUX = path.join(HERE, 'journal', 'overlap.test.js')
 
 /** Whether a test file, or a fixture that it imports, creates an in-memory disk. */
 function usesMemoryDisk(file: string): boolean {
@@ -29,7 +31,9 @@ async function failuresOf(file: string): Promise<string | null> {
 for (const folder of ['log', 'journal', 'cleaner', 'catalog']) {
   test(`the tests in ${folder}/ pass under the rules of Windows`, longOnly, async t => {
     const names = readdirSync(path.join(HERE, folder)).filter(name => name.endsWith('.test.js'))
-    const files = names.map(name => path.join(HERE, folder, name)).filter(usesMemoryDisk)
+    const files = names
+      .map(name => path.join(HERE, folder, name))
+      .filter(file => file !== ONLY_ON_LINUX && usesMemoryDisk(file))
     t.not(files.length, 0)
     for (const file of files) t.equal(await failuresOf(file), null, path.basename(file))
   })

@@ -113,7 +113,7 @@ export const PLANTS: readonly Plant[] = [
       'this.#runningSyncs--; if (commit.overlaps || this.#open.size > 1) this.#synced(commit); else this.#fail(error);'
     ),
     kinds: ['failed-sync', 'slow-disk'],
-    foundBy: 'test/storage/journal/slow-disk.test.ts'
+    foundBy: 'test/storage/journal/overlap.test.ts'
   },
   {
     name: 'a blocking commit of the journal is not synced',

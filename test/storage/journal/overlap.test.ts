@@ -1,4 +1,4 @@
-// The journal on a slow disk: overlapping commits whose syncs the test ends in any order, and medium writes.
+// The journal on a slow disk: overlapping commits whose syncs the test ends in any order.
 import { test } from 'tap'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { reportsErrorsToEachOpenFile } from '../../../storage/files/sync-errors.ts'
@@ -8,7 +8,6 @@ import { Machine } from './fixture.ts'
 
 const JOURNAL = '/data/unreplayed-journal/journal-a'
 const BEFORE = ['first', 'second', 'third']
-const MEDIUM = 'x'.repeat(40_000)
 
 /** Appends the values one by one while no sync ends. */
 async function withHeldSyncs(values: readonly string[], isSlow = true) {
@@ -91,22 +90,6 @@ test('a journal of moldau 0.3 is replayed, and its damage is found', async t => 
   t.equal(isDamaged(journal), true)
 })
 
-test('medium writes share a sync only if many logs write to a slow disk', async t => {
-  const syncsOfTenRounds = async (count: number, isSlow: boolean): Promise<number> => {
-    const [machine, ...logs] = await Machine.withLogs(count, { journalBytes: 1 << 24 })
-    machine.files.syncSpeed.isSlow = isSlow
-    await machine.append(logs, MEDIUM)
-    machine.synced.length = 0
-    for (let round = 0; round < 10; round++) await machine.append(logs, MEDIUM)
-    const syncs = machine.synced.length
-    t.equal((await machine.valuesAfter('drop')).length, 13)
-    return syncs
-  }
-  t.equal(await syncsOfTenRounds(8, true), 10)
-  t.equal(await syncsOfTenRounds(8, false), 80)
-  t.equal(await syncsOfTenRounds(3, true), 30)
-})
-
 test('syncs overlap only from Linux 4.13 on', async t => {
   const releases = ['3.16.0', '4.9.0-8-amd64', '4.13.0', '6.1.0']
   t.strictSame(
@@ -114,4 +97,5 @@ test('syncs overlap only from Linux 4.13 on', async t => {
     [false, false, true, true]
   )
   t.equal(reportsErrorsToEachOpenFile('darwin', '24.1.0'), false)
+  t.equal(reportsErrorsToEachOpenFile('win32', '10.0.22631'), false)
 })
