@@ -6,6 +6,12 @@ const OWN = 'broker/kafkajs'
 const DEPARTURE = `${OWN}/stop/departure.js`
 const GROUPS = 'broker/groups/kafkajs-groups.js'
 const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.js`, 'client.canForwardTo(each.leader)', 'false')
+const CHANGES = 'clients/simulate/models/kafkajs/planned-changes.js'
+/** No bug: every planned change is a stop that outlasts the retries of kafkajs. Otherwise one in ten is. */
+const ONLY_LONG_STOPS = [
+  ...one(CHANGES, 'dice.below(10)', '0'),
+  ...one(CHANGES, 'dice.pick(DOWN_MS)', 'DOWN_MS.at(-1)')
+]
 
 const BUGS: readonly Plant[] = [
   {
@@ -42,7 +48,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
     expected: ['members-sent-on'],
-    changes: one(DEPARTURE, 'this.#sendConsumersOn()', 'void 0')
+    changes: [...ONLY_LONG_STOPS, ...one(DEPARTURE, 'this.#sendConsumersOn()', 'void 0')]
   },
   {
     name: 'kafkajs: added partitions cause no rebalance',
