@@ -61,7 +61,7 @@ export function firstSteps(
   const at = target === DEFAULT_ADDRESS ? '' : flag
   return (
     `  try it  in another terminal${isClone ? ', in this folder' : ''}:\n` +
-    `          ${moldau} topic create orders${at}\n` +
+    `          ${moldau} topic create orders --if-not-exists${at}\n` +
     `          echo hello | ${moldau} produce orders${at}\n` +
     `          ${moldau} consume orders --from 5m --exit${at}\n` +
     `          ${moldau} replay orders --from 5m --into orders-again --create${at}\n`

@@ -81,7 +81,7 @@ test('moldau start without a file starts a broker, prints its address, and stops
   const { input: out } = await broker.prints(/readyz/)
   t.match(
     out,
-    /^moldau \S+ is ready on 127\.0\.0\.1:\d+\n {2}data {4}(\/|\w:).*[\\/]moldau-data\n {2}try it {2}in another terminal:\n {10}moldau topic create orders -b 127\.0\.0\.1:\d+\n/
+    /^moldau \S+ is ready on 127\.0\.0\.1:\d+\n {2}data {4}(\/|\w:).*[\\/]moldau-data\n {2}try it {2}in another terminal:\n {10}moldau topic create orders --if-not-exists -b 127\.0\.0\.1:\d+\n/
   )
   const url = /http:\S+readyz/.exec(out)?.[0] ?? ''
   t.equal((await fetch(url)).status, 200)

@@ -93,8 +93,7 @@ export function groupFindings(
     findings.push({ level: 'warning', text, advice: CLIENT_ADVICE })
   }
   if (findings.length > 0) return findings
-  const active = new Set([...generations, ...changes].map(each => each.group))
-  return [{ level: 'ok', text: `of ${active.size} active groups, none rebalances repeatedly` }]
+  return [{ level: 'ok', text: 'no group rebalances repeatedly' }]
 }
 
 const nameOf = ({ clientId, clientHost }: Pick<GroupMember, 'clientId' | 'clientHost'>): string =>

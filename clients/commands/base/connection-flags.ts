@@ -33,7 +33,7 @@ export function withConnection(command: Command): Command {
   return command
     .option(
       '-b, --bootstrap <HOST:PORT>',
-      `a broker of the cluster (default: $${BOOTSTRAP_VARIABLE}, or ${DEFAULT_BOOTSTRAP})`
+      `a broker of the cluster (default: $${BOOTSTRAP_VARIABLE}, the profile in use, or ${DEFAULT_BOOTSTRAP})`
     )
     .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers and security.protocol")
     .option('--profile <PROFILE>', `a cluster that 'moldau profile add' has saved (default: $${PROFILE_VARIABLE})`)

@@ -84,6 +84,8 @@ function printPositions({ members, partitions }: GroupReport): void {
     return [topic, partition, committed, end, lag, ageOf(nextTimestamp), names.get(memberId ?? '')]
   })
   if (cells.length > 0) printTable(['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'BEHIND', 'MEMBER'], cells)
+  else if (members.length === 0)
+    printLine('no committed offsets; if its consumers should run, look for a crash in their log')
 }
 
 function printQueue({ group, type, members, partitions }: GroupReport, queue: QueueReport): void {

@@ -4,7 +4,7 @@ import { firstSteps } from '../../../broker/startup/greeting.ts'
 
 test('the commands suggested at startup suit a git clone, an installed package and a container', t => {
   const commandOf = (text: string): string | undefined =>
-    /^ +(.*) topic create orders(.*)$/m.exec(text)?.slice(1).join('|')
+    /^ +(.*) topic create orders --if-not-exists(.*)$/m.exec(text)?.slice(1).join('|')
   t.equal(commandOf(firstSteps('localhost:9092', { npm_lifecycle_event: 'start' })), 'npx moldau|')
   t.equal(commandOf(firstSteps('localhost:19092', {})), 'moldau| -b localhost:19092')
   t.equal(commandOf(firstSteps('localhost:9092', {}, '0a1b2c3d4e5f')), 'docker exec -i 0a1b2c3d4e5f moldau|')

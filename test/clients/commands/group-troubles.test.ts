@@ -97,6 +97,13 @@ test('troubles are found in partitions with and without a replica on the coordin
     )
   })
 
+  await t.test('a group whose members have left before their first commit gets a hint', async t => {
+    const member = await GroupMember.open(remote, 'crashed', ['orders'])
+    await member.join()
+    await member.leave()
+    t.match(await moldau('group', 'describe', 'crashed'), /Empty, 0 members.*\nno committed offsets; .* crash/)
+  })
+
   await t.test('the commands judge the groups of a coordinator that gives no verdict', async t => {
     await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '3' }] })
     const { groups } = await remote.toCoordinator(
