@@ -56,11 +56,13 @@ export class TransactionalLoad {
     await this.#ended
   }
 
-  /** Resolves when the store has records of several transactions in every partition. */
+  /** Resolves when a cut in the store has records of several transactions in every partition. */
   async covered(preview: () => Promise<RestoreReport>): Promise<void> {
     const isCovered = async (): Promise<boolean> => {
       const committed = this.#transactions.filter(each => each.outcome === 'committed')[3]
-      const { topics = [] } = (await preview().catch(() => null)) ?? {}
+      const { topics = [], cutMs = null } = (await preview().catch(() => null)) ?? {}
+      // Without a cut, the preview counts all segments. The first cut may still be on its way, and have fewer records.
+      if (cutMs === null) return false
       const covered = topics.flatMap(({ name, partitions }) =>
         partitions.filter(
           each => each.endOffset > (committed?.offsets.get(`${name}-${each.partition}`) ?? Number.POSITIVE_INFINITY)
