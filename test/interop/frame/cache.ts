@@ -79,6 +79,8 @@ interface Step {
 
 /** The tests spend most of their time waiting, so an optimized build of librdkafka would only take longer. */
 const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
+/** Otherwise a feature whose headers are missing is left out, and the cache keeps that build when they are installed. */
+const REQUIRED_FEATURES = '--enable-ssl --enable-gssapi --enable-zstd --enable-curl --enable-zlib'
 
 const librdkafka = dirname(librdkafkaTests)
 const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each)).join(':')
@@ -92,7 +94,7 @@ const NATIVE_STEPS = {
     // The tests need librdkafka itself, but not its Node binding.
     command:
       'npm init -y >/dev/null && npm i @confluentinc/kafka-javascript@1.10.0 --ignore-scripts --no-audit' +
-      ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED}` +
+      ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED} ${REQUIRED_FEATURES}` +
       ' && make -j2 libs && make -j2 -C tests build'
   },
   'node-rdkafka': {
