@@ -64,12 +64,11 @@ function signOfOthers(draft: Draft): string | null {
   if (id === '1') return null
   // Kafka's own example of a single broker has the id 0 and one replica.
   if (Number(id) > 1 || (id === '0' && draft.text(OFFSETS_REPLICAS) !== '1')) return `the id ${id}`
-  const host = hostsOf(draft).find(isNameOfFurtherBroker)
+  const host = hostsOf(draft).find(each => each.toLowerCase().split('.').some(isNameOfFurtherBroker))
   return host === undefined ? null : `the host name ${host}`
 }
 
-function isNameOfFurtherBroker(host: string): boolean {
-  const [name = ''] = host.toLowerCase().split('.')
+function isNameOfFurtherBroker(name: string): boolean {
   const suffix = /(?:kafka|broker)[-_]?(?:node|server)?[-_]?(\d+)$/.exec(name)?.[1]
   if (suffix !== undefined) return Number(suffix) !== 1
   return /(kafka|broker)[-_]?([b-e]|two|three)$/.test(name)

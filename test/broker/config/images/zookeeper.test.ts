@@ -13,6 +13,7 @@ test('a new broker is refused if its settings suggest others', async t => {
     [{ KAFKA_BROKER_ID: '1', KAFKA_DEFAULT_REPLICATION_FACTOR: '3' }, /default.replication.factor=3 suggests/],
     [{ KAFKA_BROKER_ID: '0', ...ONE_REPLICA, ...at('kafka-0.internal') }, /kafka-0.internal suggests/],
     [at('broker2'), /broker2 suggests/],
+    [at('eu.kafka2.internal'), /eu.kafka2.internal suggests/],
     [at('kafka-node-3'), /kafka-node-3 suggests/],
     [at('kafka-b.internal'), /kafka-b.internal suggests/],
     [at('kafka_two'), /kafka_two suggests/]
