@@ -109,3 +109,8 @@ function matchesPattern({ patternType, resourceName }: Acl, filter: AclFilter): 
   if (patternType === AclPattern.PREFIXED) return name.startsWith(resourceName)
   return name === resourceName || resourceName === WILDCARD
 }
+
+/** `needed` is, for example, "Read on topic orders". */
+export function missingPermissionText(principal: string, needed: string): string {
+  return `${principal} lacks a permission: this needs ${needed}`
+}

@@ -9,7 +9,7 @@ import type { HttpContext } from '../../broker/http/server.ts'
 import { bodyOf, busy, paced, receive } from '../../broker/http/transfers.ts'
 import { isLoopback } from '../../broker/net/network.ts'
 import { VERSION } from '../../broker/version.ts'
-import { CLUSTER_NAME } from '../../protocol/acls.ts'
+import { CLUSTER_NAME, missingPermissionText } from '../../protocol/acls.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { MECHANISM } from '../admin/secure/client-settings.ts'
 import { addressText } from '../remote/addresses.ts'
@@ -138,11 +138,8 @@ function securityOf(httpCaller: HttpCaller | null, { access, security }: HttpCon
 function replayProblem(caller: HttpCaller, { topic, into }: RunningReplay, access: Access): string | null {
   const { principal } = caller
   if (!caller.isValid()) return `the login of ${principal} has ended: deleted, changed or expired`
-  if (!access.may(caller, 'READ', 'TOPIC', topic))
-    return `${principal} lacks a permission: this needs Read on topic ${topic}`
-  return access.may(caller, 'WRITE', 'TOPIC', into)
-    ? null
-    : `${principal} lacks a permission: this needs Write on topic ${into}`
+  if (!access.may(caller, 'READ', 'TOPIC', topic)) return missingPermissionText(principal, `Read on topic ${topic}`)
+  return access.may(caller, 'WRITE', 'TOPIC', into) ? null : missingPermissionText(principal, `Write on topic ${into}`)
 }
 
 async function passOn(

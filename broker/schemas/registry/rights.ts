@@ -1,5 +1,5 @@
 // Who may do what in the registry. A subject follows the ACLs of its topic, and a context those of the cluster.
-import { CLUSTER_NAME, type Operation } from '../../../protocol/acls.ts'
+import { CLUSTER_NAME, missingPermissionText, type Operation } from '../../../protocol/acls.ts'
 import { forbidden, type RegistryError } from './errors.ts'
 import type { Parser } from './parser.ts'
 import type { Version } from './records.ts'
@@ -78,7 +78,7 @@ export class SubjectRights {
     this.#caller.denied = need
     const right = operation.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())
     const named = need.kind === 'CLUSTER' ? 'the cluster' : `topic ${need.name}`
-    return forbidden(`${this.#caller.principal} lacks a permission: this needs ${right} on ${resource ?? named}`)
+    return forbidden(missingPermissionText(this.#caller.principal, `${right} on ${resource ?? named}`))
   }
 
   /** A schema cannot be used without its references, so the right to read it extends to them. */

@@ -10,6 +10,7 @@ import Fastify, {
   type LightMyRequestResponse
 } from 'fastify'
 import { Refusal } from '../../../broker/http/access.ts'
+import { missingPermissionText } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
 import { FilterRefusal } from '../../records/filter/syntax.ts'
@@ -146,7 +147,7 @@ async function run(
     if (!isDenied(error)) throw error
     const names: Record<string, unknown> = { ...(request.body as object), ...(request.params as object) }
     const rights = route.needs.replace(/\{(\w+)\}/g, (_, name: string) => String(names[name]))
-    throw new Refusal(403, `${security?.caller.principal ?? 'the caller'} lacks a permission: this needs ${rights}`)
+    throw new Refusal(403, missingPermissionText(security?.caller.principal ?? 'the caller', rights))
   }
 }
 
