@@ -13,6 +13,7 @@ import { Agenda } from '../agenda.ts'
 import { settings, topicId } from '../catalog/fixture.ts'
 import { batchOf, config } from '../log/fixture.ts'
 
+export const JOURNAL = '/data/unreplayed-journal/journal-a'
 export const segmentOf = (partition: number): string => `/data/t-${partition}/${'0'.repeat(20)}.log`
 
 export class Machine {
@@ -143,4 +144,8 @@ export async function valuesOf(log: Log): Promise<string[]> {
     from = read.endOffset
   }
   return values
+}
+
+export function alarmsOf({ events }: Machine): string[] {
+  return events.map(each => each.event).filter(event => /^journal-(lost|entries-skipped)/.test(event))
 }

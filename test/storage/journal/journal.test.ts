@@ -11,9 +11,7 @@ import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
 import { settings, topicId } from '../catalog/fixture.ts'
 import { config } from '../log/fixture.ts'
-import { Machine, put, segmentOf } from './fixture.ts'
-
-const JOURNAL = '/data/unreplayed-journal/journal-a'
+import { JOURNAL, Machine, put, segmentOf } from './fixture.ts'
 
 test('one sync makes the small appends of fifty logs durable', async t => {
   const [machine, ...logs] = await Machine.withLogs(50)

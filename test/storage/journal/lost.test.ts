@@ -8,9 +8,8 @@ import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
 import { topicId } from '../catalog/fixture.ts'
 import { config } from '../log/fixture.ts'
-import { Machine, segmentOf, valuesOf } from './fixture.ts'
+import { JOURNAL, Machine, segmentOf, valuesOf } from './fixture.ts'
 
-const JOURNAL = '/data/unreplayed-journal/journal-a'
 const LIST = '/data/records-may-be-lost.txt'
 const ALL = ['first', 'second', 'third', 'fourth']
 

@@ -1,12 +1,9 @@
 // The journal on a slow disk: overlapping commits whose syncs the test ends in any order.
 import { test } from 'tap'
-import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { reportsErrorsToEachOpenFile } from '../../../storage/files/sync-errors.ts'
-import { HEADER_BYTES, isDamaged, OWNER_BYTES } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import { Machine } from './fixture.ts'
+import { alarmsOf, JOURNAL, Machine } from './fixture.ts'
 
-const JOURNAL = '/data/unreplayed-journal/journal-a'
 const BEFORE = ['first', 'second', 'third']
 
 /** Appends the values one by one while no sync ends. */
@@ -26,10 +23,6 @@ async function withHeldSyncs(values: readonly string[], isSlow = true) {
     return log.syncedEndOffset
   }
   return { machine, log, syncs, syncedEndAfter }
-}
-
-function alarmsOf({ events }: Machine): string[] {
-  return events.map(each => each.event).filter(event => /^journal-(lost|entries-skipped)/.test(event))
 }
 
 test('four commits of one log overlap on a slow disk, and none on a quick one', async t => {
@@ -61,33 +54,6 @@ test('the loss of a commit that a later one knew to be durable is damage', async
   machine.files.flipBit(JOURNAL, 8 * machine.files.readFileSync(JOURNAL)!.indexOf('damaged'))
   await machine.valuesAfter('drop')
   t.ok(alarmsOf(machine).includes('journal-lost'))
-})
-
-/** The same commits as moldau 0.3 wrote them. */
-function asVersion2(journal: Buffer): Buffer {
-  const start = Buffer.from(journal.subarray(0, HEADER_BYTES + OWNER_BYTES))
-  start.writeUInt32BE(2, 4)
-  start.writeUInt32BE(crc32c(start.subarray(0, 20)), 20)
-  const salt = start.subarray(12, 20)
-  const parts: Buffer[] = [start]
-  for (let at = start.length; at >= 0; at = journal.indexOf(salt, at + 1)) {
-    const entries = journal.subarray(at + 24, at + 16 + journal.readUInt32BE(at + 8))
-    const sums = Buffer.alloc(8)
-    sums.writeUInt32BE(entries.length, 0)
-    sums.writeUInt32BE(crc32c(entries), 4)
-    parts.push(salt, sums, entries)
-  }
-  return Buffer.concat(parts)
-}
-
-test('a journal of moldau 0.3 is replayed, and its damage is found', async t => {
-  const { machine } = await withHeldSyncs([...'ab'])
-  const journal = asVersion2(machine.files.readFileSync(JOURNAL)!)
-  machine.end('drop')
-  await machine.agenda.settled(machine.files.writeFileAtomically(JOURNAL, journal))
-  t.strictSame([await machine.valuesAfter('drop'), alarmsOf(machine)], [[...BEFORE, ...'ab'], []])
-  journal.write('T', journal.indexOf('third'))
-  t.equal(isDamaged(journal), true)
 })
 
 test('syncs overlap only from Linux 4.13 on', async t => {

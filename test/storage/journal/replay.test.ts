@@ -3,9 +3,7 @@ import { test } from 'tap'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { encodeHeader } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import { Machine, segmentOf } from './fixture.ts'
-
-const JOURNAL = '/data/unreplayed-journal/journal-a'
+import { JOURNAL, Machine, segmentOf } from './fixture.ts'
 
 function overwrite({ files }: Machine, file: string, bytes: Buffer, position = 0): void {
   const fd = files.open(file, 'create')
