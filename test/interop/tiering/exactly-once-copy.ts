@@ -53,7 +53,9 @@ export class ExactlyOnceCopy {
     let first: number | undefined
     await this.#whileServing('the store has work of the copy', async () => {
       await pause(200)
-      const offsets = (await preview().catch(() => null))?.groups.find(each => each.groupId === OUTPUT)?.offsets ?? []
+      const report = await preview().catch(() => null)
+      if (report === null || report.cutMs === null) return false
+      const offsets = report.groups.find(each => each.groupId === OUTPUT)?.offsets ?? []
       if (offsets.length < PARTITIONS.length) return false
       assert.ok(!offsets.some(each => each.isLowered), 'no cut has the group ahead of its input')
       const lowest = Math.min(...offsets.map(each => each.offset))
