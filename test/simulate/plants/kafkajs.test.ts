@@ -6,7 +6,8 @@ import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly } from '../../form.ts'
 import { directoryInProject } from '../../harness/directories.ts'
-import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
+import type { Plant } from './planted.ts'
+import { KAFKAJS_PLANTS, ONLY_LONG_STOPS } from './planted-kafkajs.ts'
 import { plant, search, verdictOf } from './plants.ts'
 
 const PLANNED = { seed: 1, ms: 6000, brokers: 3, kinds: [], clients: ['kafkajs'] } as const
@@ -50,3 +51,10 @@ for (const [words, options] of Object.entries(SEARCHES)) {
     t.ok(holds, line)
   })
 }
+
+test('long stops without a planted bug violate nothing', longOnly, async t => {
+  const control: Plant = { name: 'long stops', expected: [], changes: ONLY_LONG_STOPS, clients: ['kafkajs'], kinds: [] }
+  const tree = directoryInProject()
+  plant(control, tree)
+  t.equal((await search(control, tree, { ...SEARCHES['leaves its members'], seeds: 1 })).message, '')
+})

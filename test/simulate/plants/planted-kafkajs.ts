@@ -8,7 +8,7 @@ const GROUPS = 'broker/groups/kafkajs-groups.js'
 const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.js`, 'client.canForwardTo(each.leader)', 'false')
 const CHANGES = 'clients/simulate/models/kafkajs/planned-changes.js'
 /** No bug: every planned change is a stop that outlasts the retries of kafkajs. Otherwise one in ten is. */
-const ONLY_LONG_STOPS = [
+export const ONLY_LONG_STOPS = [
   ...one(CHANGES, 'dice.below(10)', '0'),
   ...one(CHANGES, 'dice.pick(DOWN_MS)', 'DOWN_MS.at(-1)')
 ]
