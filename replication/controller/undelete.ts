@@ -66,6 +66,7 @@ interface Remark {
 
 const NAMED_MAX = 10
 const UNDECIDED = 'a transaction that was open at the deletion has not ended yet'
+const WITHOUT_FILES = 'empty, with no files on the disk; that is normal if nothing was ever written to it'
 
 export function refusedStep(refusal: string): Decision<KeptOutcome> {
   return { records: [], response: { refusal, notes: [] } }
@@ -146,7 +147,7 @@ function undeletePartition(
   const records = [recordFor(image)('PartitionRecord', recordFieldsOf(topicId, index, partition))]
   const remarks: Remark[] = []
   if (risk !== null) remarks.push({ index, text: risk, isRisk: true })
-  else if (!leader?.copy) remarks.push({ index, text: 'the disk has no records of it', isRisk: false })
+  else if (!leader?.copy) remarks.push({ index, text: WITHOUT_FILES, isRisk: false })
   else if (!isClean) remarks.push({ index, text: 'a crash may have cost its last records', isRisk: false })
   for (const open of leader?.copy?.transactions ?? []) {
     // Every leader aborts those that a mirror has copied.

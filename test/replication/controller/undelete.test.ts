@@ -19,8 +19,8 @@ const KEEPING = {
   deletedBy: { principal: 'User:ä', host: '', clientId: '' }
 }
 
-function deleted(upgraded = [1, 2, 3]) {
-  const on = withTopic([1, 2, 3], [1, 2, 3])
+function deleted(upgraded = [1, 2, 3], replicas = [1, 2, 3]) {
+  const on = withTopic([1, 2, 3], replicas)
   const { image } = on
   for (const id of upgraded) image.brokers.set(id, { ...image.brokers.get(id)!, features: controllerFeatures(true) })
   image.apply(storeRecord(image, OF_CLUSTER, 'owner', '{"sequence":1}'))
@@ -69,6 +69,15 @@ test('a broker that may have lost records leads only if the loss is accepted, or
   t.match(undelete([report(1), report(2), report(3)]), /no replica that was in sync still has its files/)
   t.equal(undelete([report(1, 3)], { acceptsLoss: true }), null)
   shows(t, partition(on), { leader: 1, isr: [1], uncleanEpoch: 1 })
+})
+
+test('a single replica without files comes back empty, and a note says when that is normal', async t => {
+  const { on, image, topicId, report } = deleted([1, 2, 3], [1])
+  const step = { kind: 'undelete', topicId, leaderEpoch: 0, name: 'a', acceptsLoss: false } as const
+  t.strictSame(run(on, decideKeptStep(image, { ...step, reports: [report(1)] }, on.rules)), {
+    refusal: null,
+    notes: ['partition 0: empty, with no files on the disk; that is normal if nothing was ever written to it']
+  })
 })
 
 test('a snapshot shows another name as a deletion and a creation', async t => {
