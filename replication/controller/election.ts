@@ -168,7 +168,10 @@ function completed(target: Assignment, cluster: ClusterFacts): Assignment {
 
 /** Whether the in-sync set is large enough to commit. If so, replicas outside of the set will soon lack committed
  *  records. */
-function mayCommit({ isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>, { minIsr }: ClusterFacts): boolean {
+export function mayCommit(
+  { isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>,
+  { minIsr }: Pick<ClusterFacts, 'minIsr'>
+): boolean {
   return isr.length >= Math.min(minIsr, replicas.length)
 }
 

@@ -70,14 +70,16 @@ export function followTopic(
   const entry = mirroredTopicOf(image, topicId)
   if (topic === undefined || entry?.mirror !== mirror.name) return accept([])
   const { name, partitionCount: count, settings } = wanted
-  const topics = count > topic.partitions.length ? [{ name, count, assignments: null }] : []
-  const grown = decideCreatePartitions(image, { topics, validateOnly: false, isOfMirror: true }, rules)
   const here = image.configs(ResourceType.TOPIC, name)
   // The source's retention would delete what the copy keeps as an archive.
   const stays = (key: string): boolean =>
     key.startsWith('retention.') && here.has(key) && here.get(key) !== entry.settings[key]
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
   const altered = followSettings(image, resource, { before: entry.settings, after: settings, stays }, rules)
+  const topics = count > topic.partitions.length ? [{ name, count, assignments: null }] : []
+  // New settings may lower min.insync.replicas, so the value in the image must not make replicas eligible to lead.
+  const growthRules = altered.records.length > 0 ? { ...rules, minInsyncReplicas: () => 1 } : rules
+  const grown = decideCreatePartitions(image, { topics, validateOnly: false, isOfMirror: true }, growthRules)
   const isAltered = altered.response.errorCode === ErrorCode.NONE
   const noted = isAltered ? [topicRecord(image, mirror, topicId, { ...entry, ...wanted })] : []
   return {

@@ -7,7 +7,7 @@ import type { MetadataImage } from '../metadata/image.ts'
 import { directoryOf, isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from './decision.ts'
-import { changePartition, type DesiredChange } from './election.ts'
+import { changePartition, type DesiredChange, mayCommit } from './election.ts'
 
 export type PartitionChangeRecord = Extract<MetadataRecord, { type: 'PartitionChangeRecord' }>
 
@@ -73,6 +73,24 @@ function withEmptyLeader(
   if (lost === undefined || desired.directories || live.some(id => isOnline(image, partition, id))) return desired
   const uncleanReplicas = [...(desired.uncleanReplicas ?? []), lost]
   return { ...desired, uncleanReplicas, directories: new Map([[lost, defaultDirectory(image, lost)]]) }
+}
+
+/** Gives new partitions their eligible leader replicas. A partition that begins below min.insync.replicas commits
+ *  nothing, so its other replicas lack no committed record. Without them, the loss of its leader's disk would leave it
+ *  without a leader until an unclean election. Kafka begins with none. */
+export function withFirstElr(
+  image: MetadataImage,
+  configs: ReadonlyMap<string, string>,
+  partitions: readonly Partition[],
+  rules: Rules
+): readonly Partition[] {
+  if (!isElrEnabled(image)) return partitions
+  const minIsr = minIsrOf(image, configs, rules)
+  return partitions.map(partition => {
+    const { isr, replicas } = partition
+    if (mayCommit(partition, { minIsr })) return partition
+    return { ...partition, elr: replicas.filter(id => !isr.includes(id)).sort((left, right) => left - right) }
+  })
 }
 
 /** Clears the eligible leader replicas when min.insync.replicas is lowered (KIP-966): those of one topic, or of all

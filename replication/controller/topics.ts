@@ -30,6 +30,7 @@ import {
 } from './decision.ts'
 import { newPartition } from './election.ts'
 import { type Keeping, keepingRecords, protectionRefusal, protectionSettingRefusal } from './kept-entries.ts'
+import { withFirstElr } from './partition-change.ts'
 import { machineCount, Placement, replicasRefusal } from './placement.ts'
 import { schemaChecksRefusal } from './schema-checks.ts'
 import { storeDeletionRecords } from './store-deletions.ts'
@@ -124,7 +125,7 @@ function createOne(
   for (const [name, value] of configs) {
     records.push(make('ConfigRecord', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value }))
   }
-  for (const [id, partition] of partitions.entries()) {
+  for (const [id, partition] of withFirstElr(image, configs, partitions, rules).entries()) {
     records.push(make('PartitionRecord', recordFieldsOf(topicId, id, partition)))
   }
   const replicationFactor = partitions[0]!.replicas.length
@@ -370,7 +371,8 @@ export function decideCreatePartitions(
     if ('errorCode' in grown) return { name, ...grown }
     if (!admits(grown.length)) return { name, ...THROTTLED }
     const first = topic.partitions.length
-    for (const [index, partition] of grown.entries()) {
+    const configs = image.configs(ResourceType.TOPIC, name)
+    for (const [index, partition] of withFirstElr(image, configs, grown, rules).entries()) {
       records.push(make('PartitionRecord', recordFieldsOf(topic.topicId, first + index, partition)))
     }
     return { name, ...DONE }
