@@ -319,16 +319,16 @@ export const PLANTS: readonly Plant[] = [
     )
   },
   {
-    name: 'a restarted broker knows only the last batch of each producer',
+    name: 'a restarted broker does not search the log for the older batches of a producer',
     expected: ['sequence-known'],
-    changes: [
-      { file: 'storage/log/append.js', find: 'findOlderBatches(log, lacking);', replace: '' },
-      {
-        file: 'storage/log/producers/producer-snapshots.js',
-        find: 'readOlderBatches(producers, older, snapshot);',
-        replace: ';'
-      }
-    ]
+    changes: one('storage/log/append.js', 'findOlderBatches(log, lacking);', ''),
+    foundBy: 'test/storage/log/older-batches.test.ts'
+  },
+  {
+    name: 'a restarted broker ignores the file with the older batches of producers',
+    expected: ['sequence-known'],
+    changes: one('storage/log/producers/producer-snapshots.js', 'readOlderBatches(producers, older, snapshot);', ';'),
+    foundBy: 'test/storage/log/older-batches.test.ts'
   },
   {
     name: "trust the largest timestamp in a client's batch header",
