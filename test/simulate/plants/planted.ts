@@ -47,7 +47,7 @@ export const PLANTS: readonly Plant[] = [
     )
   },
   {
-    name: 'skip the epoch check: diverging logs are not detected',
+    name: 'omit the epoch check: diverging logs are not detected',
     expected: ['equal-prefix'],
     changes: one('broker/fetch/read.js', 'const diverging = divergence(target, partition)', 'const diverging = null')
   },
