@@ -168,7 +168,7 @@ function completed(target: Assignment, cluster: ClusterFacts): Assignment {
 
 /** Whether the in-sync set is large enough to commit. If so, replicas outside of the set will soon lack committed
  *  records. */
-export function mayCommit(
+function mayCommit(
   { isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>,
   { minIsr }: Pick<ClusterFacts, 'minIsr'>
 ): boolean {
@@ -177,11 +177,11 @@ export function mayCommit(
 
 /** Returns the new eligible leader replicas. When the in-sync set becomes smaller than min.insync.replicas, nothing
  *  more is committed. So the replicas that leave the set at that moment have all committed records. */
-function eligible(
-  partition: Partition,
+export function eligible(
+  partition: Pick<Partition, 'isr' | 'elr'>,
   { isr, replicas }: Assignment,
   desired: DesiredChange,
-  cluster: ClusterFacts
+  cluster: Pick<ClusterFacts, 'minIsr' | 'elrEnabled'>
 ): readonly BrokerId[] {
   if (!cluster.elrEnabled) return partition.elr
   if (mayCommit({ isr, replicas }, cluster)) return []

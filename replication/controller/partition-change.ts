@@ -7,7 +7,7 @@ import type { MetadataImage } from '../metadata/image.ts'
 import { directoryOf, isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from './decision.ts'
-import { changePartition, type DesiredChange, mayCommit } from './election.ts'
+import { changePartition, type DesiredChange, eligible } from './election.ts'
 
 export type PartitionChangeRecord = Extract<MetadataRecord, { type: 'PartitionChangeRecord' }>
 
@@ -84,12 +84,10 @@ export function withFirstElr(
   partitions: readonly Partition[],
   rules: Rules
 ): readonly Partition[] {
-  if (!isElrEnabled(image)) return partitions
-  const minIsr = minIsrOf(image, configs, rules)
+  const cluster = { minIsr: minIsrOf(image, configs, rules), elrEnabled: isElrEnabled(image) }
   return partitions.map(partition => {
-    const { isr, replicas } = partition
-    if (mayCommit(partition, { minIsr })) return partition
-    return { ...partition, elr: replicas.filter(id => !isr.includes(id)).sort((left, right) => left - right) }
+    const allInSync = { isr: partition.replicas, elr: [] }
+    return { ...partition, elr: eligible(allInSync, partition, {}, cluster) }
   })
 }
 
