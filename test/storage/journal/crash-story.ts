@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { WRITE_SIZES } from '../../../storage/journal/medium-writes.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import { Machine, put, valuesOf } from './fixture.ts'
+import { alarmsOf, Machine, put, valuesOf } from './fixture.ts'
 
 const LIVES = 5
 const SEGMENT_BYTES = WRITE_SIZES.smallBytes + 3000
@@ -72,7 +72,7 @@ export class Story {
 
   async #start(): Promise<void> {
     await this.#machine.open()
-    const alarms = this.#machine.events.filter(({ event }) => /^journal-(lost|entries-skipped)/.test(event))
+    const alarms = alarmsOf(this.#machine)
     assert.deepEqual(alarms, [], 'a crash alone does not look like a damaged journal')
     for (const each of this.#all) {
       // After an interrupted removal, the checkpoint files may still name the topic, so only another topic may follow.

@@ -146,6 +146,6 @@ export async function valuesOf(log: Log): Promise<string[]> {
   return values
 }
 
-export function alarmsOf({ events }: Machine): string[] {
-  return events.map(each => each.event).filter(event => /^journal-(lost|entries-skipped)/.test(event))
+export function alarmsOf({ events }: Machine): Machine['events'] {
+  return events.filter(({ event }) => /^journal-(lost|entries-skipped)/.test(event))
 }

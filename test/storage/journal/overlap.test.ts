@@ -53,7 +53,7 @@ test('the loss of a commit that a later one knew to be durable is damage', async
   await syncedEndAfter(0, 1, 2, 3)
   machine.files.flipBit(JOURNAL, 8 * machine.files.readFileSync(JOURNAL)!.indexOf('damaged'))
   await machine.valuesAfter('drop')
-  t.ok(alarmsOf(machine).includes('journal-lost'))
+  t.ok(alarmsOf(machine).some(each => each.event === 'journal-lost'))
 })
 
 test('syncs overlap only from Linux 4.13 on', async t => {
