@@ -152,8 +152,8 @@ export function endPositionOf({ status, leaderEpoch, log }: Follower): FetchPosi
 }
 
 /** Whether a truncation to `to` may remove records that were committed. The high watermark alone cannot tell: it lags,
- *  most of all after a crash. `firstEpoch` is the epoch of the record at `to`, and `uncleanEpoch` the one that the last
- *  unclean election began. The leader of a clean election has all committed records. */
+ *  most of all after a crash. `firstEpoch` is the epoch of the record at `to`, and `uncleanEpoch` the one that began
+ *  with the last election whose leader may have lacked committed records. */
 export function mayCutCommitted(
   follower: Follower,
   to: Offset,

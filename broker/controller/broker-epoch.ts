@@ -1,5 +1,5 @@
 // Stores the epoch of this broker's registration across restarts (KIP-966). A broker sends this epoch when it registers
-// again after a crash. The epoch tells the controller that the broker has lost no acknowledged record, so the broker
+// again after a crash. The epoch tells the controller that the broker knows of no lost record, so the broker
 // stays an eligible leader. If an acknowledged record may have been lost, the broker sends -1.
 import path from 'node:path'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'

@@ -4,8 +4,8 @@
 // process is paused does not count against a session. The state is not stored: a new controller gives every broker a
 // full session, and checks each address once.
 //
-// If a broker stops responding while no other member of one of its in-sync sets has contacted this controller, the
-// controller delays fencing it (replication/controller/delayed-registration.ts).
+// A dead broker is fenced only when the controller knows whether the other members of its in-sync sets run
+// (replication/controller/isr-departure.ts).
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
 import { type Report, reportsRefused } from '../../replication/controller/sick-replicas.ts'
@@ -31,13 +31,8 @@ export interface BrokerSessionsOptions {
   /** The address that a broker has registered for its inter-broker listener; null if the address is unknown. */
   readonly addressOf: (brokerId: BrokerId) => Address | null
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
-  /** Whether the broker's node is a controller too, and its controller listener accepts connections. */
-  readonly isControllerListening: (brokerId: BrokerId) => Promise<boolean>
-  /**
-   * Returns true if this broker is in an in-sync set in which no other member has contacted this controller yet. The
-   * broker must then stay in that set for now.
-   */
-  readonly isLastLiveIsrMember: (brokerId: BrokerId, awaitsContact: (brokerId: BrokerId) => boolean) => boolean
+  /** Whether the broker has to stay in an in-sync set until it is known if another member runs. */
+  readonly mustDelayDeparture: (brokerId: BrokerId, awaitsContact: (brokerId: BrokerId) => boolean) => boolean
   /** Removes the broker from all leaderships and in-sync sets. */
   readonly fence: (brokerId: BrokerId, why: 'silent' | 'gone') => void
 }
@@ -60,10 +55,8 @@ export class BrokerSessions {
   readonly #heard = new Map<BrokerId, number>()
   /** Brokers that have sent no request to this controller yet, but respond at their address. */
   readonly #reachable = new Set<BrokerId>()
-  /** Brokers whose registered process is dead, but which cannot be removed from their in-sync sets yet. */
-  readonly #over = new Set<BrokerId>()
-  /** Those of `#over` of which a new process is known. */
-  readonly #returned = new Set<BrokerId>()
+  /** Brokers whose registered process is dead, but which are not fenced yet. */
+  readonly #dead = new Set<BrokerId>()
   /** The full disks that each broker reported in its last heartbeat. */
   readonly #full = new Map<BrokerId, (partition?: Partition) => boolean>()
   readonly #unreadable = new Map<BrokerId, Report['unreadableReplicas']>()
@@ -77,24 +70,22 @@ export class BrokerSessions {
     this.#sessions = new Sessions(o.timeoutMs)
   }
 
-  /** Starts the sessions of these brokers and checks the address of each. Resolves when the brokers that are certainly
-   *  dead are fenced. */
-  async begin(brokerIds: readonly BrokerId[]): Promise<void> {
+  /** Starts the sessions of these brokers and checks the address of each. */
+  begin(brokerIds: readonly BrokerId[]): void {
     const nowMs = this.#o.clock.monotonicMs()
     this.#stalledMs = this.#o.stalls.totalMs
     this.#scheduleTick()
-    const looks = brokerIds.map(brokerId => {
+    for (const brokerId of brokerIds) {
       this.#sessions.touch(brokerId, -1, nowMs)
-      return this.#lookFor(brokerId)
-    })
-    await Promise.all(looks)
+      void this.#lookFor(brokerId)
+    }
   }
 
   /** Called when another node has become the controller. This node does not fence brokers any more. */
   end(): void {
     this.#timer?.cancel()
     this.#timer = null
-    for (const brokerId of [...this.#heard.keys()]) this.remove(brokerId)
+    for (const brokerId of [...this.#heard.keys(), ...this.#dead]) this.remove(brokerId)
     for (const brokerId of this.#sessions.expired(Number.POSITIVE_INFINITY)) this.remove(brokerId)
   }
 
@@ -102,6 +93,7 @@ export class BrokerSessions {
   touch(brokerId: BrokerId, metadataOffset: Offset, caller: Caller | null): void {
     this.#sessions.touch(brokerId, metadataOffset, this.#o.clock.monotonicMs())
     this.#heard.set(brokerId, ++this.#signs)
+    this.#dead.delete(brokerId)
     const known = this.#callers.get(brokerId)
     if (known === caller || (known && known.signal === caller?.signal)) return
     this.#callers.set(brokerId, caller)
@@ -143,27 +135,30 @@ export class BrokerSessions {
     return !this.#full.get(brokerId)?.(partition)
   }
 
-  /** Called when a new process of this broker has started. Returns true if the broker may leave its in-sync sets,
-   *  because other brokers in these sets are alive. A broker counts as alive if it has sent a request or, unless
-   *  `needsHeartbeat` is set, has responded to a probe. */
-  mayLeave(brokerId: BrokerId, needsHeartbeat: boolean): boolean {
-    this.#returned.add(brokerId)
-    return this.#mayEnd(brokerId, needsHeartbeat)
+  /** The brokers that are dead or overdue, but not fenced yet. */
+  downBrokers(): ReadonlySet<BrokerId> {
+    this.#creditStalls()
+    return new Set([...this.#dead, ...this.#sessions.overdue(this.#o.clock.monotonicMs())])
   }
 
-  /** A broker that refuses connections may be starting, or may never return. The controller awaits its contact until it
-   *  returns, so that the last member of an in-sync set is one that has returned. */
-  #mayEnd(brokerId: BrokerId, needsHeartbeat: boolean): boolean {
-    const isNews = !this.#over.has(brokerId)
-    this.#over.add(brokerId)
-    const awaitsContact = (id: BrokerId): boolean =>
-      this.isValid(id) &&
-      !this.#heard.has(id) &&
-      !this.#returned.has(id) &&
-      (needsHeartbeat || !this.#reachable.has(id))
-    const waits = this.#o.isLastLiveIsrMember(brokerId, awaitsContact)
+  /** Called when the broker's registered process is known to be dead. Returns true if the broker may leave its in-sync
+   *  sets at once. */
+  mayLeave(brokerId: BrokerId): boolean {
+    const isNews = !this.#dead.has(brokerId)
+    this.#dead.add(brokerId)
+    const waits = this.#o.mustDelayDeparture(brokerId, id => !this.#heard.has(id) && !this.#reachable.has(id))
     if (waits && isNews) this.#o.logger.info({ brokerId }, 'broker-waits-for-others')
     return !waits
+  }
+
+  /** Fences a broker whose registered process is dead, as soon as it may leave its in-sync sets. */
+  async fenceDead(brokerId: BrokerId): Promise<void> {
+    while (!this.mayLeave(brokerId)) {
+      await pause(this.#o.clock, LEAVE_CHECK_MS)
+      if (!this.#dead.has(brokerId)) return
+    }
+    this.remove(brokerId)
+    this.#o.fence(brokerId, 'gone')
   }
 
   /** Called for a new registration. Everything known about the previous process is discarded. */
@@ -181,8 +176,7 @@ export class BrokerSessions {
     this.#unreadable.delete(brokerId)
     this.#loads.delete(brokerId)
     this.#reachable.delete(brokerId)
-    this.#over.delete(brokerId)
-    this.#returned.delete(brokerId)
+    this.#dead.delete(brokerId)
   }
 
   isValid(brokerId: BrokerId): boolean {
@@ -228,30 +222,18 @@ export class BrokerSessions {
   /** Tries a few times to connect to a broker's registered address. If the connection is refused and the broker has
    *  sent no request since, the broker's session ends. */
   async #lookFor(brokerId: BrokerId): Promise<void> {
-    const { clock, logger, probe, addressOf, fence } = this.#o
+    const { clock, logger, probe, addressOf } = this.#o
     const heard = this.#heard.get(brokerId)
     for (const ms of LOOK_AGAIN_MS) {
       if (ms > 0) await pause(clock, ms)
       const address = addressOf(brokerId)
       if (!address || this.#isCancelled(brokerId, heard)) return
       const found = await probe(address).catch(() => 'silent' as const)
-      // A starting node keeps its broker's port closed. It will register soon, so nodes that are down go first.
-      const isStarting = found === 'refused' && heard === undefined && (await this.#o.isControllerListening(brokerId))
       if (this.#isCancelled(brokerId, heard)) return
       if (found === 'answered') this.#reachable.add(brokerId)
-      if (found !== 'refused' || isStarting) continue
+      if (found !== 'refused') continue
       logger.warn({ brokerId, host: address.host, port: address.port }, 'broker-gone')
-      await this.#untilItMayLeave(brokerId, heard)
-      if (this.#isCancelled(brokerId, heard)) return
-      this.remove(brokerId)
-      fence(brokerId, 'gone')
-      return
-    }
-  }
-
-  async #untilItMayLeave(brokerId: BrokerId, heard: number | undefined): Promise<void> {
-    while (!this.#isCancelled(brokerId, heard) && !this.#mayEnd(brokerId, false)) {
-      await pause(this.#o.clock, LEAVE_CHECK_MS)
+      return await this.fenceDead(brokerId)
     }
   }
 
@@ -269,17 +251,16 @@ export class BrokerSessions {
     this.#timer = timer
   }
 
-  #tick(): void {
-    const { clock, stalls, fence } = this.#o
-    const { totalMs } = stalls
+  #creditStalls(): void {
+    const { totalMs } = this.#o.stalls
     if (totalMs > this.#stalledMs) this.#sessions.credit(totalMs - this.#stalledMs)
     this.#stalledMs = totalMs
-    // A fenced broker is removed from its in-sync sets, except that the last member of a set stays in it. The brokers
-    // in `#returned` have restarted already, so they are the most likely to lead again. Fence them last, so that these
-    // brokers stay in the in-sync sets.
-    const expired = this.#sessions.expired(clock.monotonicMs())
-    const returned = expired.filter(id => this.#returned.has(id))
-    for (const brokerId of [...expired.filter(id => !returned.includes(id)), ...returned]) {
+  }
+
+  #tick(): void {
+    const { clock, fence } = this.#o
+    this.#creditStalls()
+    for (const brokerId of this.#sessions.expired(clock.monotonicMs())) {
       this.remove(brokerId)
       fence(brokerId, 'silent')
     }

@@ -24,7 +24,6 @@ import { decideAlterPartition } from '../../replication/controller/alter-partiti
 import {
   decideFence,
   decideHeartbeat,
-  decideMissedElections,
   decideRegisterBroker,
   decideUnregisterBroker
 } from '../../replication/controller/brokers.ts'
@@ -34,15 +33,9 @@ import {
   decideAlterConfigs,
   decideIncrementalAlterConfigs
 } from '../../replication/controller/configs.ts'
-import {
-  brokerEpochRefusal,
-  type Decision,
-  isActive,
-  isElrEnabled,
-  type Rules
-} from '../../replication/controller/decision.ts'
-import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
+import { brokerEpochRefusal, type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
+import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/isr-departure.ts'
 import type { Keeping } from '../../replication/controller/kept-entries.ts'
 import { decideKeptStep, parseKeptStep } from '../../replication/controller/kept-steps.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
@@ -68,11 +61,11 @@ import { Machine, type MachineState } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
 import { BrokerHealth } from './broker-health.ts'
 import { BrokerSessions, type Caller, interBrokerAddress } from './broker-sessions.ts'
+import { LeaderlessElections } from './leaderless-elections.ts'
 import { listEnds } from './listed-ends.ts'
 import { MetadataLimit } from './metadata-limit.ts'
 import { rulesOf } from './rules.ts'
 import { TimedElections } from './timed-elections.ts'
-import { UncleanElections } from './unclean-elections.ts'
 
 export interface ControllerOptions {
   readonly metadataLog: MetadataLog
@@ -94,8 +87,6 @@ export interface ControllerOptions {
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
   /** For connections to the inter-broker listeners. */
   readonly toBrokers: Network
-  /** Whether a controller listener at this address accepts connections. */
-  readonly accepts: (address: Address) => Promise<boolean>
 }
 
 /** The longest time that a response is delayed so that the other brokers can fetch the metadata change. */
@@ -109,7 +100,7 @@ export class Controller implements MachineState<MetadataRecord> {
   readonly #o: ControllerOptions
   readonly #sessions: BrokerSessions
   readonly #elections: TimedElections
-  readonly #unclean: UncleanElections
+  readonly #leaderless: LeaderlessElections
   readonly #limit: MetadataLimit
   readonly #onActivation = new Set<() => void>()
   /** The metadata with all appended records, even those that are not committed yet. Decisions are based on this image.
@@ -133,28 +124,25 @@ export class Controller implements MachineState<MetadataRecord> {
       stalls,
       logger,
       probe,
-      isControllerListening: async brokerId => {
-        const address = this.#newest.controllers.get(brokerId)?.endPoints[0]
-        return address !== undefined && (await o.accepts(address))
-      },
       timeoutMs: () => this.#health?.sessionTimeoutMs ?? config.get('broker.session.timeout.ms'),
       addressOf: brokerId => this.#addressOf(this.#newest.brokers.get(brokerId)?.endPoints ?? []),
-      isLastLiveIsrMember: (brokerId, awaitsContact) =>
-        isLastLiveIsrMember(this.#newest, brokerId, id => id !== o.nodeId && awaitsContact(id), this.#rules()),
+      mustDelayDeparture: (brokerId, awaitsContact) =>
+        mustDelayDeparture(this.#newest, brokerId, id => id !== o.nodeId && awaitsContact(id), this.#rules()),
       fence: (brokerId, why) => this.#fence(brokerId, why)
     })
     this.#elections = new TimedElections({
       clock,
       config,
       decide: decide => this.decide(decide),
-      electUnclean: () => this.#unclean.electWhereAllowed(),
+      electUnclean: () => this.#leaderless.electWherePossible(),
       onFailure: error => this.#failed(error, 'election-failed')
     })
-    this.#unclean = new UncleanElections({
+    this.#leaderless = new LeaderlessElections({
       clock,
       logger,
       image: () => this.#newest,
       rules: () => this.#rules(),
+      awakeMs: stalls.awakeMs,
       listEnds: (brokerId, asked) => {
         const address = this.#addressOf(this.#newest.brokers.get(brokerId)?.endPoints ?? [])
         return listEnds({ network: o.toBrokers, clock }, address, this.#newest, asked)
@@ -162,12 +150,12 @@ export class Controller implements MachineState<MetadataRecord> {
       decide: decide => this.decide(decide),
       onFailure: error => this.#failed(error, 'election-failed')
     })
-    this.metadata.onChange((image, delta) => this.#unclean.changed(image, delta))
+    this.metadata.onChange((image, delta) => this.#leaderless.changed(image, delta))
   }
 
   /** The unclean elections that this process has decided. */
   get uncleanElections(): number {
-    return this.#unclean.count
+    return this.#leaderless.uncleanCount
   }
 
   /** -1 if the quorum has no leader. */
@@ -217,14 +205,15 @@ export class Controller implements MachineState<MetadataRecord> {
     }
     this.#submit(image => decideActivation(image, facts)).catch(error => this.#failed(error, 'activation-failed'))
     this.#elections.begin()
-    this.#unclean.begin()
-    void this.#sessions.begin(this.#others()).then(() => this.#fenceEarlierIncarnation(self.nodeId))
+    this.#sessions.begin(this.#others())
+    this.#fenceEarlierIncarnation(self.nodeId)
+    this.#leaderless.begin()
     for (const listener of this.#onActivation) listener()
   }
 
   #deactivate(reason?: Error): void {
     this.#elections.end()
-    this.#unclean.end()
+    this.#leaderless.end()
     this.#sessions.end()
     const machine = this.#machine
     this.#machine = null
@@ -279,18 +268,14 @@ export class Controller implements MachineState<MetadataRecord> {
    * Fences the registration that a restarted broker's previous process has left behind. After a restart, a node
    * registers its controller at once, but its broker only when all logs are open. Until then, the previous process
    * would remain the leader of its partitions. (Kafka waits until the session has expired:
-   * ClusterControlManager.activate.) Other dead brokers must be fenced first. Otherwise a dead broker could remain as
-   * the last in-sync replica and become the leader. The only broker of a cluster is not fenced, because no other broker
-   * could lead.
+   * ClusterControlManager.activate.) The only broker of a cluster is not fenced, because no other broker could lead.
    */
   #fenceEarlierIncarnation(brokerId: BrokerId): void {
     const { brokers, controllers } = this.#newest
     const broker = brokers.get(brokerId)
     if (brokers.size <= 1 || broker === undefined || broker.fenced || this.#sessions.isConnected(brokerId)) return
     const presentId = controllers.get(brokerId)?.incarnationId ?? broker.incarnationId
-    if (presentId === broker.incarnationId || !this.#sessions.mayLeave(brokerId, false)) return
-    this.#sessions.remove(brokerId)
-    this.#fence(brokerId, 'gone')
+    if (presentId !== broker.incarnationId) void this.#sessions.fenceDead(brokerId)
   }
 
   #addressOf(endPoints: Broker['endPoints']): Address | null {
@@ -314,7 +299,7 @@ export class Controller implements MachineState<MetadataRecord> {
     try {
       const response = await this.#machine.submit(() => {
         const decision = decide(this.#newest, this.#rules())
-        committed = this.#unclean.watch(this.#newest, decision.records)
+        committed = this.#leaderless.watch(this.#newest, decision.records)
         return decision
       })
       committed()
@@ -326,7 +311,14 @@ export class Controller implements MachineState<MetadataRecord> {
 
   #rules(): Rules {
     const { config, random } = this.#o
-    return rulesOf(config, random, this.#sessions, this.metadataLog.voters, this.#health?.degraded)
+    let down: ReadonlySet<BrokerId> | undefined
+    return {
+      ...rulesOf(config, random, this.#sessions, this.metadataLog.voters, this.#health?.degraded),
+      isDown: brokerId => {
+        down ??= this.#sessions.downBrokers()
+        return down.has(brokerId)
+      }
+    }
   }
 
   /** Like `decide`, but resolves when all live brokers know the change and this broker has applied it. Clients then see
@@ -389,7 +381,7 @@ export class Controller implements MachineState<MetadataRecord> {
 
   async electLeaders(request: ElectionRequest) {
     if (!this.isActive) throw notController()
-    return await this.decideAndShow(await this.#unclean.decisionFor(request))
+    return await this.decideAndShow(await this.#leaderless.decisionFor(request))
   }
 
   allocateProducerIds(brokerId: BrokerId, brokerEpoch: number) {
@@ -412,10 +404,7 @@ export class Controller implements MachineState<MetadataRecord> {
       const hasSession = !isSucceeded && this.#sessions.isValid(brokerId)
       const endOffset = this.metadataLog.logEndOffset
       const facts = { clusterId: clusterIdOf(image) ?? '', endOffset, hasSession }
-      // A broker that restarts after an unclean shutdown may have lost records and will not be elected leader. So only
-      // a broker that restarts cleanly has to wait until other dead brokers are fenced.
-      const isClean = !isElrEnabled(image) || request.previousBrokerEpoch === existing?.brokerEpoch
-      if (isOther && !hasSession && isClean && !this.#sessions.mayLeave(brokerId, true)) return WAITS_FOR_OTHERS
+      if (isOther && !hasSession && !this.#sessions.mayLeave(brokerId)) return WAITS_FOR_OTHERS
       const decision = decideRegisterBroker(image, request, facts, rules)
       if (decision.response.errorCode === ErrorCode.NONE) this.#sessions.registered(brokerId, caller)
       return decision
@@ -433,8 +422,7 @@ export class Controller implements MachineState<MetadataRecord> {
     const { brokerId } = request
     const wasFenced = this.#newest.brokers.get(brokerId)?.fenced
     const health = this.#health
-    const mayHaveRefused = this.#sessions.mayHaveRefused(brokerId)
-    let hasMissedElections = false
+    const mayHaveMissedElections = this.#sessions.mayHaveRefused(brokerId) || this.#sessions.downBrokers().has(brokerId)
     health?.reported(request)
     this.#stepDownIfBehind()
     const response = await this.decide((image, rules) => {
@@ -446,7 +434,6 @@ export class Controller implements MachineState<MetadataRecord> {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
         this.#sessions.reportedLoad(brokerId, request.load)
         this.#sessions.reportedUnreadable(brokerId, request.unreadableReplicas)
-        hasMissedElections = mayHaveRefused && decideMissedElections(image, brokerId, rules).length > 0
         this.#limit.report(brokerId, request.metadataBytesMax)
         this.#sessions.reportedDisk(brokerId, of => isFull(this.#newest.brokers.get(brokerId), request.fullLogDirs, of))
       }
@@ -457,8 +444,7 @@ export class Controller implements MachineState<MetadataRecord> {
       if (shouldShutDown) this.#sessions.remove(brokerId)
       return decision
     })
-    if (hasMissedElections)
-      await this.decide((image, rules) => ({ records: decideMissedElections(image, brokerId, rules), response: null }))
+    if (mayHaveMissedElections) this.#leaderless.electWherePossible()
     if (response.errorCode === ErrorCode.NONE && response.isFenced !== wasFenced) {
       logger.info({ brokerId }, response.isFenced ? 'broker-fenced' : 'broker-unfenced')
     }
@@ -466,7 +452,7 @@ export class Controller implements MachineState<MetadataRecord> {
       ...response,
       degraded: health?.list ?? [],
       controllerEpoch: health?.epoch ?? 0,
-      askedLogEnds: response.errorCode === ErrorCode.NONE ? this.#unclean.questions.heard(request) : []
+      askedLogEnds: response.errorCode === ErrorCode.NONE ? this.#leaderless.questions.heard(request) : []
     }
   }
 

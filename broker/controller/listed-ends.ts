@@ -4,13 +4,13 @@ import { LATEST } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
-import { type LogEnd, UNREADABLE } from '../../replication/controller/best-log.ts'
+import { ANSWERS_MS, type LogEnd, UNREADABLE } from '../../replication/controller/best-log.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Address, Network } from '../net/network.ts'
 import { PeerLink } from '../net/peers.ts'
 import { DEBUGGING_CONSUMER } from '../partitions/local-replica.ts'
 import type { Clock } from '../runtime/clock.ts'
-import { ANSWERS_MS, type PartitionId } from './log-questions.ts'
+import type { PartitionId } from './log-questions.ts'
 
 /** Every release since Kafka 2.8 has this version. */
 const VERSION = 6

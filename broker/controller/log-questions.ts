@@ -1,16 +1,18 @@
 // Asks the replicas of partitions without a leader where their logs end. The question goes out in the response to a
 // heartbeat, and the next heartbeat has the answer, because a controller-only node cannot log in to the brokers'
 // listeners. Apache Kafka and older releases do not know these fields, and are asked with ListOffsets.
-import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
-import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
+import type { AskedLogEnds, brokerHeartbeat, LogEnds } from '../../protocol/messages/broker-heartbeat.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
-import { type Answers, isAwaited, isWorthWaiting, type LogEnd } from '../../replication/controller/best-log.ts'
+import { type Answers, isAwaited, type LogEnd } from '../../replication/controller/best-log.ts'
+import type { Rules } from '../../replication/controller/decision.ts'
+import { electionWaitMs } from '../../replication/controller/leaderless.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 
-/** An election waits this long for answers, and then goes on with those that it has. */
-export const ANSWERS_MS = 5000
+/** How often open questions are checked for their time limit. */
+const REVIEW_MS = 250
 const PARTITIONS_PER_HEARTBEAT = 5000
 
 export interface PartitionId {
@@ -24,12 +26,14 @@ export const keyOf = ({ topicId, partitionId }: PartitionId): string => `${topic
 export interface Answered extends PartitionId {
   readonly leaderEpoch: LeaderEpoch
   readonly answers: Answers
+  /** The wait was ended by its time limit. */
+  hasExpired: boolean
 }
 
 interface Question extends Answered {
   readonly answers: Map<BrokerId, LogEnd & { readonly brokerEpoch: number }>
-  readonly isPatient: boolean
-  readonly untilMs: number
+  readonly isRequested: boolean
+  readonly askedMs: number
   readonly done: (answered: Answered) => void
 }
 
@@ -37,13 +41,15 @@ export interface LogQuestionsOptions {
   readonly clock: Clock
   /** The newest image. */
   readonly image: () => MetadataImage
+  readonly rules: () => Rules
+  /** A monotonic time without the stalls of this process, during which it could not read answers. */
+  readonly awakeMs: () => number
   /** Asks a broker directly. Resolves with the answers that it has got, and never rejects. */
   readonly listEnds: (brokerId: BrokerId, asked: readonly PartitionId[]) => Promise<readonly (PartitionId & LogEnd)[]>
 }
 
 export class LogQuestions {
   readonly #o: LogQuestionsOptions
-  /** In the order of their deadlines. */
   readonly #open = new Set<Question>()
   readonly #listing = new Set<BrokerId>()
   #timer: Timer | null = null
@@ -52,23 +58,19 @@ export class LogQuestions {
     this.#o = options
   }
 
-  /** Resolves when further waiting cannot change the choice, and after ANSWERS_MS at the latest. */
-  ask(id: PartitionId, { leaderEpoch }: Partition, isPatient: boolean): Promise<Answered> {
+  /** Resolves when further waiting cannot change the choice, or has reached its limit. */
+  ask(id: PartitionId, { leaderEpoch }: Partition, { isRequested }: Pick<Question, 'isRequested'>): Promise<Answered> {
     return new Promise(done => {
-      const untilMs = this.#o.clock.monotonicMs() + ANSWERS_MS
-      const question = { ...id, leaderEpoch, answers: new Map(), isPatient, untilMs, done }
-      if (!this.#isOpen(question)) return done(question)
+      const askedMs = this.#o.awakeMs()
+      const question = { ...id, leaderEpoch, answers: new Map(), isRequested, askedMs, hasExpired: false, done }
+      if (!this.#isOpen(question, this.#o.rules())) return done(question)
       this.#open.add(question)
       this.#schedule()
     })
   }
 
   /** Takes the answers in a heartbeat, and returns the questions for its response. */
-  heard({
-    brokerId,
-    brokerEpoch,
-    logEnds
-  }: RequestOf<typeof brokerHeartbeat>): ResponseOf<typeof brokerHeartbeat>['askedLogEnds'] {
+  heard({ brokerId, brokerEpoch, logEnds }: RequestOf<typeof brokerHeartbeat>): AskedLogEnds {
     if (this.#open.size === 0) return []
     this.#note(brokerId, brokerEpoch, logEnds ?? [])
     const image = this.#o.image()
@@ -86,8 +88,10 @@ export class LogQuestions {
 
   /** Ends the questions that need no more answers. Called when brokers or partitions have changed. */
   review(): void {
+    if (this.#open.size === 0) return
+    const rules = this.#o.rules()
     for (const question of this.#open) {
-      if (this.#isOpen(question)) continue
+      if (this.#isOpen(question, rules)) continue
       this.#open.delete(question)
       question.done(question)
     }
@@ -106,31 +110,41 @@ export class LogQuestions {
     this.#listing.add(brokerId)
     const ends = await this.#o.listEnds(brokerId, asked)
     this.#listing.delete(brokerId)
-    this.#note(brokerId, brokerEpoch, ends)
+    this.#note(
+      brokerId,
+      brokerEpoch,
+      ends.map(end => ({ ...end, details: [] }))
+    )
   }
 
-  #note(brokerId: BrokerId, brokerEpoch: number, ends: readonly (PartitionId & LogEnd)[]): void {
+  #note(brokerId: BrokerId, brokerEpoch: number, ends: LogEnds): void {
     if (ends.length === 0) return
     const byKey = new Map(ends.map(each => [keyOf(each), each]))
     for (const question of this.#open) {
       const end = byKey.get(keyOf(question))
-      if (end) question.answers.set(brokerId, { brokerEpoch, lastEpoch: end.lastEpoch, endOffset: end.endOffset })
+      if (end === undefined) continue
+      const [details] = end.details
+      // The log may have changed since an earlier epoch.
+      if (details !== undefined && details.leaderEpoch !== question.leaderEpoch) continue
+      question.answers.set(brokerId, { brokerEpoch, lastEpoch: end.lastEpoch, endOffset: end.endOffset, details })
     }
     this.review()
   }
 
-  #isOpen({ topicId, partitionId, leaderEpoch, answers, isPatient, untilMs }: Question): boolean {
+  #isOpen(question: Question, rules: Rules): boolean {
+    const { topicId, partitionId, leaderEpoch, answers, isRequested, askedMs } = question
     const image = this.#o.image()
-    const partition = image.partition(topicId, partitionId)
-    if (partition?.leaderEpoch !== leaderEpoch || this.#o.clock.monotonicMs() >= untilMs) return false
-    return isWorthWaiting(image, partition, answers, isPatient)
+    const topic = image.topicsById.get(topicId)
+    if (topic?.partitions[partitionId]?.leaderEpoch !== leaderEpoch) return false
+    const waitMs = electionWaitMs(image, { topic, partitionId, answers, isRequested }, rules)
+    if (waitMs === 0) return false
+    question.hasExpired = this.#o.awakeMs() >= askedMs + waitMs
+    return !question.hasExpired
   }
 
   #schedule(): void {
-    const { clock } = this.#o
-    const [first] = this.#open
-    if (first === undefined || this.#timer !== null) return
-    this.#timer = clock.after(Math.max(1, first.untilMs - clock.monotonicMs()), () => {
+    if (this.#open.size === 0 || this.#timer !== null) return
+    this.#timer = this.#o.clock.after(REVIEW_MS, () => {
       this.#timer = null
       this.review()
       this.#schedule()

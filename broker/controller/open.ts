@@ -82,8 +82,7 @@ export async function openController(parts: ControllerParts): Promise<Controller
     newClusterId,
     settled,
     probe: probeThere,
-    toBrokers,
-    accepts: async address => (await probe(parts.network, clock, address, PROBE_MS)) === 'accepted'
+    toBrokers
   })
 }
 

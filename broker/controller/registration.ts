@@ -5,15 +5,18 @@
 
 import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
-import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
+import type { AskedLogEnds, brokerHeartbeat, LogEnds } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
-import type { RequestDraft, RequestOf, ResponseOf } from '../../protocol/schema.ts'
+import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replication/controller/activation.ts'
 import { CHECKS_SCHEMAS } from '../../replication/controller/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/tiering-checks.ts'
+import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
   KEEPS_TOPICS,
   KNOWS_HEALTH,
@@ -30,7 +33,7 @@ import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
 
 const RETRY_MS = 20
-/** The pause after the controller has refused a registration temporarily. */
+/** The pause after the controller has refused a registration temporarily, or has repeated a question about logs. */
 const AGAIN_MS = 100
 /** The pause after the controller has denied a request. The request is retried, because an operator may grant the
  *  missing right while this broker runs. */
@@ -59,9 +62,6 @@ export interface RegistrationChannel {
    *  never repeated: a late one would remove the next registration. */
   unregisterOnce(): Promise<void>
 }
-
-type AskedLogEnds = ResponseOf<typeof brokerHeartbeat>['askedLogEnds']
-type LogEnds = NonNullable<RequestOf<typeof brokerHeartbeat>['logEnds']>
 
 export interface RegistrationOptions {
   readonly channel: RegistrationChannel
@@ -216,7 +216,7 @@ export class Registration {
       if (this.#isStopping) throw new MoldauError('ERR_CLOSED', 'this broker is stopping')
       await this.#pause(RETRY_MS)
     }
-    this.#schedule(this.#o.heartbeatIntervalMs())
+    this.#schedule(this.#askedLogEnds.length > 0 ? 0 : this.#o.heartbeatIntervalMs())
   }
 
   /** Sends the next heartbeat at once, because this broker has something new to report to the controller. */
@@ -228,7 +228,7 @@ export class Registration {
   /**
    * Watches the metadata. A broker in controlled shutdown waits until all other brokers have read the record of its
    * shutdown. So this broker sends a heartbeat, which reports its metadata offset, as soon as it has read another
-   * broker's shutdown record.
+   * broker's shutdown record. It does the same when one of its partitions has no leader, to get the election's question.
    */
   followMetadata(metadata: Pick<MetadataCache, 'image' | 'onChange'>): void {
     const { isController, nodeId } = this.#o
@@ -246,7 +246,7 @@ export class Registration {
       const mayBeMissing = delta.controllers.has(nodeId) || (delta.featuresChanged && this.#isLevelTooLow)
       if (isController && mayBeMissing && !controllers.has(nodeId)) void this.registerController()
       const isStopping = (id: BrokerId) => id !== nodeId && brokers.get(id)?.inControlledShutdown === true
-      if ([...delta.brokers].some(isStopping)) this.reportNow()
+      if ([...delta.brokers].some(isStopping) || mayBeAsked(image, delta, nodeId)) this.reportNow()
     })
   }
 
@@ -390,7 +390,8 @@ export class Registration {
     } catch (error) {
       if (!this.#isStopping) this.#o.logger.warn({ err: error }, 'heartbeat-failed')
     }
-    const ms = isLive ? this.#o.heartbeatIntervalMs() : RETRY_MS
+    const intervalMs = this.#askedLogEnds.length > 0 ? AGAIN_MS : this.#o.heartbeatIntervalMs()
+    const ms = isLive ? intervalMs : RETRY_MS
     this.#schedule(this.#isNews ? 0 : ms)
   }
 
@@ -401,7 +402,7 @@ export class Registration {
     if (response.errorCode === ErrorCode.NONE) {
       this.#heardMs = this.#o.clock.monotonicMs()
       this.#o.health?.heard({ controllerEpoch: response.controllerEpoch, degraded: response.degraded })
-      // A partition without a leader waits for the answer. A repeated question waits for the next regular heartbeat.
+      // A partition without a leader waits for the answer.
       if (this.#askedLogEnds.length === 0 && response.askedLogEnds.length > 0) this.#isNews = true
       this.#askedLogEnds = response.askedLogEnds
       return !response.isFenced
@@ -427,6 +428,17 @@ export class Registration {
       }
     })
   }
+}
+
+/** Whether the change may have begun an election that compares this broker's log: a partition has lost its leader, or
+ *  another broker has returned to a partition without one. */
+function mayBeAsked(image: MetadataImage, delta: MetadataDelta, nodeId: BrokerId): boolean {
+  const topicIds = delta.brokers.size > 0 ? image.topicsById.keys() : delta.partitions.keys()
+  return [...topicIds].some(topicId =>
+    image.topicsById
+      .get(topicId)
+      ?.partitions.some(({ leader, replicas }) => leader === NO_LEADER && replicas.includes(nodeId))
+  )
 }
 
 /** Returns null for a timeout, because the next attempt may reach a controller. Throws any other error. */

@@ -2,11 +2,17 @@
 import type { Services } from '../handlers/base/services.ts'
 import { counter, gauge } from './exposition.ts'
 
-export type DamageSources = Pick<Services, 'repairs'>
+export type DamageSources = Pick<Services, 'repairs' | 'catalog'>
 
-export function damageLines({ repairs: { counts, damage, scrub } }: DamageSources): string[] {
+export function damageLines({ repairs: { counts, damage, scrub }, catalog }: DamageSources): string[] {
   const endedSeconds = Math.max(0, scrub.endedMs) / 1000
+  const setAside = catalog.online.reduce((sum, directory) => sum + directory.parts.cutRecords.count(), 0)
   return [
+    ...gauge(
+      'moldau_set_aside_directories',
+      'Directories of truncated records that may have been acknowledged.',
+      setAside
+    ),
     ...gauge('moldau_damaged_ranges', 'Ranges of records on this broker that are damaged now.', damage.length),
     ...counter('moldau_damage_found_total', 'Damaged ranges that reads and the scrub have found.', counts.found),
     ...counter('moldau_damage_repaired_total', 'Damaged ranges that were replaced by good copies.', counts.repaired),

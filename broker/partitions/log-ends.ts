@@ -1,25 +1,36 @@
-// Tells the controller where this broker's logs end, so that an unclean election can take the best one.
-import type { Uuid } from '../../protocol/types.ts'
-import { type LogEnd, UNREADABLE } from '../../replication/controller/best-log.ts'
+// Describes this broker's logs to the controller, so that a partition without a leader gets the best one.
+import type { AskedLogEnds, LogEnds } from '../../protocol/messages/broker-heartbeat.ts'
+import { UNREADABLE } from '../../replication/controller/best-log.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
+import type { Partition } from './partition/partition.ts'
 import type { Partitions } from './partitions.ts'
 
-interface Asked {
-  readonly topicId: Uuid
-  readonly partitionId: number
-}
+/** Bounds the size of a heartbeat. A log that is further ahead of another one shows that by its high watermark. */
+const REPORTED_EPOCHS = 16
 
-/** Leaves out a partition whose log is still being opened. The controller asks again. */
-export function logEndsOf(partitions: Partitions, image: MetadataImage, asked: readonly Asked[]): (Asked & LogEnd)[] {
+/** Leaves out a log that is still being opened, or can still change. The controller asks again. */
+export function logEndsOf(partitions: Partitions, image: MetadataImage, asked: AskedLogEnds): LogEnds {
+  if (asked.length === 0) return []
+  const { unreadableReplicas } = partitions.sickness
   return asked.flatMap(({ topicId, partitionId }) => {
     const topic = image.topicsById.get(topicId)
     if (topic?.partitions[partitionId] === undefined) return []
     const open = partitions.get(topicId, partitionId)
     if (partitions.isOffline(topic, partitionId, open))
-      return { topicId, partitionId, lastEpoch: -1, endOffset: UNREADABLE }
-    if (open === undefined) return []
-    // The latest entry of the epochs does not do: a leader gets one even if it appends nothing.
-    const { epochs, logEndOffset: endOffset } = open.log
-    return { topicId, partitionId, lastEpoch: epochs.epochForOffset(endOffset - 1) ?? -1, endOffset }
+      return { topicId, partitionId, lastEpoch: -1, endOffset: UNREADABLE, details: [] }
+    if (!open?.awaitsElection) return []
+    const isUnreadable = unreadableReplicas.some(
+      report => report.topicId === topicId && report.partitions.includes(partitionId)
+    )
+    return { topicId, partitionId, ...describe(open, isUnreadable) }
   })
+}
+
+function describe({ log, leaderEpoch, highWatermark, wasInSync }: Partition, isUnreadable: boolean) {
+  const { logStartOffset: startOffset, logEndOffset: endOffset } = log
+  // A leader gets an entry even if it appends nothing.
+  const epochs = log.epochs.entries.filter(entry => entry.startOffset < endOffset).slice(-REPORTED_EPOCHS)
+  const isDamaged = isUnreadable || log.damagedRanges.length > 0
+  const details = { leaderEpoch, startOffset, highWatermark, epochs, wasInSync, isDamaged }
+  return { lastEpoch: epochs.at(-1)?.epoch ?? -1, endOffset, details: [details] }
 }

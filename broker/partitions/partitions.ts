@@ -474,6 +474,7 @@ export class Partitions {
     // response.
     if (leaderEpoch < partition.leaderEpoch) return
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
+    if (this.#hasEntered && leader !== NO_LEADER && registered.isr.includes(nodeId)) partition.wasInSync = true
     const waits = this.#damaged.awaitsReplacement(topic, index, partition.log.config.minInsyncReplicas)
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
     else if (leader === nodeId) return this.#roles.lead(partition, registered)

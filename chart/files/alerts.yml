@@ -39,6 +39,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has elected leaders that may lack acknowledged records. Its log event unclean-election names the partitions."
+      - alert: MoldauRecordsSetAside
+        expr: moldau_set_aside_directories > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has set aside records that the elected leader lacks, and that may have been acknowledged. moldau doctor names the directory."
       - alert: MoldauDamagedRecords
         expr: moldau_damaged_ranges > 0
         for: 5m

@@ -33,8 +33,9 @@ export const partitionRecord = message({
     directories: array(uuid).since(1),
     eligibleLeaderReplicas: array(i32).orNull().tag(1, 2).default(null),
     lastKnownElr: array(i32).orNull().tag(2, 2).default(null),
-    /** moldau's own, only in snapshots: the leader epoch that the last unclean election began. */
-    uncleanEpoch: i32.tag(1000, 0).default(-1)
+    /** These two are moldau's own (replication/metadata/partition.ts). */
+    uncleanEpoch: i32.tag(1000, 0).default(-1),
+    neverInSync: array(i32).tag(1001, 0)
   }
 })
 

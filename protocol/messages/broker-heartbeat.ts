@@ -3,7 +3,18 @@
 // moldau that do not know them.
 
 import { degradations, healthReports } from '../health.ts'
-import { api, array, bool, i16, i32, i64, uuid } from '../schema.ts'
+import { api, array, bool, i16, i32, i64, type RequestOf, type ResponseOf, uuid } from '../schema.ts'
+
+/** At most one entry (LogDetails in replication/controller/best-log.ts). `leaderEpoch` is the epoch without a leader in
+ *  which the log was described. */
+const logDetails = array({
+  leaderEpoch: i32,
+  startOffset: i64,
+  highWatermark: i64,
+  epochs: array({ epoch: i32, startOffset: i64 }),
+  wasInSync: bool,
+  isDamaged: bool
+})
 
 /** A broker renews its session with the controller and asks to be unfenced or to stop. */
 export const brokerHeartbeat = api({
@@ -40,7 +51,13 @@ export const brokerHeartbeat = api({
     degraded: degradations.tag(1005, 0),
     controllerEpoch: i32.tag(1006, 0),
     /** The answers to `askedLogEnds` of the last response. Null from a broker that does not know that field. */
-    logEnds: array({ topicId: uuid, partitionId: i32, lastEpoch: i32, endOffset: i64 })
+    logEnds: array({
+      topicId: uuid,
+      partitionId: i32,
+      lastEpoch: i32,
+      endOffset: i64,
+      details: logDetails.tag(1000, 0)
+    })
       .orNull()
       .tag(1020, 0)
       .default(null),
@@ -56,7 +73,10 @@ export const brokerHeartbeat = api({
     degraded: degradations.tag(1005, 0),
     /** The epoch of the quorum. */
     controllerEpoch: i32.tag(1006, 0),
-    /** The partitions for which an unclean election compares the logs (replication/controller/best-log.ts). */
+    /** The partitions for which an election compares the logs (replication/controller/leaderless.ts). */
     askedLogEnds: array({ topicId: uuid, partitionId: i32 }).tag(1020, 0)
   }
 })
+
+export type AskedLogEnds = ResponseOf<typeof brokerHeartbeat>['askedLogEnds']
+export type LogEnds = NonNullable<RequestOf<typeof brokerHeartbeat>['logEnds']>

@@ -12,9 +12,25 @@ export interface LogEnd {
   readonly lastEpoch: LeaderEpoch
   /** UNREADABLE if the broker has no log that it could lead with. */
   readonly endOffset: Offset
+  /** Apache Kafka and releases up to 0.4.0 report none. */
+  readonly details?: LogDetails | undefined
+}
+
+export interface LogDetails {
+  readonly startOffset: Offset
+  /** A lower bound: after a crash it comes from the last checkpoint. */
+  readonly highWatermark: Offset
+  /** The newest leader epochs that have records, in ascending order. */
+  readonly epochs: readonly { readonly epoch: LeaderEpoch; readonly startOffset: Offset }[]
+  /** This process has been in the in-sync set with this log. */
+  readonly wasInSync: boolean
+  /** The log is open, but some of its records cannot be read. */
+  readonly isDamaged: boolean
 }
 
 export const UNREADABLE = -1
+/** An election usually waits this long for answers, and then goes on with those that it has. */
+export const ANSWERS_MS = 5000
 
 /** What the brokers have said about their logs of one partition. An answer holds only for the process that gave it. */
 export type Answers = ReadonlyMap<BrokerId, LogEnd & { readonly brokerEpoch: number }>
@@ -63,7 +79,7 @@ export function isWorthWaiting(
   return awaitsAbsent && live.every(id => rankOf(logOf(image, partition, answers, id)) !== Rank.HAS_RECORDS)
 }
 
-function logOf(image: MetadataImage, partition: Partition, answers: Answers, id: BrokerId): LogEnd | undefined {
+export function logOf(image: MetadataImage, partition: Partition, answers: Answers, id: BrokerId): LogEnd | undefined {
   const broker = image.brokers.get(id)
   if (directoryOf(partition, id) === LOST_DIRECTORY) return { lastEpoch: -1, endOffset: 0 }
   if (!isDirectoryOnline(partition, id, broker?.logDirs ?? [])) return { lastEpoch: -1, endOffset: UNREADABLE }

@@ -29,8 +29,9 @@ import {
   refused
 } from './decision.ts'
 import { featureRefusal } from './features.ts'
+import { isrAfterDeparture } from './isr-departure.ts'
 import { droppedKeptEntries, uncleanReturnRecords } from './kept-entries.ts'
-import { decideSickReplicas, withReport } from './sick-replicas.ts'
+import { decideSickReplicas } from './sick-replicas.ts'
 import { KNOWS_TIERING, tieredTopics } from './tiering-checks.ts'
 
 export interface Registered extends Outcome {
@@ -56,8 +57,8 @@ export function decideRegisterBroker(
   const { brokerId, incarnationId } = request
   const existing = image.brokers.get(brokerId)
   const isSameIncarnation = existing?.incarnationId === incarnationId
-  // A broker knows its previous broker epoch only after a clean shutdown (KIP-966). So a matching epoch proves that the
-  // broker has lost no acknowledged record.
+  // A broker sends its previous epoch only if it knows of no lost record (KIP-966). An old snapshot of its disk has
+  // that epoch too, so the broker stays eligible, but leads only after a comparison of the logs (leaderless.ts).
   const isClean = request.previousBrokerEpoch === existing?.brokerEpoch || !isElrEnabled(image)
   // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
   // partitions may still list its id and its old directory.
@@ -110,7 +111,7 @@ function decideReturn(
     const counts = partition.isr.includes(brokerId) || partition.leader === brokerId
     if (keepsDirectory && !counts && (isComplete || !partition.elr.includes(brokerId))) return null
     return {
-      isr: partition.isr.filter(one => one !== brokerId),
+      isr: isrAfterDeparture(image, partition, { brokerId, isComplete }, rules),
       ...(isComplete ? {} : { uncleanReplicas: [brokerId] }),
       ...(keepsDirectory ? {} : { directories: new Map([[brokerId, newDirectory]]) }),
       ...(keepsDirectory || partition.replicas.length === 1 ? {} : { emptyReplicas: [brokerId] })
@@ -215,7 +216,7 @@ export function decideHeartbeat(
   const sick = isFenced ? [] : decideSickReplicas(image, broker, request, rules)
   if (sick.length > 0) return { records: sick, response: stays }
   if (!isFenced || !isCaughtUp) return unchanged
-  const records = decideUnfence(image, brokerId, withReport(rules, brokerId, request))
+  const records = decideUnfence(image, brokerId, rules)
   return { records, response: { ...stays, isFenced: false } }
 }
 
@@ -226,25 +227,15 @@ export function decideFence(image: MetadataImage, brokerId: BrokerId, rules: Rul
   return [...withoutBroker(image, brokerId, 'gone', rules), fenced]
 }
 
-/** Unfences the broker, and holds an election for each leaderless partition with a replica on this broker. */
+/** Unfences the broker, and makes it the leader of the partitions of which it has the only replica. */
 function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
   const brokerEpoch = image.brokers.get(brokerId)?.brokerEpoch ?? -1
   const records = [recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, fenced: UNFENCE })]
   const isLive = (id: BrokerId) => id === brokerId || isActive(image.brokers.get(id))
   const elections = changeAllPartitions(image, rules, isLive, ({ leader, replicas }) =>
-    leader === NO_LEADER && replicas.includes(brokerId) ? {} : null
+    leader === NO_LEADER && replicas.length === 1 && replicas.includes(brokerId) ? {} : null
   )
   return records.concat(elections)
-}
-
-/** Elects a live broker where no other leads. It may have been passed over for a refused log that it had already fetched
- *  again. No other broker is considered, because a new controller does not know their refusals yet. */
-export function decideMissedElections(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
-  if (!isActive(image.brokers.get(brokerId))) return []
-  const isLive = (id: BrokerId) => id === brokerId
-  return changeAllPartitions(image, rules, isLive, ({ leader, isr, elr }) =>
-    leader === NO_LEADER && [...isr, ...elr].includes(brokerId) ? {} : null
-  )
 }
 
 /** Whether all directories of the broker have failed. A broker without a working directory is fenced. */
@@ -312,7 +303,7 @@ function withoutBroker(
   return changeAllPartitions(image, rules, allBut(image, brokerId), partition => {
     const isEligible = how === 'lost-records' && partition.elr.includes(brokerId)
     if (!partition.isr.includes(brokerId) && partition.leader !== brokerId && !isEligible) return null
-    const isr = partition.isr.filter(one => one !== brokerId)
+    const isr = isrAfterDeparture(image, partition, { brokerId, isComplete: how === 'gone' }, rules)
     return how === 'lost-records' ? { isr, uncleanReplicas: [brokerId] } : { isr }
   })
 }

@@ -58,6 +58,8 @@ export interface Rules {
   isKeptOutOfIsr(brokerId: BrokerId): boolean
   /** The brokers to which a degraded broker has a bad link. Absent: none. */
   badPeersOf?(brokerId: BrokerId): readonly BrokerId[]
+  /** True if the broker's process is dead or its heartbeats are long overdue, even if it is not fenced yet. */
+  isDown?(brokerId: BrokerId): boolean
   /** The broker's recent client traffic in bytes per second, as reported by the broker. */
   loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */
@@ -72,6 +74,10 @@ export const RECORDS_MAX = 10_000
 /** Registered, unfenced and not shutting down. */
 export function isActive(broker: Broker | undefined): boolean {
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown
+}
+
+export function isRunning(image: MetadataImage, brokerId: BrokerId, rules: Rules): boolean {
+  return isActive(image.brokers.get(brokerId)) && !rules.isDown?.(brokerId)
 }
 
 /** All directories of the broker are cordoned: it takes no new replicas (KIP-1066). */

@@ -1,6 +1,7 @@
 // Computes the leader, the in-sync set and the eligible leader replicas of a partition after a change (KIP-966;
 // metadata/.../PartitionChangeBuilder.java). Pure: takes a partition and the desired change, and returns the fields of
 // a PartitionChangeRecord, or null if nothing changes. Elections are clean unless the topic allows unclean ones.
+// Of several replicas, only an in-sync one takes over directly from a leader. Any other is chosen by leaderless.ts.
 import assert from 'node:assert/strict'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../metadata/partition.ts'
@@ -27,6 +28,8 @@ export interface DesiredChange {
   /** The replicas that an unclean election may take, the best log first. Omitted: the last known leader, then all
    *  replicas in the order of the assignment. */
   readonly candidates?: readonly BrokerId[] | undefined
+  /** The replica that a comparison of the logs has chosen for a partition without a leader. */
+  readonly chosen?: BrokerId
   readonly leaderRecoveryState?: number
   /** New directories of replicas. */
   readonly directories?: ReadonlyMap<BrokerId, Uuid>
@@ -83,11 +86,11 @@ export function changePartition(
   const elected = elect(partition, target, elr, desired, cluster)
   if (elected.leader !== partition.leader) {
     change.leader = elected.leader
-    if (elr.includes(elected.leader)) {
+    if (elr.includes(elected.leader) || elected.leader === desired.chosen) {
       isr = [elected.leader]
       // If the new leader can commit alone (because min.insync.replicas was lowered), the other replicas will soon lack
       // committed records, so the list of eligible leader replicas is cleared.
-      elr = mayCommit({ ...target, isr }, cluster) ? [] : elr.filter(id => id !== elected.leader)
+      elr = eligible({ isr: target.isr, elr }, { ...target, isr }, desired, cluster)
     }
     if (elected.unclean) {
       change.isr = [elected.leader]
@@ -101,8 +104,8 @@ export function changePartition(
   }
   if (!cluster.elrEnabled) elr = []
   if (!same(elr, partition.elr)) change.eligibleLeaderReplicas = elr
-  // If eligible leader replicas are disabled, the in-sync set never becomes empty. Its last member stays, because
-  // nothing else records which broker may lead again.
+  // If eligible leader replicas are disabled, the in-sync set never becomes empty. Its last members stay, because
+  // nothing else records which brokers may lead again.
   if (change.isr === undefined && (isr.length > 0 || cluster.elrEnabled) && !same(isr, partition.isr)) change.isr = isr
   noteLastKnownLeader(partition, desired, change, cluster)
   noteAssignment(partition, target, desired, change, cluster)
@@ -132,8 +135,12 @@ export function checkInvariants(
   if (leader === partition.leader || leader === NO_LEADER) return
   assert(cluster.mayLead(leader), 'a new leader is live')
   assert(isr.includes(leader), 'a new leader is in the in-sync set')
-  if (partition.isr.includes(leader) || partition.elr.includes(leader) || desired.isr?.includes(leader)) return
-  const isAllowed = desired.election === 'unclean' || partition.lastKnownElr.includes(leader)
+  if (partition.isr.includes(leader) || desired.isr?.includes(leader)) return
+  const isCompared = leader === desired.chosen || desired.election === 'unclean'
+  assert(isCompared || replicas.length === 1, 'a replica that is not in sync leads only after a comparison of the logs')
+  if (partition.elr.includes(leader)) return
+  if (leader === desired.chosen && partition.isr.length + partition.elr.length > 0) return
+  const isAllowed = isCompared || partition.lastKnownElr.includes(leader)
   assert(isAllowed, 'an unclean election is allowed, or elects the last known leader')
   const recoveryState = change.leaderRecoveryState ?? partition.leaderRecoveryState
   const isMarked = recoveryState === RECOVERING || desired.leaderRecoveryState !== undefined
@@ -193,13 +200,18 @@ export function eligible(
 }
 
 function elect(
-  { leader, lastKnownElr }: Partition,
+  { leader, lastKnownElr, leaderRecoveryState }: Partition,
   { isr, replicas }: Assignment,
   elr: readonly BrokerId[],
-  { election = 'online', candidates }: DesiredChange,
+  { election = 'online', candidates, chosen }: DesiredChange,
   { mayLead, elrEnabled }: ClusterFacts
 ): Elected {
-  const isClean = (id: BrokerId): boolean => (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)
+  if (chosen !== undefined && mayLead(chosen)) {
+    return { leader: chosen, unclean: isr.length + elr.length === 0 || leaderRecoveryState === RECOVERING }
+  }
+  const needsComparison = replicas.length > 1 && (leader === NO_LEADER || isr.length === 0)
+  const isClean = (id: BrokerId): boolean =>
+    !needsComparison && (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)
   const order = election === 'preferred' ? [replicas[0]!, leader, ...replicas] : [leader, ...replicas]
   const clean = order.find(isClean)
   if (clean !== undefined) return { leader: clean, unclean: false }
@@ -207,6 +219,7 @@ function elect(
   if (election === 'unclean' && candidates !== undefined) {
     return uncleanly(candidates.find(id => replicas.includes(id) && mayLead(id)))
   }
+  if (needsComparison && election !== 'unclean') return uncleanly(undefined)
   // Without a comparison of the logs, the best choice is the last known leader, if it is live again.
   const last = lastKnownElr[0]
   if (elrEnabled && isr.length === 0 && elr.length === 0 && lastKnownElr.length === 1 && last !== undefined) {
@@ -270,6 +283,7 @@ export function newPartition(
     leaderEpoch: 0,
     partitionEpoch: 0,
     elr: [],
+    neverInSync: [],
     lastKnownElr: [],
     uncleanEpoch: -1
   }

@@ -42,9 +42,8 @@ function elect(replicas: readonly KeptReplica[]): KeptElection {
   const trusted = answered.filter(each => each.copy !== null && each.wasComplete && !each.isUnclean)
   const [best] = trusted
   if (best !== undefined) {
-    // Markers are recorded for the leader's open transactions, and a shorter log may have others.
-    const hasTransactions = trusted.some(each => each.copy?.transactions.length)
-    const isr = hasTransactions ? trusted.filter(each => longestFirst(best, each) === 0) : trusted
+    // A shorter log may be from an old disk snapshot, or have other open transactions than those that get markers.
+    const isr = trusted.filter(each => longestFirst(best, each) === 0)
     return { isr, isClean: true, risk: null }
   }
   const isr = answered.slice(0, 1)
@@ -58,6 +57,11 @@ function elect(replicas: readonly KeptReplica[]): KeptElection {
   // The only replica of a partition has no files until its first use.
   const isAllThatIsLeft = complete.some(each => each.copy !== null || replicas.length === 1)
   return { isr, isClean: false, risk: isAllThatIsLeft ? null : 'no replica that was in sync still has its files' }
+}
+
+/** Whether a replica may have records that the leader lacks. If the leader's disk is outdated, they were committed. */
+export function mayHaveMore(replica: KeptReplica, leader: KeptReplica): boolean {
+  return !replica.hasAnswered || longestFirst(replica, leader) < 0
 }
 
 function longestFirst({ copy: a }: KeptReplica, { copy: b }: KeptReplica): number {

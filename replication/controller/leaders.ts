@@ -1,15 +1,16 @@
 // Leader elections that a client requests (ElectLeaders, KIP-183 and KIP-460), and the allocation of producer id blocks
 // (KIP-730).
-import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
+import { NO_LEADER, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import type { Answers } from './best-log.ts'
 import { brokerEpochRefusal, type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
-import type { DesiredChange } from './election.ts'
+import { decideLeaderless } from './leaderless.ts'
 import { partitionChange } from './partition-change.ts'
 
 /** ElectionType.java */
@@ -25,8 +26,8 @@ export interface ElectedTopic {
 
 export type ElectionRequest = Pick<RequestOf<typeof electLeaders>, 'electionType' | 'topicPartitions'>
 
-/** The replicas that an unclean election may take, the best log first. */
-export type Candidates = (topic: Topic, partitionId: number, partition: Partition) => readonly BrokerId[]
+/** Null if the replicas were not asked in the partition's present leader epoch. */
+export type AnswersOf = (topic: Topic, partitionId: number) => Answers | null
 
 /** The partitions for which a request starts an unclean election. */
 export function leaderlessIn(image: MetadataImage, request: ElectionRequest) {
@@ -51,7 +52,7 @@ export function decideElectLeaders(
   image: MetadataImage,
   request: ElectionRequest,
   rules: Rules,
-  candidates?: Candidates
+  answersOf: AnswersOf = () => new Map()
 ): Decision<Outcome & { readonly topics: readonly ElectedTopic[] }> {
   const { electionType, topicPartitions } = request
   if (electionType !== PREFERRED && electionType !== UNCLEAN) {
@@ -65,7 +66,7 @@ export function decideElectLeaders(
   const records: MetadataRecord[] = []
   // If the request covers all partitions, the response omits those that needed no election.
   const isAll = topicPartitions === null
-  const how = { electionType, candidates }
+  const how = { electionType, answersOf }
   const topics = askedIn(image, request).map(({ topic, partitions }) => ({
     topic,
     partitionResult: partitions
@@ -79,7 +80,7 @@ function electOne(
   image: MetadataImage,
   name: string,
   partitionId: number,
-  { electionType, candidates }: { readonly electionType: number; readonly candidates: Candidates | undefined },
+  { electionType, answersOf }: { readonly electionType: number; readonly answersOf: AnswersOf },
   records: MetadataRecord[],
   rules: Rules
 ): Outcome {
@@ -91,17 +92,17 @@ function electOne(
   if (isPreferred ? partition.leader === partition.replicas[0] : partition.leader !== NO_LEADER) {
     return refused(ErrorCode.ELECTION_NOT_NEEDED)
   }
-  // A preferred leader with a full disk is not elected, because it would refuse every write.
-  const isFull = isPreferred && !rules.hasRoom(partition.replicas[0]!, partition) && !INTERNAL_TOPICS.has(name)
-  const isDegraded = isPreferred && rules.isDegraded(partition.replicas[0]!)
-  if (isFull || isDegraded) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
-  const desired: DesiredChange = isPreferred
-    ? { election: 'preferred' }
-    : { election: 'unclean', candidates: candidates?.(topic, partitionId, partition) }
-  const record = partitionChange(image, topic, partitionId, desired, rules)
-  if (!record) {
-    return refused(isPreferred ? ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE : ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE)
+  if (!isPreferred) {
+    const answers = answersOf(topic, partitionId)
+    const elected = answers ? decideLeaderless(image, { topic, partitionId, answers, isRequested: true }, rules) : []
+    records.push(...elected)
+    return elected.length > 0 ? DONE : refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE)
   }
+  // A preferred leader with a full disk is not elected, because it would refuse every write.
+  const isFull = !rules.hasRoom(partition.replicas[0]!, partition) && !INTERNAL_TOPICS.has(name)
+  if (isFull || rules.isDegraded(partition.replicas[0]!)) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
+  const record = partitionChange(image, topic, partitionId, { election: 'preferred' }, rules)
+  if (!record) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
   records.push(record)
   return DONE
 }
@@ -112,19 +113,6 @@ function electOne(
 export function decideBalance(image: MetadataImage, rules: Rules): Decision<boolean> {
   const { records } = decideElectLeaders(image, { electionType: PREFERRED, topicPartitions: null }, rules)
   return { records: records.slice(0, BALANCED_MAX), response: records.length >= BALANCED_MAX }
-}
-
-/** Elects a leader for each leaderless partition whose topic allows unclean elections. */
-export function decideUncleanElections(image: MetadataImage, rules: Rules, candidates?: Candidates): Decision<null> {
-  const records: MetadataRecord[] = []
-  for (const { name, partitions } of image.topicsByName.values()) {
-    if (!rules.mayElectUnclean(image.configs(ResourceType.TOPIC, name))) continue
-    for (const [partitionId, { leader }] of partitions.entries()) {
-      if (leader === NO_LEADER)
-        electOne(image, name, partitionId, { electionType: UNCLEAN, candidates }, records, rules)
-    }
-  }
-  return { records, response: null }
 }
 
 /** ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */

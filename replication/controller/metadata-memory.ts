@@ -55,6 +55,8 @@ export function usageOf(image: MetadataImage): MetadataUsage {
 export function growthOf(image: MetadataImage, records: readonly MetadataRecord[]): MetadataUsage {
   const growth = new MetadataUsage()
   for (const entry of records) {
+    // An election may write a partition again (leaderless.ts).
+    if (entry.type === 'PartitionRecord' && image.partition(entry.record.topicId, entry.record.partitionId)) continue
     growth.sharedBytes += Math.max(0, sharedGrowthOf(image, entry))
     if (entry.type === 'PartitionRecord') growth.addReplicas(entry.record.replicas)
     if (entry.type !== 'PartitionChangeRecord' || entry.record.replicas === null) continue

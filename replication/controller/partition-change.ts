@@ -17,7 +17,7 @@ export const LEVEL_WITH_DIRECTORIES = 17
 
 /** Returns the record for the desired change, or null if nothing changes. If `desired.election` is missing, the topic's
  *  settings decide whether the election may be unclean. A partition with several replicas then stays without a leader
- *  until their logs are compared (broker/controller/unclean-elections.ts). `isLive` decides which brokers count as
+ *  until their logs are compared (leaderless.ts). `isLive` decides which brokers count as
  *  live. */
 export function partitionChange(
   image: MetadataImage,
@@ -87,7 +87,8 @@ export function withFirstElr(
   const cluster = { minIsr: minIsrOf(image, configs, rules), elrEnabled: isElrEnabled(image) }
   return partitions.map(partition => {
     const allInSync = { isr: partition.replicas, elr: [] }
-    return { ...partition, elr: eligible(allInSync, partition, {}, cluster) }
+    const elr = eligible(allInSync, partition, {}, cluster)
+    return { ...partition, elr, neverInSync: elr }
   })
 }
 

@@ -35,6 +35,12 @@ export class Sessions {
     return session !== undefined && nowMs - session.lastContactMs <= this.#timeoutMs()
   }
 
+  /** The brokers that have been silent for more than half of the session timeout. */
+  overdue(nowMs: number): BrokerId[] {
+    const beforeMs = nowMs - this.#timeoutMs() / 2
+    return [...this.#byBroker].filter(([, session]) => session.lastContactMs < beforeMs).map(([brokerId]) => brokerId)
+  }
+
   /** The brokers that have not contacted this controller within the session timeout. */
   expired(nowMs: number): BrokerId[] {
     return [...this.#byBroker.keys()].filter(brokerId => !this.isValid(brokerId, nowMs))

@@ -26,17 +26,6 @@ export function reportsRefused(replicas: Report['unreadableReplicas'], topicId: 
   return replicas.some(each => each.isRefused && each.topicId === topicId && each.partitions.includes(partitionId))
 }
 
-/** The rules know a broker's previous heartbeat, but its first one may already unfence it. */
-export function withReport(rules: Rules, brokerId: BrokerId, { unreadableReplicas }: Report): Rules {
-  return {
-    ...rules,
-    isRefused: (id, topicId, partitionId) =>
-      id === brokerId
-        ? reportsRefused(unreadableReplicas, topicId, partitionId)
-        : rules.isRefused(id, topicId, partitionId)
-  }
-}
-
 export function decideSickReplicas(
   image: MetadataImage,
   broker: Broker,

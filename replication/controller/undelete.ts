@@ -31,7 +31,7 @@ import type { MetadataRecord } from '../metadata/records.ts'
 import { isUnassigned } from '../metadata/replica-directory.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from './decision.ts'
 import { newPartition } from './election.ts'
-import { electAmongKept, type KeptReplica } from './kept-election.ts'
+import { electAmongKept, type KeptReplica, mayHaveMore } from './kept-election.ts'
 import { droppingRecords, keepingRefusal, keptRecord } from './kept-entries.ts'
 import { cancelledStoreDeletion } from './store-deletions.ts'
 import { tieredTopicRefusal } from './tiering-checks.ts'
@@ -134,6 +134,7 @@ function undeletePartition(
   const { isr, isClean, risk } = electAmongKept(replicas)
   const [leader] = isr
   const isUnclean = !isClean && leader !== undefined && (risk !== null || leader.copy !== null)
+  const isInDoubt = leader !== undefined && replicas.some(replica => mayHaveMore(replica, leader))
   const partition: Partition = {
     ...before,
     directories: replicas.map(each => directoryFor(image, before, each)),
@@ -142,7 +143,7 @@ function undeletePartition(
     leaderRecoveryState: isUnclean ? RECOVERING : RECOVERED,
     leaderEpoch: leaderEpoch + 1,
     partitionEpoch: partitionEpoch + 1,
-    uncleanEpoch: isUnclean ? leaderEpoch + 1 : uncleanEpoch
+    uncleanEpoch: isUnclean || isInDoubt ? leaderEpoch + 1 : uncleanEpoch
   }
   const records = [recordFor(image)('PartitionRecord', recordFieldsOf(topicId, index, partition))]
   const remarks: Remark[] = []

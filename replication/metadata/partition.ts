@@ -30,9 +30,13 @@ export interface Partition {
   /** Eligible leader replicas (KIP-966). These replicas left the in-sync set when the set became smaller than
    *  min.insync.replicas, so they have all committed records. */
   readonly elr: readonly BrokerId[]
+  /** Those of `elr` that have been eligible since the partition was created. A snapshot by Apache Kafka or an older
+   *  release forgets this. */
+  readonly neverInSync: readonly BrokerId[]
   readonly lastKnownElr: readonly BrokerId[]
-  /** The leader epoch that the last unclean election began, or -1. Records of earlier epochs may have been committed
-   *  although the leader lacks them. A snapshot by Apache Kafka or an older release forgets this. */
+  /** The leader epoch that began with the last election that was unclean or could not compare all logs, or -1. Records
+   *  of earlier epochs may have been committed although the leader lacks them. A snapshot by Apache Kafka or an older
+   *  release forgets this. */
   readonly uncleanEpoch: LeaderEpoch
 }
 
@@ -88,6 +92,7 @@ export function partitionOf(record: RecordOfType<'PartitionRecord'>): Partition 
     leaderEpoch: record.leaderEpoch,
     partitionEpoch: record.partitionEpoch,
     elr: shared(record.eligibleLeaderReplicas),
+    neverInSync: shared(record.neverInSync),
     lastKnownElr: shared(record.lastKnownElr),
     uncleanEpoch: record.uncleanEpoch
   }
@@ -98,6 +103,7 @@ export function partitionOf(record: RecordOfType<'PartitionRecord'>): Partition 
 export function changed(partition: Partition, record: RecordOfType<'PartitionChangeRecord'>): Partition {
   const replicas = record.replicas ? sharedList(record.replicas) : partition.replicas
   const names = record.leader !== NO_LEADER_CHANGE
+  const elr = shared(record.eligibleLeaderReplicas ?? partition.elr)
   return {
     replicas,
     directories: record.directories
@@ -111,7 +117,8 @@ export function changed(partition: Partition, record: RecordOfType<'PartitionCha
       record.leaderRecoveryState === NO_RECOVERY_CHANGE ? partition.leaderRecoveryState : record.leaderRecoveryState,
     leaderEpoch: partition.leaderEpoch + (names ? 1 : 0),
     partitionEpoch: partition.partitionEpoch + 1,
-    elr: shared(record.eligibleLeaderReplicas ?? partition.elr),
+    elr,
+    neverInSync: shared(partition.neverInSync.filter(id => elr.includes(id))),
     lastKnownElr: shared(record.lastKnownElr ?? partition.lastKnownElr),
     uncleanEpoch: isUncleanElection(partition, record) ? partition.leaderEpoch + 1 : partition.uncleanEpoch
   }
@@ -129,7 +136,13 @@ export function isUncleanElection(before: Partition, record: RecordOfType<'Parti
 /** Applies a ClearElrRecord to a partition; null if there is nothing to clear (ReplicationControlManager.java). */
 export function withoutElr(partition: Partition): Partition | null {
   if (partition.elr.length === 0 && partition.lastKnownElr.length === 0) return null
-  return { ...partition, elr: NO_BROKERS, lastKnownElr: NO_BROKERS, partitionEpoch: partition.partitionEpoch + 1 }
+  return {
+    ...partition,
+    elr: NO_BROKERS,
+    neverInSync: NO_BROKERS,
+    lastKnownElr: NO_BROKERS,
+    partitionEpoch: partition.partitionEpoch + 1
+  }
 }
 
 /** The fields of the PartitionRecord in a snapshot. */
@@ -151,7 +164,8 @@ export function recordFieldsOf(topicId: Uuid, partitionId: number, partition: Pa
     partitionEpoch: partition.partitionEpoch,
     eligibleLeaderReplicas: elr.length > 0 ? elr : null,
     lastKnownElr: lastKnownElr.length > 0 ? lastKnownElr : null,
-    uncleanEpoch: partition.uncleanEpoch
+    uncleanEpoch: partition.uncleanEpoch,
+    neverInSync: partition.neverInSync
   }
 }
 

@@ -28,6 +28,9 @@ type VoteAnswered = Input & { kind: 'vote-answered' }
 /** At the first start of a cluster, all nodes want to become candidates at about the same time. Each waits for a random
  *  time up to this limit, so that they do not split the votes. */
 const FIRST_ELECTION_SPREAD_MS = 50
+/** See onPreVoteWon. */
+const ALL_VOTERS_MS = 2000
+const SKIPPED_EPOCHS = 1000
 
 export function onVoteRequested(context: StepContext, input: VoteRequested): void {
   const { quorum, effects } = context
@@ -113,9 +116,28 @@ function onGranted(context: StepContext, role: Election & { kind: string }, from
   if (role.kind === 'fresh') {
     if (role.granting.size === quorum.voterSet.voters.length && !quorum.hadMetadata) becomeVoter(context)
   } else if (role.granting.size >= majority(quorum)) {
-    if (role.kind === 'prospective') becomeCandidate(context)
+    if (role.kind === 'prospective') onPreVoteWon(context, role)
     else becomeLeader(context)
   }
+}
+
+/**
+ * After an outage of all voters, a majority can consist of a voter that was behind and one on an old disk snapshot.
+ * So a process that has not seen a leader yet first tries to get the pre-votes of all voters, as only the best log can.
+ *
+ * If it has to go on without some, it skips a random number of epochs. A missing voter may know epochs that the majority
+ * has lost, and would not notice that its log differs if one of them were used again.
+ */
+function onPreVoteWon(context: StepContext, role: Election): void {
+  const { quorum, at } = context
+  const hasRestarted = quorum.highWatermark < 0 && quorum.logEndOffset > 0
+  if (!hasRestarted || role.granting.size >= quorum.voterSet.voters.length) {
+    becomeCandidate(context)
+    return
+  }
+  quorum.awaitsAllUntilMs ??= at.nowMs + ALL_VOTERS_MS
+  if (at.nowMs < quorum.awaitsAllUntilMs) role.deadlineMs = quorum.awaitsAllUntilMs
+  else becomeCandidate(context, Math.floor(SKIPPED_EPOCHS * (1 + at.chance)))
 }
 
 /** Called when all voters have reported that their directories are empty. That means the cluster is starting for the
@@ -147,6 +169,10 @@ function onRejected(context: StepContext, role: Election & { kind: string }, fro
 /** Repeats the vote requests when they are due again, and ends the candidacy at its deadline. */
 export function onElectionTicked(context: StepContext, role: Election & { kind: string }): void {
   const { quorum, at } = context
+  if (role.kind === 'prospective' && role.granting.size >= majority(quorum)) {
+    onPreVoteWon(context, role)
+    if (quorum.role !== role) return
+  }
   if (at.nowMs >= role.deadlineMs) {
     if (role.kind !== 'fresh') quorum.losses++
     // The deadline has passed, so later votes would not count. A prospective node that knows a leader follows that

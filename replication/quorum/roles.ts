@@ -166,10 +166,10 @@ export function askAll(context: StepContext): void {
 
 /** Starts the next epoch with this node's own vote. If this node is the only voter, its vote is enough, so the vote and
  *  the leadership are stored together. */
-export function becomeCandidate(context: StepContext): void {
+export function becomeCandidate(context: StepContext, skippedEpochs = 0): void {
   const { quorum } = context
   noteEndOfEpoch(context)
-  quorum.epoch++
+  quorum.epoch += 1 + skippedEpochs
   quorum.leaderId = -1
   quorum.votedId = quorum.nodeId
   quorum.votedDirectoryId = quorum.directoryId

@@ -130,6 +130,8 @@ export interface Quorum extends ReplicaKey {
   readonly heard: Set<BrokerId>
   readonly heardLate: Set<BrokerId>
   startedMs: number
+  /** Until this time, a restarted voter needs the pre-votes of all voters. Null until a majority has granted theirs. */
+  awaitsAllUntilMs: number | null
   /** This node is stopping: it votes, but starts no candidacy. */
   isStopping: boolean
   /** True after the leader's process has died or has handed over the leadership. False again when the leader
@@ -183,6 +185,7 @@ export function createQuorum(options: QuorumOptions): Quorum {
     heard: new Set(),
     heardLate: new Set(),
     startedMs: 0,
+    awaitsAllUntilMs: null,
     isStopping: false,
     isLeaderGone: false,
     stored,

@@ -1,6 +1,7 @@
-// Keeps the records that replicas of one log directory have cut after an unclean election. Each cut becomes a directory
-// of segment files whose name ends with `-stray`, so that neither moldau nor Kafka takes it for a replica, and the dump
-// tools of both read it. The oldest ones are deleted when together they take more than a tenth of the disk.
+// Keeps the records that replicas of one log directory have cut although they may have been acknowledged. Each cut
+// becomes a directory of segment files whose name ends with `-stray`, so that neither moldau nor Kafka takes it for a
+// replica, and the dump tools of both read it. The oldest ones are deleted when together they take more than a tenth of
+// the disk.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
@@ -42,6 +43,7 @@ export class CutRecords {
   /** The size of each directory by its name, or null if it has not been read yet. */
   readonly #kept = new Map<string, number | null>()
   #lastNumber = 0
+  #recount: Promise<unknown> | null = null
   #work: Promise<unknown> = Promise.resolve()
 
   constructor(o: CutRecordsOptions) {
@@ -50,6 +52,14 @@ export class CutRecords {
       this.#kept.set(name, null)
       this.#lastNumber = Math.max(this.#lastNumber, numberOf(name))
     }
+  }
+
+  /** The number of directories. One that the operator has deleted is noticed in the background, for the next call. */
+  count(): number {
+    this.#recount ??= this.summary().finally(() => {
+      this.#recount = null
+    })
+    return this.#kept.size
   }
 
   /** Null if nothing is kept, or if the directory cannot be read. */

@@ -87,6 +87,7 @@ test('each assertion of the follower fails for the state that it describes', asy
 function quorumLeader(): Node {
   const node = new Node(3, {}, 4, 1)
   node.tick()
+  node.answered(3, true)
   node.answered(2, true)
   node.answered(2, true)
   node.take({ kind: 'appended', logEndOffset: 9, lastEpoch: node.quorum.epoch })
@@ -153,7 +154,8 @@ test('each assertion of a partition change fails for the change that it describe
   t.equal(failure({ replicas: [1, 2, 3] }), 'the removal of a replica raises the leader epoch')
   t.equal(failure({ leader: 4 }), 'a new leader is live')
   t.equal(failure({ leader: 3 }), 'a new leader is in the in-sync set')
-  t.equal(failure(unclean), 'an unclean election is allowed, or elects the last known leader')
+  t.equal(failure(unclean), 'a replica that is not in sync leads only after a comparison of the logs')
+  t.equal(failure({ ...unclean, replicas: [3] }), 'an unclean election is allowed, or elects the last known leader')
   for (const wrong of [{ isr: [1, 3] }, { leaderRecoveryState: RECOVERED }]) {
     t.equal(
       failure({ ...unclean, ...wrong }, { election: 'unclean' }),
@@ -296,7 +298,7 @@ test('no partition and no desired change makes an assertion of a partition chang
   const partition = fc.record({ ...lists, leaderRecoveryState, leader: id, elr: ids, lastKnownElr: ids })
   const elections = fc.constantFrom<election.Election>('preferred', 'online', 'unclean')
   const desired = fc.record(
-    { ...lists, leaderRecoveryState, uncleanReplicas: ids, emptyReplicas: ids, election: elections },
+    { ...lists, leaderRecoveryState, uncleanReplicas: ids, emptyReplicas: ids, election: elections, chosen: id },
     { requiredKeys: [] }
   )
   const property = fc.property(partition, desired, ids, number, flag, (fields, change, live, minIsr, elrEnabled) => {

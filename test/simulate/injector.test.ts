@@ -42,6 +42,7 @@ function story(arena: Partial<Arena> = {}): Story {
     setPortBlocked: () => {},
     failSync: () => () => true,
     wipe: node => note(`wipe ${node}`),
+    snapshot: node => () => note(`restore ${node}`),
     damageRecords: () => true,
     flipBit: () => true,
     jumpClock: () => {},

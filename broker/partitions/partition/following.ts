@@ -282,11 +282,13 @@ export class Following {
     const { log, logger } = this.#o
     const { highWatermark } = this.#follower
     const from = log.logEndOffset
+    const wasEmpty = log.logStartOffset === from
     this.#cutting = cut().then(
       end => {
         this.#cutting = null
         const facts = { ...this.#name(), ...how, from, end, highWatermark, leaderId: this.leaderId }
-        if (end < highWatermark) logger?.warn(facts, 'log-cut-below-high-watermark')
+        // An empty log goes back to the beginning of a batch, which removes no record.
+        if (end < highWatermark && !wasEmpty) logger?.warn(facts, 'log-cut-below-high-watermark')
         else if (end !== from) logger?.info(facts, 'log-cut')
         // After a restart, a tiered log does not take its first segment for its start.
         if (log.config.tiering) void this.#recordLogStart()

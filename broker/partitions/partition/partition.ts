@@ -74,6 +74,7 @@ export class Partition {
   #following: Following | null = null
   /** Resolves when a truncation that began in an earlier leader epoch is finished. */
   #settled: Promise<void> = Promise.resolve()
+  #isSettled = true
   #leaderEpoch: LeaderEpoch = -1
   #leaderId = -1
   /** True after a failed assertion. The partition then never leads again in this process. */
@@ -92,6 +93,8 @@ export class Partition {
   #mirror: string | null = null
   /** Where the log ended when this leader last aborted the transactions of a mirror. */
   mirrorEndOffset: Offset = 0
+  /** True once this process has been in the in-sync set with this log, which proves that the disk was not outdated. */
+  wasInSync = false
 
   constructor(options: PartitionOptions) {
     this.topicPartition = options.log.topicPartition
@@ -237,13 +240,26 @@ export class Partition {
     return this.#following?.settled ?? this.#settled
   }
 
+  /** True if the partition has no leader, and its log will not change until it has one. */
+  get awaitsElection(): boolean {
+    return this.#leaderId < 0 && this.#isSettled
+  }
+
+  #settleAfter(change: Promise<void>): void {
+    this.#settled = change
+    this.#isSettled = false
+    void change.finally(() => {
+      if (this.#settled === change) this.#isSettled = true
+    })
+  }
+
   /** Changes the log while the partition has no role. The next role waits for this. */
   changeLog<T>(work: (log: Log) => Promise<T>): Promise<T> {
     assert(!this.isLeader && !this.isFollower)
     const done = work(this.log).finally(() => {
       this.#highWatermark = this.#withinLog(this.#highWatermark)
     })
-    this.#settled = Promise.allSettled([this.#settled, done]).then(() => {})
+    this.#settleAfter(Promise.allSettled([this.#settled, done]).then(() => {}))
     return done
   }
 
@@ -331,7 +347,7 @@ export class Partition {
     this.#leader = null
     this.log.isLed = false
     if (this.#following) {
-      this.#settled = this.#following.settled
+      this.#settleAfter(this.#following.settled)
       this.#following.end()
       this.#following = null
     }

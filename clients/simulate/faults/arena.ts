@@ -42,6 +42,8 @@ export interface Arena {
   hasOfflineDirectory(node: number): boolean
   /** Replaces the disk by an empty one. Allowed only while the node has no process. */
   wipe(node: number): void
+  /** Takes a snapshot of the disk. The returned function restores it, and is allowed only while the node has no process. */
+  snapshot(node: number): () => void
   /** Changes one bit on the disk. Returns false if no suitable bit was found. */
   flipBit(node: number): boolean
   /** Changes bits of old records while the node runs. Returns false if it has none. */

@@ -46,6 +46,9 @@ export class Injector {
   /** Number of active faults that may damage a disk. */
   #damaging = 0
   #isHealing = false
+  #hasSnapshot = false
+  /** The faults that wait while a snapshot is restored. Null at other times. */
+  #postponed: (() => void)[] | null = null
 
   constructor(arena: Arena, clock: Clock, beforeLoss: (node: number) => void) {
     this.#arena = arena
@@ -79,6 +82,10 @@ export class Injector {
   }
 
   strike(fault: Fault, wanted = fault.node): void {
+    if (this.#postponed !== null) {
+      this.#postponed.push(() => this.strike(fault, wanted))
+      return
+    }
     const node = this.#isHealing ? -1 : this.#target(fault.kind, wanted)
     if (node < 0) {
       this.#skip(fault.kind)
@@ -171,6 +178,8 @@ export class Injector {
         return true
       case 'restart-all':
         return !this.#arena.isPaused(node)
+      case 'old-snapshot':
+        return isRunning && !this.#hasSnapshot
       case 'pause':
       case 'restart':
         return isRunning && !this.#arena.isPaused(node)
@@ -204,6 +213,8 @@ export class Injector {
       case 'wipe':
       case 'flipped-bit':
         return this.#loseBytes(node, kind, ms)
+      case 'old-snapshot':
+        return this.#restoreSnapshot(node, fault)
       case 'restart':
         return this.#restart(node, ms)
       case 'restart-all':
@@ -364,6 +375,33 @@ export class Injector {
     }
     await this.#stayDead(node, ms)
     return isLost
+  }
+
+  /** An old disk is noticed only by comparison, and the cluster waits a bounded time for the other nodes. So other faults
+   *  may strike while the snapshot ages, but not while it is restored. */
+  async #restoreSnapshot(node: number, { ms, dice }: Fault): Promise<boolean> {
+    const restore = this.#arena.snapshot(node)
+    const wasBent = this.#bent.has(node)
+    this.#hasSnapshot = true
+    await pause(this.#clock, ms)
+    const postponed: (() => void)[] = []
+    this.#postponed = postponed
+    do await pause(this.#clock, SHOCK_MS)
+    while (this.#active > 1 || this.#busy.size > 0)
+    const isFullOutage = dice % 3 !== 0
+    const downMs = (dying: number): number =>
+      dying === node ? RESTART_MS : RESTART_MS + ((dice >> dying) % RESTART_MS)
+    const outage = this.#everyNode(dying => this.#die(dying, 'kill', downMs(dying)), isFullOutage ? undefined : [node])
+    this.#damage(node, 0)
+    this.#beforeLoss(node)
+    restore()
+    if (wasBent) this.#bent.add(node)
+    await outage
+    await pause(this.#clock, SHOCK_MS)
+    this.#hasSnapshot = false
+    this.#postponed = null
+    for (const strike of postponed) strike()
+    return true
   }
 
   #wipe(node: number): void {

@@ -207,6 +207,12 @@ export class WorldArena implements Arena {
     this.#node(index).wipe()
   }
 
+  snapshot(index: number): () => void {
+    const { disk } = this.#node(index)
+    const snapshot = disk.snapshot()
+    return () => disk.replaceBy(snapshot)
+  }
+
   /** Changes a bit between the recovery point and the recorded synced end, because recovery can detect the damage
    *  there. Recovery does not read records before the recovery point, and damage after the synced end looks like a torn
    *  write. */

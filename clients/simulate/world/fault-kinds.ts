@@ -26,6 +26,7 @@ export const FAULTS = {
   'hung-disk': 'the disk of a node completes no operation for a while',
   'blocked-port': "a firewall drops what the other nodes send to a broker's port; its clients reach it",
   wipe: 'a node dies and returns with an empty disk',
+  'old-snapshot': 'a node dies, alone or with all others, and returns on an earlier snapshot of its disk',
   'flipped-bit': 'a node dies, and one bit of its log has changed when it returns',
   'damaged-records': 'bits flip for good in old records of a running broker',
   'clock-jump': 'the wall clock of a node jumps by minutes and back; that of one node also by days, and for good',
@@ -60,7 +61,9 @@ export function featureOf(kind: FaultKind): Feature | null {
 
 export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
   if (hasMirror)
-    return FAULT_KINDS.filter(kind => kind !== 'flipped-bit' && kind !== 'damaged-records' && !isOfTopic(kind))
+    return FAULT_KINDS.filter(
+      kind => !['flipped-bit', 'damaged-records', 'old-snapshot'].includes(kind) && !isOfTopic(kind)
+    )
   return FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
 }
 
@@ -108,6 +111,7 @@ export const LEAST_FOR_LOSS = 3
 /** Faults that lose data if there are fewer brokers than LEAST_FOR_LOSS. */
 export const NEEDS_COPIES: ReadonlySet<FaultKind> = new Set([
   'wipe',
+  'old-snapshot',
   'flipped-bit',
   'damaged-records',
   'unreadable-disk',

@@ -1,5 +1,5 @@
 // Takes leaderships and places in in-sync sets from degraded brokers. It is repeated while any broker is degraded, because
-// a successor may get in sync later. Invariants: every election is clean, no partition loses its leader, and an in-sync
+// a successor may get in sync later. Invariants: every election is clean, no partition is left without a successor, and an in-sync
 // set that can commit keeps min.insync.replicas members.
 import assert from 'node:assert/strict'
 import type { BrokerId } from '../../../protocol/types.ts'
@@ -33,6 +33,8 @@ function demotionOf(image: MetadataImage, topic: Topic, id: number, rules: Rules
   const mayLead = isr.some(isReached) ? isReached : isHealthy
   const record = partitionChange(image, topic, id, { isr, election: 'online' }, rules, mayLead)
   if (record === null) return null
+  // The successor is chosen by a comparison of the logs (../leaderless.ts).
+  if (isr.length === 0) return record
   const after = changed(partition, record.record)
   if (after.leader === NO_LEADER || after.leaderRecoveryState !== partition.leaderRecoveryState) return null
   const couldCommit = partition.isr.length >= minIsr

@@ -20,14 +20,12 @@ class Watch {
   readonly fenced: string[] = []
   found: Found = 'answered'
   looks = 0
-  /** The nodes whose controller listener is open. */
-  starting: number[] = []
   /** If this is set, the results of address checks wait for this promise. */
   held: Promise<void> | null = null
   address: Address | null = ADDRESS
   /** The in-sync replicas of one partition. A broker that is fenced is removed from this list. */
   isr: number[] = []
-  readonly sessions = new BrokerSessions({
+  readonly sessions: BrokerSessions = new BrokerSessions({
     clock: this.clock,
     stalls: this.stalls,
     logger: createLogger({ level: 'silent' }),
@@ -39,9 +37,10 @@ class Watch {
       await this.held
       return found
     },
-    isControllerListening: async brokerId => this.starting.includes(brokerId),
-    isLastLiveIsrMember: (brokerId, awaitsContact) =>
-      this.isr.length > 1 && this.isr.includes(brokerId) && this.isr.every(id => id === brokerId || awaitsContact(id)),
+    mustDelayDeparture: (brokerId, awaitsContact) => {
+      const running = this.isr.filter(id => !this.sessions.downBrokers().has(id))
+      return this.isr.includes(brokerId) && running.length > 0 && running.every(awaitsContact)
+    },
     fence: (brokerId, why) => {
       this.fenced.push(`${brokerId} ${why}`)
       this.isr = this.isr.filter(id => id !== brokerId)
@@ -50,7 +49,7 @@ class Watch {
 
   constructor(brokerIds: number[] = []) {
     this.stalls.start()
-    void this.sessions.begin(brokerIds)
+    this.sessions.begin(brokerIds)
   }
 
   /** Sends a heartbeat of broker 2. */
@@ -271,63 +270,47 @@ test('a new registration replaces an earlier one only if the earlier broker proc
   }
 })
 
-test('a stopped broker stays in the ISR while all other ISR members are silent but not yet fenced', async t => {
+test('a silent broker is awaited, then counts as down until it is fenced, also when its session has expired', async t => {
   const watch = new Watch()
   watch.isr = [1, 2, 3]
   watch.found = 'silent'
-  void watch.sessions.begin([1, 2, 3])
+  watch.sessions.begin([1, 2, 3])
   await watch.pass(1000)
-  t.notOk(watch.sessions.mayLeave(1, true), 'broker 1 stays in sync while brokers 2 and 3 are silent')
-  t.ok(watch.sessions.mayLeave(2, true), 'broker 2 may leave the in-sync set, because broker 1 is back too')
-  watch.isr = [1, 3]
-  t.notOk(watch.sessions.mayLeave(1, true))
-  await watch.pass(6000)
-  t.strictSame(
-    watch.fenced,
-    ['3 silent', '1 silent', '2 silent'],
-    'the broker that has been silent longest is fenced first'
-  )
-  t.ok(watch.sessions.mayLeave(1, true))
+  t.strictSame([watch.sessions.mayLeave(1), watch.sessions.mayLeave(2)], [false, false])
+  t.strictSame([...watch.sessions.downBrokers()], [1, 2])
+  await watch.pass(5100)
+  t.strictSame([watch.sessions.isValid(3), watch.fenced], [false, []])
+  t.ok(watch.sessions.mayLeave(1))
+  t.strictSame([...watch.sessions.downBrokers()], [1, 2, 3])
+})
+
+test('no broker counts as down because the controller has stalled', async t => {
+  const watch = new Watch()
+  watch.beat()
+  watch.clock.advance(5000)
+  t.strictSame([...watch.sessions.downBrokers()], [])
 })
 
 test('a dead broker is fenced as soon as another in-sync replica is reachable', async t => {
   const watch = new Watch()
   watch.isr = [2, 3]
   watch.found = 'refused'
-  void watch.sessions.begin([2])
+  watch.sessions.begin([2])
   watch.found = 'silent'
-  void watch.sessions.begin([3])
+  watch.sessions.begin([3])
   await watch.pass(1000)
   t.strictSame(watch.fenced, [], 'broker 2 stays, because broker 3 may never return')
   watch.found = 'answered'
-  void watch.sessions.begin([3])
+  watch.sessions.begin([3])
   await watch.pass(100)
   t.strictSame(watch.fenced, ['2 gone'])
 })
 
-test('of brokers that refuse connections after a power cut, the one that returns stays in sync', async t => {
-  for (const [returning, dead] of [
-    [2, 3],
-    [3, 2]
-  ] as const) {
-    const watch = new Watch()
-    watch.isr = [2, 3]
-    watch.found = 'refused'
-    void watch.sessions.begin([2, 3])
-    await watch.pass(1000)
-    t.strictSame(watch.fenced, [], 'either of them may be starting')
-    t.notOk(watch.sessions.mayLeave(returning, true), 'its registration waits until the other one is fenced')
-    await watch.pass(100)
-    t.equal(watch.fenced[0], `${dead} gone`)
-    t.ok(watch.sessions.mayLeave(returning, true))
-  }
-})
-
-test('a node whose controller listener is open is not taken for dead while its broker starts', async t => {
+test('brokers that all refuse connections do not wait for each other', async t => {
   const watch = new Watch()
+  watch.isr = [2, 3]
   watch.found = 'refused'
-  watch.starting = [2]
-  void watch.sessions.begin([2, 3])
-  await watch.pass(1000)
-  t.strictSame(watch.fenced, ['3 gone'])
+  watch.sessions.begin([2, 3])
+  await watch.pass(100)
+  t.strictSame(watch.fenced, ['3 gone', '2 gone'])
 })

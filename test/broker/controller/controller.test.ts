@@ -175,7 +175,7 @@ test('a broker without heartbeats is fenced, and a second broker with the same i
   await life.stop()
 })
 
-test("a restarted controller fences dead brokers first, and then its own node's stale registration", async t => {
+test("a restarted controller fences dead brokers and its own node's stale registration", async t => {
   const node = new Node()
   const before = await node.start()
   for (const brokerId of [2, 3]) {
@@ -208,15 +208,12 @@ test("a restarted controller fences dead brokers first, and then its own node's 
   )
   shows(t, partitions()[0], { leader: 3, isr: [3] })
   for (const each of partitions().slice(1)) {
-    shows(t, each, { leader: -1, isr: [], elr: [1] }, 'it was in sync longest, and comes back')
+    shows(t, each, { leader: -1, isr: [], elr: [1, 2] }, 'both stay eligible')
   }
   await life.registration.register()
   await life.registration.unfence()
   await turns()
-  t.strictSame(
-    partitions().map(({ leader }) => leader),
-    [3, 1, 1]
-  )
+  shows(t, partitions()[1], { leader: -1, elr: [2] }, 'broker 1 sends no previous epoch, so it may have lost records')
   life.crash()
 
   const alone = new Node()

@@ -3,15 +3,21 @@
 import assert from 'node:assert/strict'
 import { Duplex } from 'node:stream'
 import { type Test, test } from 'tap'
-import { ANSWERS_MS } from '../../../broker/controller/log-questions.ts'
 import { type Network, nodeNetwork } from '../../../broker/net/network.ts'
 import { encodeResponse } from '../../../protocol/frame.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import { ANSWERS_MS } from '../../../replication/controller/best-log.ts'
 import { recordFor } from '../../../replication/controller/decision.ts'
 import { shows } from '../../harness/shows.ts'
 import { Node, otherBroker, signOfLife, turns } from './fixture.ts'
 
 type Log = readonly [lastEpoch: number, endOffset: number]
+
+/** A longer step of the clock would count as a stall of the controller. */
+async function pass({ clock }: Node, ms: number): Promise<void> {
+  for (let passedMs = 0; passedMs < ms; passedMs += 50) clock.advance(50)
+  await turns()
+}
 
 async function withoutLeader(t: Test, o: { isAutomatic?: boolean; absent?: number; network?: Network } = {}) {
   const node = new Node({ set: ['broker.session.timeout.ms=60000'] })
@@ -43,7 +49,7 @@ async function withoutLeader(t: Test, o: { isAutomatic?: boolean; absent?: numbe
   }
   const answer = async (brokerId: number, [lastEpoch, endOffset]: Log): Promise<void> => {
     t.strictSame((await beat(brokerId)).askedLogEnds, [id])
-    await beat(brokerId, { logEnds: [{ ...id, lastEpoch, endOffset }] })
+    await beat(brokerId, { logEnds: [{ ...id, lastEpoch, endOffset, details: [] }] })
   }
   const elect = () => controller.electLeaders({ electionType: 1, topicPartitions: [{ topic: 'a', partitions: [0] }] })
   return { node, controller, beat, answer, elect, leader }
@@ -81,7 +87,7 @@ test('a replica that does not answer in time goes after one with records, and be
   ] as const) {
     const { node, answer, leader } = await withoutLeader(t, { isAutomatic: true })
     await answer(3, [0, endOffset])
-    node.clock.advance(ANSWERS_MS)
+    await pass(node, ANSWERS_MS)
     t.equal(await leader(), elected)
   }
 })
@@ -95,7 +101,7 @@ test('an automatic election waits for an absent broker only while the live repli
 
   const gone = await withoutLeader(t, { isAutomatic: true, absent: 4 })
   await gone.answer(3, [-1, 0])
-  gone.node.clock.advance(ANSWERS_MS)
+  await pass(gone.node, ANSWERS_MS)
   t.equal(await gone.leader(), 3)
 
   const filled = await withoutLeader(t, { isAutomatic: true, absent: 4 })

@@ -385,7 +385,7 @@ test('records that were set aside after an unclean election are named with their
   t.strictSame(
     cutRecordFindings([{ nodeId: 2, cutRecords }]).map(each => each.text),
     [
-      'broker 2 keeps 2.0 KB of records that an unclean election has removed, in /data/orders-0.cut000003-stray and 2 more directories'
+      'broker 2 keeps 2.0 KB of possibly acknowledged records that an election has removed, in /data/orders-0.cut000003-stray and 2 more directories'
     ]
   )
 })

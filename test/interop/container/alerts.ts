@@ -176,6 +176,7 @@ const SCENES: readonly Scene[] = [
     fires: ['MoldauCertificateExpires']
   },
   { name: 'an unclean election', first: { [UNCLEAN]: `0x${MINUTES - 5} 1x4` }, fires: ['MoldauUncleanElection'] },
+  { name: 'truncated records', first: { moldau_set_aside_directories: always(1) }, fires: ['MoldauRecordsSetAside'] },
   { name: 'damage without a good copy', first: { moldau_damaged_ranges: always(1) }, fires: ['MoldauDamagedRecords'] },
   {
     name: 'repaired damage',

@@ -5,7 +5,7 @@ import { errorName } from '../../../protocol/errors.ts'
 import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
 import { decideFence, decideHeartbeat, decideRegisterBroker } from '../../../replication/controller/brokers.ts'
 import { FEATURES } from '../../../replication/controller/features.ts'
-import { decideElectLeaders, decideUncleanElections } from '../../../replication/controller/leaders.ts'
+import { decideElectLeaders } from '../../../replication/controller/leaders.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
@@ -14,6 +14,7 @@ import {
   type ControllerState,
   cluster,
   directoryOf,
+  electLeaderless,
   heartbeat,
   idOf,
   partition,
@@ -87,7 +88,7 @@ test('after an unclean election the leader is the only in-sync replica until it 
   const on = withTopic([1, 2], [1, 2], { 'unclean.leader.election.enable': 'true' })
   alter(on, [1])
   run(on, { records: decideFence(on.image, 1, on.rules), response: null })
-  run(on, decideUncleanElections(on.image, on.rules))
+  electLeaderless(on)
   shows(t, partition(on), { leader: 2, isr: [2], leaderRecoveryState: 1 })
   heartbeat(on, 1)
   t.equal(alter(on, [2, 1], { leaderRecoveryState: 1 }).error, 'INVALID_REQUEST')
@@ -142,6 +143,7 @@ test('a replica in a failed log directory never leads, and a replica on a new di
   // The broker registers again after a clean shutdown. It still has the first of its two directories.
   register(on, 1, { incarnationId: idOf('wiped'), previousBrokerEpoch: epochOf(on, 1) })
   heartbeat(on, 1)
+  electLeaderless(on)
   shows(t, partition(on), { leader: 1, isr: [1] }, 'the replica is in the directory that is still there')
   const wiped = {
     ...registration(1, { incarnationId: idOf('new dir'), previousBrokerEpoch: epochOf(on, 1) }),
@@ -161,6 +163,7 @@ test('a replica in a failed log directory never leads, and a replica on a new di
   shows(t, beat([idOf('empty')]), { isFenced: true }, 'the next heartbeat does not unfence it')
   shows(t, partition(on), { leader: -1 })
   beat([])
+  electLeaderless(on)
   shows(t, partition(on), { leader: 1 }, 'the directory works again')
 })
 

@@ -6,13 +6,15 @@ import fc from 'fast-check'
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { decideFence, decideRegisterBroker, decideUnregisterBroker } from '../../../replication/controller/brokers.ts'
-import { decideBalance, decideElectLeaders, decideUncleanElections } from '../../../replication/controller/leaders.ts'
+import { decideBalance, decideElectLeaders } from '../../../replication/controller/leaders.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
 import {
   type ControllerState,
   cluster,
+  decideElections,
   directoryOf,
+  electLeaderless,
   heartbeat,
   idOf,
   partition,
@@ -127,8 +129,10 @@ test('when a leader is fenced, the new leader is an in-sync replica, never an ou
   run(on, { records: decideFence(on.image, 3, on.rules), response: null })
   shows(t, partition(on), { leader: -1, isr: [], elr: [3], lastKnownElr: [3] })
   heartbeat(on, 1)
+  electLeaderless(on)
   t.equal(partition(on).leader, -1, 'broker 1 may lack committed records')
   heartbeat(on, 3)
+  electLeaderless(on)
   shows(t, partition(on), { leader: 3, isr: [3], elr: [], lastKnownElr: [], leaderRecoveryState: 0 })
 })
 
@@ -146,7 +150,7 @@ test('a replica that is out of sync leads only if the topic allows unclean elect
   })
   run(on, { records: decideFence(on.image, 1, on.rules), response: null })
   shows(t, partition(on), { leader: -1, uncleanEpoch: -1 }, 'the logs are compared first')
-  run(on, decideUncleanElections(on.image, on.rules))
+  electLeaderless(on)
   shows(t, partition(on), { leader: 2, isr: [2], elr: [], leaderRecoveryState: 1, leaderEpoch: 2, uncleanEpoch: 2 })
 })
 
@@ -160,6 +164,7 @@ test('if an in-sync set falls below min.insync.replicas, the removed replica sta
   shows(t, partition(on), { leader: -1, isr: [], lastKnownElr: [3] })
   t.strictSame([...partition(on).elr].sort(), [2, 3])
   heartbeat(on, 2)
+  electLeaderless(on)
   shows(t, partition(on), { leader: 2, isr: [2], elr: [3] })
 })
 
@@ -239,13 +244,13 @@ test('leadership returns to the preferred replica, and unclean elections follow 
   })
   run(on, { records: decideFence(on.image, 1, on.rules), response: null })
   shows(t, partition(on), { leader: -1, elr: [1] })
-  t.strictSame(decideUncleanElections(on.image, on.rules).records, [])
+  t.strictSame(decideElections(on).records, [])
   const name = 'unclean.leader.election.enable'
   run(on, {
     records: [recordAt(LEVEL, 'ConfigRecord', { resourceType: 2, resourceName: 'a', name, value: 'true' })],
     response: null
   })
-  run(on, decideUncleanElections(on.image, on.rules))
+  electLeaderless(on)
   shows(t, partition(on), { leader: 2, isr: [2], leaderRecoveryState: 1 })
 })
 

@@ -4,9 +4,11 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { decideActivation } from '../../../replication/controller/activation.ts'
+import type { LogEnd } from '../../../replication/controller/best-log.ts'
 import { decideHeartbeat, decideRegisterBroker } from '../../../replication/controller/brokers.ts'
-import type { Decision, Rules } from '../../../replication/controller/decision.ts'
+import { type Decision, isActive, type Rules } from '../../../replication/controller/decision.ts'
 import { FEATURES, METADATA_VERSION } from '../../../replication/controller/features.ts'
+import { decideLeaderless, needsElection } from '../../../replication/controller/leaderless.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { seededRandom } from '../../harness/random.ts'
@@ -156,6 +158,32 @@ export function heartbeat(
   }
   const others = { othersOffset: o.othersOffset ?? Number.POSITIVE_INFINITY, shutdownOffset: o.shutdownOffset ?? null }
   return run(on, decideHeartbeat(on.image, request, others, on.rules))
+}
+
+type LogOf = (brokerId: number, topic: string) => LogEnd | undefined
+
+/** The elections that the controller holds by itself, after the active brokers have answered. By default, all logs are
+ *  equal. */
+export function decideElections(
+  { image, rules }: ControllerState,
+  logOf: LogOf = () => ({ lastEpoch: 0, endOffset: 1 })
+): Decision<null> {
+  const records = [...image.topicsById.values()].flatMap(topic => {
+    const answers = new Map(
+      [...image.brokers.values()].filter(isActive).flatMap(({ brokerId, brokerEpoch }) => {
+        const log = logOf(brokerId, topic.name)
+        return log ? [[brokerId, { ...log, brokerEpoch }] as const] : []
+      })
+    )
+    return [...topic.partitions.keys()]
+      .filter(partitionId => needsElection(image, topic, partitionId, rules))
+      .flatMap(partitionId => decideLeaderless(image, { topic, partitionId, answers, isRequested: false }, rules))
+  })
+  return { records, response: null }
+}
+
+export function electLeaderless(on: ControllerState, logOf?: LogOf): void {
+  run(on, decideElections(on, logOf))
 }
 
 /** A cluster with a topic `a` that has one partition on these replicas. */

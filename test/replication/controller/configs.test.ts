@@ -11,7 +11,7 @@ import { decideUpdateFeatures } from '../../../replication/controller/update-fea
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
-import { cluster, heartbeat, idOf, partition, register, run, withTopic } from './cluster.ts'
+import { cluster, electLeaderless, heartbeat, idOf, partition, register, run, withTopic } from './cluster.ts'
 
 test('the controller allocates blocks of producer ids that never overlap', async t => {
   const on = cluster([1])
@@ -232,6 +232,7 @@ test('a change of min.insync.replicas lets a partition with an empty in-sync set
       run(on, decideIncrementalAlterConfigs(on.image, [{ ...resource, configs }], false, on.rules))
       shows(t, partition(on), known, `${how}, resource type ${resource.resourceType}`)
       heartbeat(on, 1)
+      electLeaderless(on)
       // If only the default has changed, the topic's own min.insync.replicas is still 2, and broker 1 cannot commit
       // alone. So broker 2 stays eligible.
       const elr = how === 'eligible' && resource.resourceType === 4 ? [2] : []
@@ -249,7 +250,8 @@ test('disabling eligible leader replicas (KIP-966) puts the electable replicas b
     const isr = how === 'eligible' ? [1, 2] : [1]
     shows(t, partition(on), { leader: -1, isr, elr: [], lastKnownElr: [], leaderRecoveryState })
     heartbeat(on, 1)
-    shows(t, partition(on), { leader: 1, isr, elr: [], leaderRecoveryState })
+    electLeaderless(on)
+    shows(t, partition(on), { leader: 1, isr: [1], elr: [], leaderRecoveryState })
   }
 })
 

@@ -3,9 +3,10 @@ import { test } from 'tap'
 import type { Mirror } from '../../../protocol/cluster/mirror.ts'
 import { createTopics, followTopic } from '../../../replication/controller/mirror-topics.ts'
 import { decideCreatePartitions, decideCreateTopics } from '../../../replication/controller/topics.ts'
+import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { RECOVERED } from '../../../replication/metadata/partition.ts'
 import { shows } from '../../harness/shows.ts'
-import { type ControllerState, cluster, heartbeat, idOf, partition, register, run } from './cluster.ts'
+import { type ControllerState, cluster, electLeaderless, heartbeat, idOf, partition, register, run } from './cluster.ts'
 
 const MIN_ISR = 'min.insync.replicas'
 
@@ -28,7 +29,21 @@ test('another replica takes over when a leader that could commit nothing loses i
   const on = createOn(clusterWithout(2, 3), '2')
   register(on, 1, { incarnationId: idOf('second life'), directory: idOf('new disk') })
   heartbeat(on, 3)
+  electLeaderless(on)
   shows(t, partition(on), { leader: 3, isr: [3], elr: [2], leaderRecoveryState: RECOVERED })
+})
+
+test('a replica that was never in sync does not replace a leader that may return, also after a snapshot', async t => {
+  const created = createOn(clusterWithout(2, 3), '2')
+  heartbeat(created, 1, { wantFence: true })
+  const on = { ...created, image: new MetadataImage() }
+  for (const record of created.image.records()) on.image.apply(record)
+  for (const id of [2, 3]) heartbeat(on, id)
+  electLeaderless(on)
+  t.equal(partition(on).leader, -1)
+  heartbeat(on, 1)
+  electLeaderless(on)
+  shows(t, partition(on), { leader: 1, elr: [2, 3], neverInSync: [2, 3] })
 })
 
 test('no replica is eligible if the others can commit without it', async t => {

@@ -8,7 +8,7 @@ import { DegradedBrokers } from '../../../replication/controller/health/degraded
 import { decideDemotions } from '../../../replication/controller/health/demotions.ts'
 import { decideBalance } from '../../../replication/controller/leaders.ts'
 import { shows } from '../../harness/shows.ts'
-import { type ControllerState, partition, run, withTopic } from './cluster.ts'
+import { type ControllerState, electLeaderless, partition, run, withTopic } from './cluster.ts'
 
 const QUICK: Timing = { waitMs: 0, lowMs: 1, medianMs: 2 }
 
@@ -199,7 +199,9 @@ test('a degraded broker keeps a partition for which no other replica is known to
 test('a degraded leader that has removed its followers hands over to an eligible one', async t => {
   const on = ofThree(2)
   propose(on, [1])
-  demote(withDegraded(on, 1, false))
+  const degraded = withDegraded(on, 1, false)
+  demote(degraded)
+  electLeaderless(degraded)
   shows(t, partition(on), { leader: 2, isr: [2], elr: [1, 3], leaderRecoveryState: 0 })
 })
 

@@ -2,14 +2,13 @@
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { decideFence } from '../../../replication/controller/brokers.ts'
-import { decideUncleanElections } from '../../../replication/controller/leaders.ts'
 import {
   decideAlterPartitionReassignments,
   decideListPartitionReassignments
 } from '../../../replication/controller/reassignments.ts'
 import { shows } from '../../harness/shows.ts'
 import { alter } from './alter-fixture.ts'
-import { type ControllerState, directoryOf, partition, run, withTopic } from './cluster.ts'
+import { type ControllerState, directoryOf, electLeaderless, partition, run, withTopic } from './cluster.ts'
 
 function reassign(
   on: ControllerState,
@@ -121,7 +120,7 @@ test('if only new replicas are in sync, cancelling a reassignment requires an un
     run(on, { records: decideFence(on.image, 1, on.rules), response: null })
     shows(t, partition(on), { isr: [3], leader: 3 })
     t.equal(reassign(on, null), isUnclean ? 'NONE' : 'INVALID_REPLICA_ASSIGNMENT')
-    run(on, decideUncleanElections(on.image, on.rules))
+    electLeaderless(on)
     if (isUnclean) shows(t, partition(on), { replicas: [1, 2], isr: [2], leader: 2, leaderRecoveryState: 1 })
   }
 })

@@ -2,6 +2,7 @@
 // decision of the controller.
 
 import assert from 'node:assert/strict'
+import type { LogEnd } from '../../../replication/controller/best-log.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { isDirectoryOnline, type Partition } from '../../../replication/metadata/partition.ts'
@@ -28,6 +29,8 @@ export interface RandomCluster {
   readonly unclean: Set<number>
   /** For each broker that has lost its first log directory, the new directory. */
   readonly disks: Map<number, string>
+  /** The leader epoch of each record. */
+  readonly epochs: Map<number, number>
   readonly pick: SeededRandom
   next: number
 }
@@ -55,7 +58,17 @@ export function world(seed: number): RandomCluster {
     assert.equal(made?.errorCode, 0)
     return { name, isUnclean, minIsr, logs: new Map(), committed: [] }
   })
-  return { on, brokers: BROKERS, topics, up: new Set(BROKERS), unclean: new Set(), disks: new Map(), pick, next: 1 }
+  return {
+    on,
+    brokers: BROKERS,
+    topics,
+    up: new Set(BROKERS),
+    unclean: new Set(),
+    disks: new Map(),
+    epochs: new Map(),
+    pick,
+    next: 1
+  }
 }
 
 export const partitionOf = (w: RandomCluster, topic: Topic): Partition =>
@@ -76,8 +89,6 @@ export function checkState(w: RandomCluster, topic: Topic, before: Partition): v
   const now = partitionOf(w, topic)
   const { leader, isr, elr, replicas, directories, addingReplicas, removingReplicas, lastKnownElr } = now
   const { brokers } = w.on.image
-  const canLead = (id: number) =>
-    isActive(brokers.get(id)) && isDirectoryOnline(now, id, brokers.get(id)?.logDirs ?? [])
   assert.equal(new Set(isr).size, isr.length)
   assert.equal(new Set(replicas).size, replicas.length)
   assert.equal(directories.length, replicas.length)
@@ -102,15 +113,17 @@ export function checkState(w: RandomCluster, topic: Topic, before: Partition): v
   assert.ok(isr.length > 0 || leader === -1)
   if (isr.length >= Math.min(topic.minIsr, replicas.length))
     assert.equal(elr.length, 0, 'no eligible replicas beside a sufficient in-sync set')
-  if (leader === -1) {
-    const might = isr.length > 0 ? isr : elr
-    assert.ok(!might.some(canLead), `${topic.name}: no leader, although a replica could lead: ${JSON.stringify(now)}`)
-  } else {
-    assert.ok(isr.includes(leader) && canLead(leader), `${topic.name}: ${leader} may not lead: ${JSON.stringify(now)}`)
+  if (replicas.length === 1) checkElected(w, topic)
+  if (leader !== -1) {
+    assert.ok(
+      isr.includes(leader) && canLead(w, now, leader),
+      `${topic.name}: ${leader} may not lead: ${JSON.stringify(now)}`
+    )
     assert.equal(lastKnownElr.length, 0)
     if (now.leaderRecoveryState === 1) assert.equal(isr.length, 1, 'a recovering leader is the only replica in sync')
     if (now.leaderRecoveryState === 1 && before.leaderRecoveryState === 0 && !topic.isUnclean) {
-      assert.equal(before.lastKnownElr[0], leader, `${topic.name}: an unclean election, which the topic does not allow`)
+      const isLastLeaderBack = before.lastKnownElr.some(id => canLead(w, now, id))
+      assert.ok(isLastLeaderBack, `${topic.name}: an unclean election, which the topic does not allow`)
     }
   }
   // Every running replica in the in-sync set or among the eligible leader replicas must have all committed records.
@@ -118,6 +131,29 @@ export function checkState(w: RandomCluster, topic: Topic, before: Partition): v
     if (now.leaderRecoveryState === 0 && w.up.has(id))
       assert.ok(hasAll(topic, id), `${topic.name}: ${id} lacks committed records`)
   }
+}
+
+export function checkElected(w: RandomCluster, topic: Topic): void {
+  const now = partitionOf(w, topic)
+  const candidates = now.isr.length > 0 ? now.isr : now.elr
+  const isMissed = now.leader === -1 && candidates.some(id => canLead(w, now, id))
+  assert.ok(!isMissed, `${topic.name}: no leader, although a replica could lead: ${JSON.stringify(now)}`)
+}
+
+function canLead(w: RandomCluster, partition: Partition, id: number): boolean {
+  const broker = w.on.image.brokers.get(id)
+  return isActive(broker) && isDirectoryOnline(partition, id, broker?.logDirs ?? [])
+}
+
+/** What a restarted broker answers in an election, if it runs. */
+export function reportedLog(w: RandomCluster, name: string, id: number): LogEnd | undefined {
+  if (!w.up.has(id)) return undefined
+  const records = logOf(w.topics.find(topic => topic.name === name)!, id)
+  const epochs = records
+    .map((record, startOffset) => ({ epoch: w.epochs.get(record)!, startOffset }))
+    .filter(({ epoch }, index, all) => epoch !== all[index - 1]?.epoch)
+  const details = { startOffset: 0, highWatermark: 0, epochs, wasInSync: false, isDamaged: false }
+  return { lastEpoch: epochs.at(-1)?.epoch ?? -1, endOffset: records.length, details }
 }
 
 export const logOf = (topic: Topic, id: number): number[] => topic.logs.get(id) ?? []

@@ -10,21 +10,23 @@ import { decideAlterPartition } from '../../../replication/controller/alter-part
 import { decideFence, decideUnregisterBroker } from '../../../replication/controller/brokers.ts'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
 import { type Decision, isActive } from '../../../replication/controller/decision.ts'
-import { decideBalance, decideElectLeaders, decideUncleanElections } from '../../../replication/controller/leaders.ts'
+import { decideBalance, decideElectLeaders } from '../../../replication/controller/leaders.ts'
 import {
   decideAlterPartitionReassignments,
   decideListPartitionReassignments
 } from '../../../replication/controller/reassignments.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { changed, type Partition } from '../../../replication/metadata/partition.ts'
-import { directoryOf, heartbeat, idOf, register, run } from './cluster.ts'
+import { decideElections, directoryOf, heartbeat, idOf, register, run } from './cluster.ts'
 import { checkMoveIsDone } from './move-check.ts'
 import {
   checkChange,
+  checkElected,
   checkState,
   logOf,
   partitionOf,
   type RandomCluster,
+  reportedLog,
   type Topic,
   world
 } from './partition-world.ts'
@@ -46,15 +48,25 @@ function decided<T>(w: RandomCluster, decision: Decision<T>, joining: readonly n
   return response
 }
 
+/** Any replica may win a comparison. checkState finds out if it lacks committed records. */
+function elect(w: RandomCluster): void {
+  const decision = decideElections(w.on, (id, name) => reportedLog(w, name, id))
+  decided(w, decision, w.brokers)
+  for (const topic of w.topics) checkElected(w, topic)
+}
+
 /** Simulates the work of the brokers on a partition: the leader appends, the followers replicate, and records that all
  *  in-sync replicas have are acknowledged. */
 function turn(w: RandomCluster, topic: Topic): void {
-  const { leader, isr, replicas, leaderRecoveryState } = partitionOf(w, topic)
+  const { leader, leaderEpoch, isr, replicas, leaderRecoveryState } = partitionOf(w, topic)
   for (const id of topic.logs.keys()) if (!replicas.includes(id)) topic.logs.delete(id)
   if (leader < 0 || !w.up.has(leader)) return
   if (leaderRecoveryState === 1) topic.committed = [...logOf(topic, leader)]
   const log = logOf(topic, leader)
-  if (w.pick.below(2) === 0) log.push(w.next++)
+  if (w.pick.below(2) === 0) {
+    w.epochs.set(w.next, leaderEpoch)
+    log.push(w.next++)
+  }
   topic.logs.set(leader, log)
   for (const id of replicas) if (id !== leader && w.up.has(id) && w.pick.below(3) > 0) topic.logs.set(id, [...log])
   if (isr.length < Math.min(topic.minIsr, replicas.length)) return
@@ -210,7 +222,7 @@ function step(w: RandomCluster, { what, who, topic: index }: Move): void {
     if (w.up.has(id) && isKnown) stop(w, id)
   } else if (what < 20) reassign(w, topic)
   else if (what === 20) decided(w, decideBalance(image, rules))
-  else if (what === 21) decided(w, decideUncleanElections(image, rules))
+  else if (what === 21) elect(w)
   else if (what === 22) {
     const topicPartitions = [{ topic: topic.name, partitions: [0] }]
     decided(w, decideElectLeaders(image, { electionType: 0, topicPartitions }, rules))
@@ -258,7 +270,7 @@ function settle(w: RandomCluster): void {
   }
   for (const topic of w.topics) {
     for (let round = 0; round < 3; round++) {
-      decided(w, decideUncleanElections(w.on.image, w.on.rules))
+      elect(w)
       rescue(w, topic)
       recover(w)
       const { leader, replicas } = partitionOf(w, topic)
@@ -287,6 +299,7 @@ test('the controller loses no acknowledged record under random events, and only 
       const w = world(seed)
       for (const one of moves) {
         step(w, one)
+        if (w.pick.below(2) === 0) elect(w)
         recover(w)
         steps++
       }

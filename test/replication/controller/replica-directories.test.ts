@@ -5,7 +5,16 @@ import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../protocol/constant
 import { errorName } from '../../../protocol/errors.ts'
 import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
 import { shows } from '../../harness/shows.ts'
-import { type ControllerState, directoryOf, heartbeat, idOf, partition, run, withTopic } from './cluster.ts'
+import {
+  type ControllerState,
+  directoryOf,
+  electLeaderless,
+  heartbeat,
+  idOf,
+  partition,
+  run,
+  withTopic
+} from './cluster.ts'
 
 function assign(
   on: ControllerState,
@@ -44,6 +53,7 @@ test('a lost replica can be recreated empty only if another broker leads; the ne
   t.equal(assign(on, 1, UNASSIGNED_DIRECTORY), 'INVALID_REQUEST')
   shows(t, partition(on), { leader: -1 })
   heartbeat(on, 2)
+  electLeaderless(on)
   t.equal(assign(on, 1, UNASSIGNED_DIRECTORY), 'NONE')
   heartbeat(on, 2, { wantFence: true })
   shows(t, partition(on), { leader: -1, elr: [2] })

@@ -4,11 +4,10 @@ import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
 import { decideFence } from '../../../replication/controller/brokers.ts'
-import { isLastLiveIsrMember } from '../../../replication/controller/delayed-registration.ts'
 import { decideBalance } from '../../../replication/controller/leaders.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { shows } from '../../harness/shows.ts'
-import { type ControllerState, heartbeat, partition, run, withTopic } from './cluster.ts'
+import { type ControllerState, electLeaderless, heartbeat, partition, run, withTopic } from './cluster.ts'
 
 const topicIdOf = (on: ControllerState): string => on.image.topicsByName.get('a')?.topicId ?? ''
 
@@ -109,26 +108,6 @@ test('a leader that cannot read its log is replaced, and may lead again after it
   shows(t, partition(alone), { isr: [1], leader: 1 }, 'the only replica leads, because part of its log may be readable')
 })
 
-test('after a power failure, a broker stays in the in-sync set if all other in-sync brokers are silent', async t => {
-  const silent =
-    (...ids: number[]) =>
-    (id: number) =>
-      ids.includes(id)
-  const on = withTopic([1, 2, 3], [1, 2, 3])
-  t.ok(isLastLiveIsrMember(on.image, 1, silent(2, 3), on.rules))
-  t.notOk(isLastLiveIsrMember(on.image, 1, silent(3), on.rules), 'broker 2 is not silent')
-  fence(on, 2)
-  t.ok(isLastLiveIsrMember(on.image, 1, silent(3), on.rules))
-  t.notOk(isLastLiveIsrMember(on.image, 2, silent(3), on.rules), 'broker 2 is not in the in-sync set')
-  fence(on, 3)
-  t.notOk(isLastLiveIsrMember(on.image, 1, silent(3), on.rules), 'broker 1 is the last replica in sync')
-  const two = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
-  t.notOk(
-    isLastLiveIsrMember(two.image, 1, silent(2), two.rules),
-    'below min.insync.replicas the removed broker stays eligible'
-  )
-})
-
 test('a leader whose log is refused gives way to an eligible replica, or to none', async t => {
   for (const [minIsr, leader] of [
     ['2', 2],
@@ -138,6 +117,7 @@ test('a leader whose log is refused gives way to an eligible replica, or to none
     fence(on, 2)
     heartbeat(on, 2)
     heartbeat(on, 1, { unreadable: [topicIdOf(on)], isRefused: true })
+    electLeaderless({ ...on, rules: { ...on.rules, isRefused: id => id === 1 } })
     shows(t, partition(on), { leader, elr: [] })
   }
 })

@@ -52,11 +52,17 @@ function deleted(upgraded = [1, 2, 3], replicas = [1, 2, 3]) {
   return { on, image, before, topicId, report, undelete, entries }
 }
 
-test('only replicas with their files are in sync, in a new epoch', async t => {
+test('only replicas with the longest log are in sync, in a new epoch', async t => {
   const { on, image, topicId, report, undelete, entries } = deleted()
   t.equal(undelete([report(1), report(2, 5), report(3, 6)]), null)
-  shows(t, partition(on), { leader: 3, isr: [3, 2], elr: [], leaderEpoch: 1, uncleanEpoch: -1 })
+  shows(t, partition(on), { leader: 3, isr: [3], elr: [], leaderEpoch: 1, uncleanEpoch: -1 })
   t.strictSame([entries(), storeDeletionOf(image, topicId)], [[], null])
+})
+
+test('a replica that has not answered sets aside what it truncates later', async t => {
+  const { on, report, undelete } = deleted()
+  t.equal(undelete([report(1, 5), report(2, 5)]), null)
+  shows(t, partition(on), { isr: [1, 2], leaderRecoveryState: 0, uncleanEpoch: 1 })
 })
 
 test('a broker that may have lost records leads only if the loss is accepted, or no other is awaited', async t => {

@@ -6,6 +6,7 @@ import { Node } from './driver.ts'
 test('the quorum leader remembers a limited number of observers for a limited time', t => {
   const node = new Node(3, {}, 10, 4)
   node.tick()
+  node.answered(3, true)
   for (const phase of ['prospective', 'candidate']) {
     t.equal(node.role, phase)
     node.answered(2, true)

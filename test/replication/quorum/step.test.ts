@@ -54,6 +54,7 @@ test('a node requests pre-votes in the old epoch, and stores the next epoch befo
     [2, 3].map(to => ({ kind: 'send-vote', to, epoch, lastOffset: 10, lastOffsetEpoch: 4, isPreVote }))
   t.strictSame(node.tick(), sends(4, true))
   t.equal(node.quorum.votedId, 3, 'a request for pre-votes leaves the stored vote unchanged')
+  t.strictSame(node.answered(3, true), [], 'a restarted voter waits for all others')
   t.strictSame(node.answered(2, true), [store(5, -1, 1), { kind: 'unattached', epoch: 5 }, ...sends(5, false)])
   const late: Input = {
     kind: 'vote-answered',
@@ -224,8 +225,18 @@ test('without enough pre-votes a node follows its leader again, or retries with 
   )
 })
 
+test('a restarted voter goes on with a majority after two seconds, and skips the epochs that others may know', async t => {
+  const node = new Node(3, {}, 10, 4)
+  node.tick()
+  node.answered(2, true)
+  const fromMs = node.nowMs
+  while (node.role === 'prospective') node.tick()
+  t.strictSame([node.role, node.nowMs - fromMs, node.quorum.epoch], ['candidate', 2000, 1505])
+})
+
 test('an election without a majority ends soon, and the next election has a new epoch', async t => {
   const node = following()
+  node.fetchAnswered(10)
   node.tick()
   node.answered(3, true)
   t.equal(node.role, 'candidate')

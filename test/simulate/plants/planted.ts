@@ -163,9 +163,15 @@ export const PLANTS: readonly Plant[] = [
     expected: ['complete-leader', 'progress'],
     changes: one(
       'replication/controller/election.js',
-      'const isClean = (id) => (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)',
+      'const isClean = (id) => !needsComparison && (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)',
       'const isClean = (id) => mayLead(id)'
     )
+  },
+  {
+    name: 'elect a restarted replica whatever the other logs have',
+    expected: ['complete-leader'],
+    changes: one('replication/controller/log-comparison.js', 'log.details?.wasInSync === true', 'true'),
+    kinds: ['old-snapshot']
   },
   {
     name: 'keep the leader epochs of truncated records',

@@ -94,7 +94,9 @@ test('the oldest cuts are deleted beyond a tenth of the disk, also after a resta
   shows(t, summary, { count: 1, bytes: bytesIn(summary?.newest ?? '').length })
   t.strictSame(cutsIn(life), [basename(summary?.newest ?? '')])
   rmSync(summary?.newest ?? '', { recursive: true })
+  t.equal(catalog.parts.cutRecords.count(), summary?.count)
   t.equal(await catalog.parts.cutRecords.summary(), null)
+  t.equal(catalog.parts.cutRecords.count(), 0)
   await catalog.close({ brokerEpoch: 1 })
 })
 

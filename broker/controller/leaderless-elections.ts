@@ -1,12 +1,10 @@
-// Runs unclean elections: asks the replicas first (log-questions.ts), so that the best log is elected. Also counts and
-// logs every election that may have lost records, whichever decision has made it.
-import { ResourceType } from '../../protocol/constants.ts'
-import { bestFirst } from '../../replication/controller/best-log.ts'
-import { type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
+// Runs the elections of partitions without a leader: asks the replicas first (log-questions.ts), so that the best log is
+// elected. Also counts and logs every unclean election, whichever decision has made it.
+import type { Decision, Rules } from '../../replication/controller/decision.ts'
+import { decideLeaderless, needsElection } from '../../replication/controller/leaderless.ts'
 import {
-  type Candidates,
+  type AnswersOf,
   decideElectLeaders,
-  decideUncleanElections,
   type ElectionRequest,
   leaderlessIn
 } from '../../replication/controller/leaders.ts'
@@ -22,24 +20,23 @@ const LOGGED_MAX = 100
 
 type Decide = <T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>) => Promise<T>
 
-export interface UncleanElectionsOptions extends LogQuestionsOptions {
+export interface LeaderlessElectionsOptions extends LogQuestionsOptions {
   readonly logger: Logger
-  readonly rules: () => Rules
   readonly decide: Decide
   readonly onFailure: (error: unknown) => void
 }
 
-export class UncleanElections {
+export class LeaderlessElections {
   /** The unclean elections of this process. */
-  count = 0
+  uncleanCount = 0
   readonly questions: LogQuestions
-  readonly #o: UncleanElectionsOptions
+  readonly #o: LeaderlessElectionsOptions
   /** The partitions whose automatic election waits for answers. */
   readonly #waiting = new Set<string>()
   #answered: Answered[] = []
   #isActive = false
 
-  constructor(options: UncleanElectionsOptions) {
+  constructor(options: LeaderlessElectionsOptions) {
     this.#o = options
     this.questions = new LogQuestions(options)
   }
@@ -47,7 +44,7 @@ export class UncleanElections {
   /** The previous controller may have been waiting for answers. */
   begin(): void {
     this.#isActive = true
-    this.electWhereAllowed()
+    this.electWherePossible()
   }
 
   end(): void {
@@ -62,21 +59,22 @@ export class UncleanElections {
       [...ids].some(id => image.partition(topicId, id)?.leader === NO_LEADER)
     )
     if (brokers.size > 0 || partitions.size > 0) this.questions.review()
-    if (brokers.size > 0 || hasLostLeader) this.electWhereAllowed()
+    if (brokers.size > 0 || hasLostLeader) this.electWherePossible()
   }
 
-  /** Begins an election for each partition without a leader whose topic allows unclean ones. */
-  electWhereAllowed(): void {
+  /** Begins an election for each partition that can get a leader without an operator. */
+  electWherePossible(): void {
+    if (!this.#isActive) return
     const image = this.#o.image()
     const rules = this.#o.rules()
-    for (const { name, topicId, partitions } of image.topicsById.values()) {
-      if (!rules.mayElectUnclean(image.configs(ResourceType.TOPIC, name))) continue
+    for (const topic of image.topicsById.values()) {
+      const { topicId, partitions } = topic
       for (const [partitionId, partition] of partitions.entries()) {
-        if (partition?.leader !== NO_LEADER || !partition.replicas.some(id => isActive(image.brokers.get(id)))) continue
+        if (!needsElection(image, topic, partitionId, rules)) continue
         const id = { topicId, partitionId }
         if (this.#waiting.has(keyOf(id))) continue
         this.#waiting.add(keyOf(id))
-        void this.questions.ask(id, partition, true).then(answered => this.#electSoon(answered))
+        void this.questions.ask(id, partition, { isRequested: false }).then(answered => this.#electSoon(answered))
       }
     }
   }
@@ -84,26 +82,28 @@ export class UncleanElections {
   /** Returns the decision for an ElectLeaders request, once the replicas of its partitions have answered. */
   async decisionFor(request: ElectionRequest) {
     const asking = leaderlessIn(this.#o.image(), request).map(([id, partition]) =>
-      this.questions.ask(id, partition, false)
+      this.questions.ask(id, partition, { isRequested: true })
     )
     const answered = await Promise.all(asking)
-    return (image: MetadataImage, rules: Rules) =>
-      decideElectLeaders(image, request, rules, candidatesOf(image, answered))
+    return (image: MetadataImage, rules: Rules) => decideElectLeaders(image, request, rules, answersIn(answered))
   }
 
   /** Takes the records of a decision before they are applied. Returns what to call when they are committed. */
   watch(image: MetadataImage, records: readonly MetadataRecord[]): () => void {
-    const elections = records.flatMap(each => {
+    const elections = records.flatMap((each, index) => {
       if (each.type !== 'PartitionChangeRecord') return []
       const { topicId, partitionId, leader } = each.record
       const before = image.partition(topicId, partitionId)
       if (!before || !isUncleanElection(before, each.record)) return []
       const topic = image.topicsById.get(topicId)?.name
-      return { topic, partition: partitionId, leader, leaderEpoch: before.leaderEpoch + 1, replicas: before.replicas }
+      // The record before an election may skip epochs (replication/controller/leaderless.ts).
+      const previous = records[index - 1]
+      const { leaderEpoch } = previous?.type === 'PartitionRecord' ? previous.record : before
+      return { topic, partition: partitionId, leader, leaderEpoch: leaderEpoch + 1, replicas: before.replicas }
     })
     return () => {
       const { logger } = this.#o
-      this.count += elections.length
+      this.uncleanCount += elections.length
       for (const each of elections.slice(0, LOGGED_MAX)) logger.warn(each, 'unclean-election')
       if (elections.length > LOGGED_MAX) logger.warn({ more: elections.length - LOGGED_MAX }, 'unclean-election')
     }
@@ -117,24 +117,34 @@ export class UncleanElections {
       this.#answered = []
       for (const each of all) this.#waiting.delete(keyOf(each))
       if (!this.#isActive) return
+      // A partition may still have no leader: it has had one in between, or no replica could lead. The next answers
+      // may differ. An election that has needed none is repeated only after a change, because it would end at once.
       const image = this.#o.image()
-      const isOutdated = all.some(
-        each => image.partition(each.topicId, each.partitionId)?.leaderEpoch !== each.leaderEpoch
-      )
-      this.#o
-        .decide((now, rules) => decideUncleanElections(now, rules, candidatesOf(now, all)))
-        .catch(this.#o.onFailure)
-      // Such a partition may have had a leader in between, and lost it again.
-      if (isOutdated) this.electWhereAllowed()
+      const isToRepeat = all.some(answered => answered.hasExpired || !isCurrent(image, answered))
+      this.#o.decide((newest, rules) => decideAll(newest, all, rules)).catch(this.#o.onFailure)
+      if (isToRepeat) this.electWherePossible()
     })
   }
 }
 
-/** A partition whose replicas were not asked in its present leader epoch has no candidates. */
-function candidatesOf(image: MetadataImage, answered: readonly Answered[]): Candidates {
-  const byKey = new Map(answered.map(each => [keyOf(each), each]))
-  return ({ topicId }, partitionId, partition) => {
+function isCurrent(image: MetadataImage, { topicId, partitionId, leaderEpoch }: Answered): boolean {
+  return image.partition(topicId, partitionId)?.leaderEpoch === leaderEpoch
+}
+
+function decideAll(image: MetadataImage, all: readonly Answered[], rules: Rules): Decision<null> {
+  const records = all
+    .filter(answered => isCurrent(image, answered))
+    .flatMap(({ topicId, partitionId, answers }) => {
+      const topic = image.topicsById.get(topicId)!
+      return decideLeaderless(image, { topic, partitionId, answers, isRequested: false }, rules)
+    })
+  return { records, response: null }
+}
+
+function answersIn(all: readonly Answered[]): AnswersOf {
+  const byKey = new Map(all.map(answered => [keyOf(answered), answered]))
+  return ({ topicId, partitions }, partitionId) => {
     const found = byKey.get(keyOf({ topicId, partitionId }))
-    return found?.leaderEpoch === partition.leaderEpoch ? bestFirst(image, partition, found.answers) : []
+    return found !== undefined && found.leaderEpoch === partitions[partitionId]?.leaderEpoch ? found.answers : null
   }
 }

@@ -1,0 +1,98 @@
+// Scenarios in which all nodes go down, and not all return as they were. outage-stories.test.ts runs them.
+import { DATA_DIRECTORY } from '../../../clients/simulate/world/layout.ts'
+import type { SimNode } from '../../../clients/simulate/world/node.ts'
+import { pause } from '../../../storage/files/pause.ts'
+import { create, play, write } from './stories.ts'
+
+export interface Outage {
+  readonly seed?: number
+  readonly minIsr: number
+  /** Node 2 is killed at the time of node 1's snapshot, so only node 3 has the later records and metadata. */
+  readonly isSecondBehind?: boolean
+  /** The nodes shut down gracefully in this order. By default, all lose power at once. */
+  readonly shutdownOrder?: readonly number[]
+  /** How long after the others node 3 starts. */
+  readonly thirdDelayMs: number
+}
+
+export interface Outcome {
+  /** The offset of the first record after the outage. */
+  readonly nextOffset: number | null
+  /** All nodes have the same records and the same partition metadata, with all replicas in sync. */
+  readonly areReplicasEqual: boolean
+  /** The nodes that have set records aside. */
+  readonly setAsideBy: readonly number[]
+}
+
+const PARTITION = { topic: 'orders', partition: 0 }
+/** No high watermark is stored, so that only the logs tell what was committed. */
+const SETTINGS = { 'replica.high.watermark.checkpoint.interval.ms': 600_000 }
+
+/** Five records are acknowledged. Node 1 returns from the outage on a snapshot that has the first two. */
+export function returnOnOldSnapshot(outage: Outage): Promise<Outcome> {
+  return play({ brokers: 3, seed: outage.seed ?? 1, settings: SETTINGS }, async (world, courier) => {
+    const { clock } = courier.room
+    const [first, second, third] = world.nodes as [SimNode, SimNode, SimNode]
+    await create(courier, 'orders', [1, 2, 3], { 'min.insync.replicas': String(outage.minIsr) })
+    for (let count = 0; count < 2; count++) await write(courier, 'orders')
+    const snapshot = first.disk.snapshot()
+    if (outage.isSecondBehind) {
+      second.kill()
+      await pause(clock, 1000)
+      // Each restart adds epochs of the quorum and of the partition that the other two disks will not know.
+      for (const node of [first, third]) {
+        await node.stop()
+        await node.start()
+        await pause(clock, 1000)
+      }
+    }
+    for (let count = 0; count < 3; count++) await write(courier, 'orders')
+    for (const id of outage.shutdownOrder ?? []) await world.node(id).stop()
+    for (const node of world.nodes) node.powerOff('drop')
+    first.disk.replaceBy(snapshot)
+
+    const started = Promise.all([
+      first.start(),
+      second.start(),
+      pause(clock, outage.thirdDelayMs).then(() => third.start())
+    ])
+    const nextOffset = await write(courier, 'orders')
+    for (let count = 0; count < 4; count++) await write(courier, 'orders')
+    await started
+    await pause(clock, 8000)
+    const setAsideBy = world.nodes.filter(hasSetAside).map(node => node.id)
+    const isInSync = first.services?.metadata.image.topicsByName.get('orders')?.partitions[0]?.isr.length === 3
+    return { nextOffset, areReplicasEqual: isInSync && new Set(world.nodes.map(stateOf)).size === 1, setAsideBy }
+  })
+}
+
+function hasSetAside({ disk }: SimNode): boolean {
+  return disk.filesUnder(DATA_DIRECTORY).some(file => /orders-0\.cut\d+-stray/.test(file))
+}
+
+function stateOf({ disk, services }: SimNode): string {
+  const segments = disk.filesUnder(services!.catalog.get(PARTITION)!.directory).filter(file => file.endsWith('.log'))
+  const records = segments.map(file => disk.read(file)?.toString('hex')).join('')
+  return JSON.stringify([records, services?.metadata.image.topicsByName.get('orders')])
+}
+
+/** The three brokers of a partition lose power, and `missing` stays away. With seven nodes, the quorum is not affected.
+ *  Returns the offset of the next record, or null if the partition accepts none. */
+export function powerFailure(o: { readonly nodes: 3 | 7; readonly missing: number }): Promise<number | null> {
+  return play({ brokers: o.nodes }, async (world, courier) => {
+    const { clock } = courier.room
+    const replicas = world.nodes.slice(-3)
+    await create(
+      courier,
+      'orders',
+      replicas.map(node => node.id),
+      { 'min.insync.replicas': '1' }
+    )
+    await write(courier, 'orders')
+    for (const node of replicas) node.powerOff('drop')
+    await pause(clock, 10_000)
+    await Promise.all(replicas.filter(node => node.id !== o.missing).map(node => node.start()))
+    const untilMs = clock.monotonicMs() + 60_000
+    return await write(courier, 'orders', () => clock.monotonicMs() > untilMs)
+  })
+}
