@@ -22,8 +22,9 @@ export interface FetchPosition {
 /** fetching: the next fetch can be sent once everything is synced. appending: records are being appended. cutting: the
  *  log is being truncated or emptied. locating: the follower has asked the leader for its log start and end offsets.
  *  loading: the end of the remote log is being read from the object store. offline: the log has failed, and the follower
- *  does nothing more in this leader epoch. */
-export type FollowerStatus = 'fetching' | 'appending' | 'cutting' | 'locating' | 'loading' | 'offline'
+ *  does nothing more in this leader epoch. outdated: the log cannot continue the leader's (gap-rule.ts), and waits to be
+ *  replaced. */
+export type FollowerStatus = 'fetching' | 'appending' | 'cutting' | 'locating' | 'loading' | 'offline' | 'outdated'
 
 /** The state of the log, before and after an effect. */
 export interface LogState {
@@ -71,6 +72,8 @@ export type Input =
       readonly highWatermark: Offset
       readonly logStartOffset: Offset
       readonly hasRecords: boolean
+      /** The records skip a tombstone or a marker that this log may need (gap-rule.ts). */
+      readonly isOutdated?: boolean
       /** With an error: the logs agree, but the leader's next records are damaged. */
       readonly isDamaged?: boolean
       /** Set only if the logs differ before the fetch offset. `epoch` is the largest epoch in the leader's log that is
@@ -104,6 +107,8 @@ export type Effect =
   | { readonly kind: 'truncate'; readonly to: Offset }
   /** Delete all records and start the log at this offset. The input 'cut' reports that this is done. */
   | { readonly kind: 'restart'; readonly at: Offset }
+  /** Replace the log by an empty one, as soon as the replica does not count as complete. */
+  | { readonly kind: 'replace' }
   /** Ask the leader for the start and end of its log. */
   | { readonly kind: 'locate' }
   /** Read the end of the remote log. The input 'loaded' or 'not-loaded' reports the result. */
@@ -272,6 +277,11 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
     // Truncate first, and ignore the leader's high watermark: that value does not apply to this log while the logs
     // diverge.
     truncate(follower, divergence(follower, input.divergingEpoch, input.ownEnd), effects)
+    return
+  }
+  if (input.isOutdated) {
+    follower.status = 'outdated'
+    effects.push({ kind: 'replace' })
     return
   }
   follower.leaderHighWatermark = input.highWatermark

@@ -5,12 +5,12 @@
 // that were not acknowledged. If applied records are truncated from the log, the state is loaded again. This class also
 // writes the snapshots.
 import { MoldauError } from '../../protocol/failure.ts'
-import { batchesOf, lastOffset, partitionLeaderEpoch } from '../../protocol/records/batch.ts'
+import { batchesOf, hasDeleteHorizon, lastOffset, partitionLeaderEpoch } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../protocol/types.ts'
 import { damageOf } from '../../storage/log/log.ts'
 import type { CoordinatorClock, CoordinatorLog, CoordinatorLogger, Snapshots, StoredState } from './ports.ts'
-import { readSnapshot, type SnapshotPlace, writeSnapshot } from './snapshot.ts'
+import { dropSnapshot, readSnapshot, type SnapshotPlace, writeSnapshot } from './snapshot.ts'
 
 // Applies a range of log records to a coordinator's state. After each time slice, the event loop can do other work.
 
@@ -21,6 +21,8 @@ export interface ReplayedBatch {
   readonly records: number
   /** The number of records of unknown kinds. They are skipped, and stay in the log. */
   readonly unknown: number
+  /** Whether a compaction has already set the time at which the batch's tombstones or its marker are removed. */
+  readonly isExpiring: boolean
 }
 
 /** The maximum duration of one slice. */
@@ -56,7 +58,7 @@ function replayBatch(state: StoredState, buffer: Buffer, position: number, from:
   const records = [...decodeRecords(buffer, position)].filter(({ offset }) => offset >= from && offset < upto)
   const unknown = records.length === 0 ? 0 : state.replay(records, buffer, position)
   const endOffset = Math.max(from, Math.min(upto, lastOffset(buffer, position) + 1))
-  return { leaderEpoch: partitionLeaderEpoch(buffer, position), endOffset, records: records.length, unknown }
+  return { leaderEpoch: partitionLeaderEpoch(buffer, position), endOffset, records: records.length, unknown, isExpiring: hasDeleteHorizon(buffer, position) }
 }
 
 export interface KeptStateParts {
@@ -123,6 +125,8 @@ export class KeptState {
   #reading: Reading = { snapshotOffset: -1, records: 0, unknown: 0 }
   #recordsSinceSnapshot = 0
   #snapshotRunning: Promise<unknown> | null = null
+  /** Set from the decision to drop the stored snapshot until the next one is begun. */
+  #snapshotDrop: Promise<void> | null = null
   #repairWait: { cancel(): void } | null = null
 
   constructor(state: StoredState, parts: KeptStateParts) {
@@ -139,9 +143,12 @@ export class KeptState {
     return this.#reading
   }
 
-  /** Changes the log that is read. The previous log may have belonged to an earlier topic of the same name. */
+  /** Changes the log that is read. The previous log may have belonged to an earlier topic of the same name. An empty
+   *  log may replace one that had other records at the same positions, so nothing that was read from that one is used. */
   attach(log: CoordinatorLog): void {
-    if (this.#log && this.#log.topicId !== log.topicId) this.#forget()
+    const isNew = log !== this.#log && log.logEndOffset === 0
+    if (this.#log && (isNew || this.#log.topicId !== log.topicId)) this.#forget()
+    if (isNew) this.#dropSnapshot(log)
     this.#log = log
   }
 
@@ -228,6 +235,7 @@ export class KeptState {
     if (this.#applied.offset >= 0) this.#parts.logger.warn(this.where, 'coordinator-log-read-again')
     this.#forget()
     const history = this.#history
+    if (this.#snapshotDrop) await this.#snapshotDrop
     const snapshot = await readSnapshot(this.#place(log), this.#state).catch(error => {
       this.#parts.logger.warn({ ...this.where, err: error }, 'coordinator-snapshot-not-read')
       return null
@@ -255,7 +263,9 @@ export class KeptState {
       { from, upto },
       {
         isOver: () => this.#isOver(log, history),
-        applied: ({ endOffset, leaderEpoch, records, unknown }) => {
+        applied: ({ endOffset, leaderEpoch, records, unknown, isExpiring }) => {
+          // A replica that catches up receives old tombstones, which can be removed while its snapshot is still young.
+          if (isExpiring) this.#dropSnapshot(log)
           this.#applied = { offset: endOffset, leaderEpoch }
           this.#reading.records += records
           this.#reading.unknown += unknown
@@ -335,6 +345,12 @@ export class KeptState {
     return { snapshots, log, clock, key: `${this.#state.snapshotName}/${index}` }
   }
 
+  #dropSnapshot(log: CoordinatorLog): void {
+    this.#snapshotDrop ??= Promise.resolve(this.#snapshotRunning)
+      .then(() => dropSnapshot(this.#place(log)))
+      .catch(error => this.#parts.logger.warn({ ...this.where, err: error }, 'coordinator-snapshot-not-written'))
+  }
+
   #maybeSnapshot(): void {
     if (this.#recordsSinceSnapshot >= Math.max(RECORDS_PER_SNAPSHOT_MIN, this.#state.size())) {
       void this.#writeSnapshot()
@@ -355,7 +371,10 @@ export class KeptState {
     if (!log) return
     const history = this.#history
     this.#recordsSinceSnapshot = 0
+    const drop = this.#snapshotDrop
+    this.#snapshotDrop = null
     try {
+      if (drop) await drop
       await writeSnapshot(this.#place(log), this.#state, {
         applied: () => this.#applied,
         isCurrent: () => !this.#isClosed && this.#log === log && this.#history === history

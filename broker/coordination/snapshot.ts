@@ -41,6 +41,7 @@ export interface Loaded {
 }
 
 const FORMAT = 3
+const DROPPED = 0
 /**
  * Snapshots older than this are ignored. The value is half of the default tombstone retention (delete.retention.ms),
  * which leaves a margin for clock skew.
@@ -75,6 +76,12 @@ export async function readSnapshot(place: SnapshotPlace, state: StoredState): Pr
     if (i % 4 === 3) await new Promise<void>(resolve => clock.endOfTurn(resolve))
   }
   return { offset: head.offset, endOffset: head.endOffset, leaderEpoch: head.leaderEpoch }
+}
+
+/** Makes the next start read the whole log. */
+export async function dropSnapshot({ snapshots, key }: SnapshotPlace): Promise<void> {
+  const head = (await snapshots.get(key)) as Head | undefined
+  if (head?.format === FORMAT) await snapshots.put(key, { ...head, format: DROPPED })
 }
 
 export interface SnapshotTask {

@@ -367,8 +367,9 @@ function readRecords(
   const { leaderId, leaderEpoch } = partition
   const minOneMessage = leftBytes === plan.maxBytes
   const isReadCommitted = plan.request.isolationLevel === READ_COMMITTED
+  const logVersion = plan.replicaId >= 0 ? partition.logVersion : undefined
   const resultWith = (read: ReadResult | SharedRead): Result => {
-    const result = resultOf(partition, leaderId, upto, read, null)
+    const result = resultOf(partition, leaderId, upto, read, null, logVersion)
     return isReadCommitted ? withAborted(result, partition, fetchOffset, read) : result
   }
   if (plan.replicaId < 0 && plan.sendsFiles) {
@@ -380,6 +381,11 @@ function readRecords(
   const first = new FirstBatch(plan, partition.log, fetchOffset, maxBytes)
   const done = (read: ReadResult | SharedRead): Result => {
     responseMemory.settle(first.reservedBytes, read.sizeInBytes)
+    // After a removal during the read, the records may be from either version of the log. The follower fetches again.
+    if (logVersion && logVersion.removalCount !== partition.log.removals.count) {
+      pass.isUrgent = true
+      return resultWith(nothingFrom(fetchOffset))
+    }
     return resultWith(read.sizeInBytes === 0 && first.span !== null ? first.span : read)
   }
   const refused = (error: unknown): Result => {

@@ -2,6 +2,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
+import type { LogVersion } from '../../replication/gap-rule.ts'
 import type { AbortedTransaction, DamagedRange, ReadResult } from '../../storage/log/log.ts'
 import type { FileSpan } from '../../storage/log/read/file-span.ts'
 import { errorCodeOf } from '../net/error-code.ts'
@@ -30,6 +31,8 @@ export interface Result extends FetchedPartition {
   readonly leaderId: number
   readonly leaderEpoch: number
   readonly divergingEpoch: { epoch: number; endOffset: number } | null
+  /** Set if records were read for a follower. */
+  readonly logVersion: LogVersion | undefined
   /** Set if the error is that the records at the fetch offset are damaged. */
   readonly damage?: DamagedRange
   /** Set if records were held back until the follower has synced earlier ones. */
@@ -41,7 +44,8 @@ export function resultOf(
   leaderId: number,
   readableEnd: Offset,
   { records, span, sizeInBytes, endOffset }: (ReadResult | SharedRead) & { readonly span?: FileSpan },
-  divergingEpoch: Result['divergingEpoch']
+  divergingEpoch: Result['divergingEpoch'],
+  logVersion?: LogVersion
 ): Result {
   return {
     partition,
@@ -58,7 +62,8 @@ export function resultOf(
     preferredReadReplica: NO_REPLICA,
     leaderId,
     leaderEpoch: partition.leaderEpoch,
-    divergingEpoch
+    divergingEpoch,
+    logVersion
   }
 }
 
@@ -82,7 +87,8 @@ export function failed(errorCode: number, leaderId: number, leaderEpoch: number)
     preferredReadReplica: NO_REPLICA,
     leaderId,
     leaderEpoch,
-    divergingEpoch: null
+    divergingEpoch: null,
+    logVersion: undefined
   }
 }
 

@@ -33,6 +33,7 @@ export interface OpenPartitionsOptions {
   readonly logger: Logger
   readonly lagMs: () => number
   readonly onFailedAssertion: (error: unknown) => void
+  readonly onOutdated: (partition: Partition) => void
   /** Null if this broker sends no AlterPartition requests. */
   readonly isrUpdates: IsrUpdates | null
 }
@@ -59,6 +60,7 @@ export class OpenPartitions {
       lagMs,
       logger,
       onFailedAssertion: o.onFailedAssertion,
+      onOutdated: o.onOutdated,
       onHighWatermark: each => catalog.memberOf(each.log).recordHighWatermark(each.log.name, each.highWatermark),
       ...(isrUpdates
         ? {

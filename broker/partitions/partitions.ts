@@ -21,6 +21,7 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { inSlices } from '../runtime/slices.ts'
+import { OutdatedLogs } from './outdated-logs.ts'
 import { DamagedLogs, type Sickness } from './damaged-logs.ts'
 import { ReplicaDirectories } from './directories/directories.ts'
 import { DirectoryMoves } from './directories/directory-moves.ts'
@@ -68,6 +69,7 @@ export class Partitions {
   readonly #options: PartitionsOptions
   readonly #open: OpenPartitions
   readonly #damaged: DamagedLogs
+  readonly #outdated: OutdatedLogs
   readonly #kept: KeptReplicas
   readonly #roles: RoleChanges
   readonly #preparations: Preparations
@@ -97,6 +99,7 @@ export class Partitions {
     this.lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
     const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
     this.#damaged = new DamagedLogs(withOpen)
+    this.#outdated = new OutdatedLogs(options)
     this.#kept = new KeptReplicas(withOpen)
     this.directories = new ReplicaDirectories(withOpen)
     this.moves = new DirectoryMoves(withOpen, this.directories)
@@ -109,6 +112,10 @@ export class Partitions {
       mayHaveKeptLog,
       lagMs: this.lagMs,
       onFailedAssertion,
+      onOutdated: partition => {
+        this.#outdated.add(partition)
+        this.#enqueue(() => this.#placeAgain(partition))
+      },
       isrUpdates: this.#isrUpdates
     })
     this.#preparations = new Preparations({
@@ -241,7 +248,8 @@ export class Partitions {
   }
 
   get sickness(): Sickness {
-    return this.#damaged.sicknessIn(this.#options.metadata.image)
+    const { fullLogDirs, unreadableReplicas } = this.#damaged.sicknessIn(this.#options.metadata.image)
+    return { fullLogDirs, unreadableReplicas: [...this.#outdated.report(), ...unreadableReplicas] }
   }
 
   /** Called when directories were removed. A partition whose name differs only in case may have waited for that. */
@@ -423,6 +431,7 @@ export class Partitions {
     // Whether a damaged log fetches depends on min.insync.replicas.
     const unreadable = delta.configs.length > 0 ? this.#damaged.unreadableIn(image) : []
     if (unreadable.length > 0) await this.#placeAll(unreadable)
+    this.#outdated.deleteOldLogs()
     if (delta.brokers.size > 0) await this.#eligibleChanged()
     if (delta.brokers.size > 0) this.#fetchers?.brokersChanged(delta.brokers)
     await this.#enter()
@@ -446,7 +455,7 @@ export class Partitions {
     const registered = topic.partitions[index]
     const stays = open && registered?.replicas.includes(this.#options.nodeId) && this.directories.isCaughtUp
     const isKept = this.#kept.closing(topic.topicId) || this.#kept.forbidsOpening(topic)
-    if (!stays || isKept || this.#damaged.isReplaceable(topic, index)) return this.#openOrRemove(topic, index)
+    if (!stays || isKept || this.#isReplaceable(open, topic, index)) return this.#openOrRemove(topic, index)
     return this.#giveRole(open, topic, registered!)
   }
 
@@ -460,9 +469,13 @@ export class Partitions {
     if (!registered.replicas.includes(nodeId)) return await this.#remove(topic, index)
     if (!this.directories.isCaughtUp && !(await this.directories.mayOpen(topic, index))) return
     const open = this.get(topic.topicId, index) ?? (await this.#open.open(topic, index))
-    const isToBegin = this.#hasEntered && this.#damaged.isReplaceable(topic, index)
+    const isToBegin = this.#hasEntered && this.#isReplaceable(open, topic, index)
     const partition = isToBegin ? await this.#openAnew(topic, index) : open
     if (partition !== null) await this.#giveRole(partition, topic, registered)
+  }
+
+  #isReplaceable(open: Partition | null, topic: Topic, index: number): boolean {
+    return this.#damaged.isReplaceable(topic, index) || (open !== null && this.#outdated.isReplaceable(open, topic))
   }
 
   #giveRole(partition: Partition, topic: Topic, registered: Topic['partitions'][number]): Promise<void> | undefined {
@@ -535,16 +548,18 @@ export class Partitions {
     )
   }
 
-  /** Keeps the damaged files of a partition under another name, and opens an empty log, which is then fetched from the
+  /** Keeps the files of a damaged or outdated log under another name, and opens an empty log, which is then fetched from the
    *  leader. */
   async #openAnew(topic: Topic, index: number): Promise<Partition | null> {
     const open = this.get(topic.topicId, index)
+    const isOutdated = open?.following?.status === 'outdated'
     if (open) {
       this.#roles.resign(open, open.leaderEpoch, open.leaderId)
       this.#open.drop(topic.topicId, index)
       await this.#released(open)
     }
-    await this.#damaged.setAside(topic, index)
+    if (isOutdated) await this.#outdated.setAside(open)
+    else await this.#damaged.setAside(topic, index)
     return await this.#open.open(topic, index)
   }
 

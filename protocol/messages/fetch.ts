@@ -88,7 +88,13 @@ export const fetch = api({
         damageStartOffset: i64.tag(1000, 12).default(-1),
         damageEndOffset: i64.tag(1001, 12).default(-1),
         /** moldau's own. With records in a continued session: the offset at which the next response will go on. */
-        nextOffset: i64.tag(1002, 18).default(-1)
+        nextOffset: i64.tag(1002, 18).default(-1),
+        /** moldau's own. With records for a follower: the version of the log that they are from (replication/gap-rule.ts). */
+        logVersion: struct({
+          removalEndOffset: i64.default(-1),
+          firstLedEpoch: i32.default(-1),
+          removalCount: i64.default(-1)
+        }).tag(1007, 18)
       })
     }),
     nodeEndpoints: array({

@@ -97,13 +97,15 @@ interface Sick extends LogReport {
  *  unreadable. A leader with a full disk keeps leading, because with too few healthy replicas a new leader would refuse
  *  writes too.
  *
- *  A refused log serves nothing, so its replica always leaves, even if the partition then has no leader. */
+ *  A refused log serves nothing, so its replica always leaves, even if the partition then has no leader. While another
+ *  replica leads, it also leaves the eligible leader replicas, because its broker replaces it only after that. */
 function demotionOf(
   { replicas, isr, elr, leader, leaderEpoch }: Partition,
   { brokerId, isUnreadable, isRefused, isHealthy, minIsr, leaderEpoch: reportedEpoch }: Sick
 ): DesiredChange | null {
   const raisesEpoch = leaderEpoch === reportedEpoch
   if (!isr.includes(brokerId)) {
+    if (isRefused && leader !== NO_LEADER && elr.includes(brokerId)) return { uncleanReplicas: [brokerId] }
     const mayReplace = leader !== NO_LEADER && replicas.includes(brokerId) && !elr.includes(brokerId)
     return mayReplace && raisesEpoch ? { raisesEpoch } : null
   }

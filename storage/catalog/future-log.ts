@@ -179,7 +179,7 @@ export class FutureLog {
       error => ignoreFailure(error) ?? ('stray' as const)
     )
     // A failure here takes only the source directory offline. The log is already in the target directory.
-    await new Promise<void>(renamed => this.#source.remove(log.topicPartition, fate, renamed).then(renamed, renamed))
+    await new Promise<unknown>(renamed => this.#source.remove(log.topicPartition, fate, renamed).then(renamed, renamed))
   }
 
   /** What recovery and repairs have set aside is not copied, and must not be deleted with the original. It gets a directory

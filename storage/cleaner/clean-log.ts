@@ -100,6 +100,8 @@ class Round {
   readonly #cuts: number
   #unpaced = 0
   #work = 0
+  /** Of the group that is being copied. */
+  #removalEndOffset = 0
   bytesRead = 0
   bytesKept = 0
 
@@ -107,9 +109,18 @@ class Round {
     this.#log = log
     this.#o = o
     this.#cuts = log.truncation.count
-    const { deleteRetentionMs } = log.config
-    const { keepsTombstones } = log
-    this.#compaction = new TransactionCompaction({ map: o.map, nowMs: o.nowMs, deleteRetentionMs, keepsTombstones })
+    this.#compaction = new TransactionCompaction({
+      map: o.map,
+      nowMs: o.nowMs,
+      deleteRetentionMs: log.config.deleteRetentionMs,
+      // A replica may begin to copy the log during a long compaction, and each removal would make it begin again.
+      get keepsTombstones() {
+        return log.keepsTombstones
+      },
+      onExpired: endOffset => {
+        this.#removalEndOffset = endOffset
+      }
+    })
   }
 
   /** Cleaner.buildOffsetMap: reads from the first dirty offset to the first uncleanable offset, or until the map is
@@ -165,7 +176,9 @@ class Round {
   async #cleanGroup(group: Segment[]): Promise<void> {
     const cleaned = new CleanedSegment(this.#log, group)
     try {
+      this.#removalEndOffset = 0
       const isChanged = await this.#copy(group, cleaned)
+      cleaned.removalEndOffset = this.#removalEndOffset
       this.bytesKept += cleaned.sizeInBytes
       if (isChanged) {
         // Delete the producer snapshots that are older than the removed markers. A recovery that started from one of

@@ -24,6 +24,8 @@ export function isCutSince(log: LogState, cuts: number): boolean {
 
 export class CleanedSegment {
   readonly segment: Segment
+  /** The end of the last batch that has lost a tombstone or a marker in this segment, or 0. */
+  removalEndOffset = 0
   readonly #log: LogState
   readonly #directory: string
   readonly #fd: number
@@ -122,6 +124,7 @@ export class CleanedSegment {
     for (const segment of group) markSegmentDeleted(this.#place, segment)
     this.#point('swap')
     log.segments.replace(index, group.length, [this.segment])
+    if (this.removalEndOffset > 0) log.removals.note(this.removalEndOffset)
     // The tail cache must not serve removed records.
     log.tail.dropBefore(log.segments.at(index + 1)?.baseOffset ?? log.logEndOffset)
     await files.syncDirectory(this.#directory)

@@ -144,10 +144,15 @@ export interface CompactionRules {
   readonly deleteRetentionMs: number
   /** Tombstones and markers stay after their delete horizon. */
   readonly keepsTombstones?: boolean
+  /** Called when a tombstone or a marker is removed after its delete horizon, with the end offset of its batch. */
+  readonly onExpired?: (endOffset: Offset) => void
 }
 
-function isPastHorizon(buffer: Buffer, at: number, { nowMs, keepsTombstones }: CompactionRules): boolean {
-  return !keepsTombstones && hasDeleteHorizon(buffer, at) && nowMs >= baseTimestamp(buffer, at)
+/** Decides whether a tombstone or a marker of this batch is removed, and reports it if so. */
+function expire(buffer: Buffer, at: number, { nowMs, keepsTombstones, onExpired }: CompactionRules): boolean {
+  const isExpired = !keepsTombstones && hasDeleteHorizon(buffer, at) && nowMs >= baseTimestamp(buffer, at)
+  if (isExpired) onExpired?.(lastOffset(buffer, at) + 1)
+  return isExpired
 }
 
 /** Whether a batch must be kept even if all its records are removed, because producer state is rebuilt from its header.
@@ -165,7 +170,7 @@ export function holdsProducerState(producers: ProducerStates, buffer: Buffer, at
  *  delete horizon, because a consumer may have read the records before they were removed. */
 export function compactMarker(buffer: Buffer, at: number, rules: CompactionRules, keepsEmpty: boolean): Buffer | null {
   const hasHorizon = hasDeleteHorizon(buffer, at)
-  const isOver = recordCount(buffer, at) === 0 || isPastHorizon(buffer, at, rules)
+  const isOver = recordCount(buffer, at) === 0 || expire(buffer, at, rules)
   if (isOver) return keepsEmpty ? emptied(buffer, at) : null
   const horizon = rules.nowMs + rules.deleteRetentionMs
   if (hasHorizon || !Number.isSafeInteger(horizon)) return buffer.subarray(at, at + sizeInBytes(buffer, at))
@@ -203,7 +208,7 @@ function recordStays(cursor: RecordCursor, buffer: Buffer, at: number, rules: Co
   if (offset > map.latestOffset) return true
   if (cursor.keyLength < 0) return false
   if (offset < map.get(cursor.key as Buffer)) return false
-  return cursor.valueLength >= 0 || !isPastHorizon(buffer, at, rules)
+  return cursor.valueLength >= 0 || !expire(buffer, at, rules)
 }
 
 function rewritten(

@@ -25,6 +25,7 @@ import type { DamagedRange } from './state/damage.ts'
 import type { LogFailure, LogOptions } from './state/options.ts'
 import type { ReadOptions, ReadResult } from './state/read-result.ts'
 import { type FilesCheck, nothingYet, type Recovered, recover } from './state/recovery.ts'
+import type { Removals } from './state/removals.ts'
 import { LogState } from './state/state.ts'
 import { adoptEpochs, continues, firstStoredOffset, lacksEpochs, noteRemote, type RemoteEnd } from './tiers.ts'
 import { Truncation } from './truncation.ts'
@@ -96,10 +97,14 @@ export class Log {
     this.state.config = config
   }
 
-  /** While true, compaction removes no tombstone and no marker. A replica that missed one would keep the deleted key, or
-   *  the open transaction, for ever. */
+  /** While true, compaction removes no tombstone and no marker. A replica that missed one would have to copy the whole
+   *  log again. */
   set keepsTombstones(keeps: boolean) {
     this.state.keepsTombstones = keeps
+  }
+
+  get removals(): Removals {
+    return this.state.removals
   }
 
   get epochs(): LeaderEpochs {

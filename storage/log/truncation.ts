@@ -162,6 +162,7 @@ export class Truncation {
     log.logEndOffset = end
     log.recoveryPoint = Math.min(log.recoveryPoint, end)
     log.tail.truncateTo(end)
+    log.removals.truncateTo(end)
     log.epochs.truncateFromEnd(end)
     for (const offset of log.checkpoint.atRolls?.keys() ?? []) if (offset > end) log.checkpoint.atRolls?.delete(offset)
     await log.snapshots.deleteAbove(end)

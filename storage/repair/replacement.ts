@@ -121,6 +121,8 @@ async function fill(
       }
       add(bytes)
       add(filling(log, range, bytes))
+      // The source of the copy may have removed tombstones and markers that the damaged range still had.
+      cleaned.removalEndOffset = range.endOffset
       check = new BatchCheck(boundaryAfter(range), rules)
     }
     for await (const { buffer } of checkedSlices(source, check)) add(buffer)

@@ -236,6 +236,7 @@ function partitionResponse(
       request.isolationLevel === READ_COMMITTED || isUnknown(result.errorCode) ? result.aborted : null,
     preferredReadReplica: result.preferredReadReplica,
     nextOffset: target.window !== null && result.sizeInBytes > 0 ? target.fetchOffset : -1,
+    logVersion: result.logVersion,
     // A file span can stand in for a Buffer: the encoder only reads its length and passes it on to net/outlet.ts.
     records: result.span ? [result.span as unknown as Buffer] : result.records
   }

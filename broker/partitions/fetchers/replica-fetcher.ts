@@ -305,8 +305,8 @@ export class ReplicaFetcher {
 
   #updateBusy(entry: Entry): void {
     const { status } = entry.following
-    // No fetch waits for a partition that waits for the object store.
-    const isAway = status === 'offline' || status === 'loading'
+    // No fetch waits for a partition that waits for the object store or for the controller.
+    const isAway = status === 'offline' || status === 'loading' || status === 'outdated'
     this.#setBusy(entry, !isAway && this.#positionOf(entry) === null)
   }
 

@@ -26,6 +26,7 @@ import {
   type StoreOffer,
   step
 } from '../../../replication/follower.ts'
+import { type Continuation, type CopySource, continuationOf, sourceOf } from '../../../replication/gap-rule.ts'
 import type { Log, RemoteEnd } from '../../../storage/log/log.ts'
 import type { Logger } from '../../runtime/logger.ts'
 
@@ -40,10 +41,14 @@ export interface FollowingOptions {
   readonly highWatermark: Offset
   /** The leader epoch that the last unclean election began, or -1. */
   readonly uncleanEpoch?: LeaderEpoch
+  /** The `copySource` at the end of the previous epoch. */
+  readonly copySource: CopySource | null
   readonly logger: Logger | null
   readonly store: { isPreferred(): boolean; readEnd(): Promise<RemoteEnd | null> } | null
   readonly onHighWatermark: () => void
   readonly onLogStart: () => void
+  /** Called when the log has to be replaced by an empty one. */
+  readonly onOutdated: () => void
   /** Called before the error of a step is rethrown. */
   readonly onStepFailed: (error: unknown) => void
 }
@@ -57,6 +62,10 @@ export class Following {
   backoffFailures = 0
   /** Called when the result of `position` may have changed. Set by the replica fetcher. */
   onChange: () => void = () => {}
+  /** The version of a leader's log from which all records of this log came, while that matters. */
+  copySource: CopySource | null
+  /** The decision about `#records`. */
+  #continuation: Continuation | null = null
   #hasEnded = false
   #hasWrongEpoch = false
   #cutting: Promise<void> | null = null
@@ -71,6 +80,7 @@ export class Following {
     this.#o = options
     this.leaderId = options.leaderId
     this.leaderEpoch = options.leaderEpoch
+    this.copySource = options.copySource
     const { log, highWatermark } = options
     // Drop leader epochs in which this broker led but appended no records, because no other replica knows those epochs.
     log.epochs.truncateFromEnd(log.logEndOffset)
@@ -122,6 +132,7 @@ export class Following {
     const diverges = divergingEpoch.epoch >= 0
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#checkLastEpoch(position)
     this.#records = records
+    this.#continuation = this.#continuationWith(answer)
     this.#step({
       kind: 'answered',
       position,
@@ -129,6 +140,7 @@ export class Following {
       highWatermark,
       logStartOffset,
       hasRecords: records !== null && records.length > 0,
+      isOutdated: this.#continuation?.isAllowed === false,
       isDamaged: answer.damageEndOffset >= 0,
       divergingEpoch: diverges ? divergingEpoch : null,
       ownEnd: diverges ? log.epochs.endOffsetFor(divergingEpoch.epoch, log.logEndOffset) : null,
@@ -136,6 +148,17 @@ export class Following {
     })
     // The caller reuses the buffer after this call, so records that wait for a truncation are copied.
     this.#records = this.#cutting === null || records === null ? null : Buffer.from(records)
+  }
+
+  #continuationWith({ records, logVersion, highWatermark }: FetchedPartition): Continuation | null {
+    if (records === null || records.length === 0) return null
+    const { localStartOffset, logEndOffset, producers, remote } = this.#o.log
+    // A new log would take the same open transactions from the remote log again.
+    const isEmpty =
+      localStartOffset === logEndOffset &&
+      (producers.firstUndecidedOffset === undefined || remote.endOffset >= logEndOffset)
+    const sender = sourceOf(this.leaderId, logVersion, highWatermark)
+    return continuationOf({ logEndOffset, isEmpty, source: this.copySource }, sender, records)
   }
 
   /** No checksum covers an epoch. The leader finds no point of divergence for one that has not begun, so only a new copy
@@ -207,6 +230,9 @@ export class Following {
       case 'restart':
         this.#cut(() => log.truncateFullyAndStartAt(effect.at), { restartAt: effect.at })
         return
+      case 'replace':
+        this.#o.onOutdated()
+        return
       case 'load':
         void this.#load()
         return
@@ -239,6 +265,8 @@ export class Following {
   #append(): void {
     const { log, logger } = this.#o
     const records = this.#records as Buffer
+    const { source, skipsRemovals } = this.#continuation as Continuation
+    this.copySource = source
     try {
       log.noteDiskUse(records.length)
       log.appendAsFollower(records, this.leaderEpoch)
@@ -253,6 +281,8 @@ export class Following {
       const base = records.length >= BATCH_HEADER_BYTES ? baseOffset(records, 0) : -1
       this.#step({ kind: 'refused', log: this.#logState(), baseOffset: base })
     }
+    // This replica may lead others, and lacks what its own leader lacked.
+    if (skipsRemovals && source) log.removals.note(Math.min(source.removalEndOffset, log.logEndOffset))
   }
 
   async #load(): Promise<void> {

@@ -25,6 +25,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Traffic } from '../../runtime/load.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { PacedWaiters, Waiters } from '../../runtime/waiters.ts'
+import type { CopySource, LogVersion } from '../../../replication/gap-rule.ts'
 import { Following } from './following.ts'
 import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
 import { abortMirroredTransactions } from './mirrored.ts'
@@ -42,6 +43,8 @@ export interface PartitionOptions {
   readonly highWatermark: Offset
   readonly logger?: Logger
   readonly onHighWatermark: (partition: Partition) => void
+  /** Called when the log of a follower has to be replaced by an empty one. */
+  readonly onOutdated?: (partition: Partition) => void
   /** Called when an invariant of replication is violated. The broker must stop. */
   readonly onFailedAssertion: (error: unknown) => void
   /** Proposes an in-sync set to the controller. Missing on a single broker. */
@@ -77,6 +80,9 @@ export class Partition {
   #isSettled = true
   #leaderEpoch: LeaderEpoch = -1
   #leaderId = -1
+  #firstLedEpoch: LeaderEpoch = -1
+  /** Kept between two epochs as a follower, so that a copy continues if its leader stays. */
+  #copySource: CopySource | null = null
   /** True after a failed assertion. The partition then never leads again in this process. */
   #isHalted = false
   /** The last high watermark that this broker knew. The value is kept while this broker does not lead, so that a later
@@ -199,6 +205,14 @@ export class Partition {
     return this.log.logEndOffset
   }
 
+  /** Sent to followers with their records. */
+  get logVersion(): LogVersion {
+    const { endOffset, count } = this.log.removals
+    // A mirror appends the gaps of its source, which in-sync followers must be able to pass.
+    const removalEndOffset = this.#mirror === null ? endOffset : Math.min(endOffset, this.highWatermark)
+    return { removalEndOffset, firstLedEpoch: this.#firstLedEpoch, removalCount: count }
+  }
+
   get lowWatermark(): Offset {
     return this.#leader ? lowWatermark(this.#leader) : this.log.logStartOffset
   }
@@ -283,6 +297,8 @@ export class Partition {
     }
     const goesOn = this.#leader !== null
     this.#endRole(role.leaderEpoch, this.#o.nodeId)
+    if (this.#firstLedEpoch < 0) this.#firstLedEpoch = role.leaderEpoch
+    this.#copySource = null
     this.log.epochs.assign(role.leaderEpoch, this.log.logEndOffset)
     // The log start offset of an earlier leader has passed only committed records.
     this.#highWatermark = this.#withinLog(Math.max(this.#highWatermark, this.remote.startOffset))
@@ -325,10 +341,12 @@ export class Partition {
       leaderEpoch,
       highWatermark: this.#highWatermark,
       uncleanEpoch,
+      copySource: this.#copySource,
       logger: this.#o.logger ?? null,
       store: store && { isPreferred: () => store.isPreferred, readEnd: () => store.readEnd(this) },
       onHighWatermark: () => this.#advanced(following.highWatermark),
       onLogStart: () => this.consumers.wake(),
+      onOutdated: () => this.#o.onOutdated?.(this),
       onStepFailed: error => this.#stepFailed(error)
     })
     this.#following = following
@@ -344,6 +362,7 @@ export class Partition {
 
   #endRole(leaderEpoch: LeaderEpoch, leaderId: BrokerId): void {
     this.#highWatermark = this.highWatermark
+    if (this.#following) this.#copySource = this.#following.copySource
     this.#leader = null
     this.log.isLed = false
     if (this.#following) {

@@ -15,6 +15,7 @@ import type { LogOptions } from './options.ts'
 import { ReadPlaces } from './read-places.ts'
 import { RecentAppends } from './recent-appends.ts'
 import type { Recovered } from './recovery.ts'
+import { Removals } from './removals.ts'
 import { LogTail } from './tail-cache.ts'
 
 /** Progress of the checkpoints (storage/log/checkpoint.ts). */
@@ -70,6 +71,7 @@ export class LogState {
   readonly segments: Segments
   readonly damage: Damage
   readonly gaps: Gaps
+  readonly removals: Removals
   readonly epochs: LeaderEpochs
   readonly producers: ProducerStates
   readonly snapshots: ProducerSnapshots
@@ -100,6 +102,7 @@ export class LogState {
     this.segments = new Segments(recovered.segments, o.segmentLimit)
     this.damage = new Damage(this.segments)
     this.gaps = new Gaps(this.segments, o.isForeign ? recovered.endOffset : (o.cleanerPoint ?? 0))
+    this.removals = new Removals(recovered.endOffset)
     this.epochs = recovered.epochs
     this.producers = recovered.producers
     this.snapshots = recovered.snapshots
