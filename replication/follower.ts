@@ -90,7 +90,8 @@ export type Input =
   /** A batch was corrupt, or did not match the end of the log; the batches before it are in the log. */
   | { readonly kind: 'refused'; readonly log: LogState; readonly baseOffset: Offset }
   | { readonly kind: 'synced'; readonly syncedEndOffset: Offset }
-  | { readonly kind: 'cut'; readonly log: LogState }
+  /** `isOutdated`: compaction has removed earlier records in favour of truncated ones. */
+  | { readonly kind: 'cut'; readonly log: LogState; readonly isOutdated?: boolean }
   /** The start and end of the leader's log. */
   | { readonly kind: 'located'; readonly startOffset: Offset; readonly endOffset: Offset }
   | { readonly kind: 'not-located' }
@@ -192,7 +193,7 @@ export function step(follower: Follower, input: Input): Effect[] {
       break
     }
     case 'cut':
-      cut(follower, input.log, effects)
+      cut(follower, input, effects)
       break
     case 'located':
       located(follower, input, effects)
@@ -280,8 +281,7 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
     return
   }
   if (input.isOutdated) {
-    follower.status = 'outdated'
-    effects.push({ kind: 'replace' })
+    replace(follower, effects)
     return
   }
   follower.leaderHighWatermark = input.highWatermark
@@ -350,6 +350,11 @@ function restart(follower: Follower, at: Offset, effects: Effect[]): void {
   effects.push({ kind: 'restart', at })
 }
 
+function replace(follower: Follower, effects: Effect[]): void {
+  follower.status = 'outdated'
+  effects.push({ kind: 'replace' })
+}
+
 function appended(follower: Follower, log: LogState, effects: Effect[]): void {
   if (follower.status !== 'appending') return
   const hasGrown = log.logEndOffset > follower.log.logEndOffset
@@ -380,7 +385,7 @@ function refused(follower: Follower, input: Input & { kind: 'refused' }, effects
   retry(follower, effects)
 }
 
-function cut(follower: Follower, log: LogState, effects: Effect[]): void {
+function cut(follower: Follower, { log, isOutdated }: Input & { kind: 'cut' }, effects: Effect[]): void {
   if (follower.status !== 'cutting') return
   const before = follower.log
   follower.status = 'fetching'
@@ -391,6 +396,10 @@ function cut(follower: Follower, log: LogState, effects: Effect[]): void {
     follower.appendsAfterCut = false
     follower.status = 'appending'
     effects.push({ kind: 'append' })
+    return
+  }
+  if (isOutdated) {
+    replace(follower, effects)
     return
   }
   const hasMoved =

@@ -2,7 +2,7 @@
 // tombstone; it does the same with a transaction and its marker. A follower that has the value and skips the offset of the
 // tombstone would keep a deleted key, or an open transaction. So it skips such offsets only if all of its records came from
 // the same version of the same log, in which the value was already gone.
-import { baseOffset, batchesOf, lastOffset, recordCount } from '../protocol/records/batch.ts'
+import { firstGap } from '../protocol/records/gaps.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
 
 /** A leader's log between two removals of tombstones or markers. */
@@ -21,7 +21,12 @@ export interface CopySource extends LogVersion {
 /** Apache Kafka and releases before 0.5.0 send no version. They may have compacted all that is committed. */
 export function sourceOf(leaderId: BrokerId, sent: LogVersion, highWatermark: Offset): CopySource {
   const { removalEndOffset, firstLedEpoch, removalCount } = sent
-  return { leaderId, firstLedEpoch, removalCount, removalEndOffset: firstLedEpoch < 0 ? highWatermark : removalEndOffset }
+  return {
+    leaderId,
+    firstLedEpoch,
+    removalCount,
+    removalEndOffset: firstLedEpoch < 0 ? highWatermark : removalEndOffset
+  }
 }
 
 export interface Copy {
@@ -52,16 +57,4 @@ export function continuationOf(copy: Copy, sender: CopySource, records: Buffer):
 
 function isSameSource(a: CopySource, b: CopySource): boolean {
   return a.leaderId === b.leaderId && a.firstLedEpoch === b.firstLedEpoch && a.removalCount === b.removalCount
-}
-
-/** A lower bound of the first offset without a record, or Infinity. Only the batch headers are read. */
-function firstGap(records: Buffer, from: Offset): Offset {
-  let next = from
-  for (const at of batchesOf(records)) {
-    const base = baseOffset(records, at)
-    const end = lastOffset(records, at) + 1
-    if (base > next || recordCount(records, at) < end - base) return next
-    next = end
-  }
-  return Number.POSITIVE_INFINITY
 }

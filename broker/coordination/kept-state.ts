@@ -58,7 +58,13 @@ function replayBatch(state: StoredState, buffer: Buffer, position: number, from:
   const records = [...decodeRecords(buffer, position)].filter(({ offset }) => offset >= from && offset < upto)
   const unknown = records.length === 0 ? 0 : state.replay(records, buffer, position)
   const endOffset = Math.max(from, Math.min(upto, lastOffset(buffer, position) + 1))
-  return { leaderEpoch: partitionLeaderEpoch(buffer, position), endOffset, records: records.length, unknown, isExpiring: hasDeleteHorizon(buffer, position) }
+  return {
+    leaderEpoch: partitionLeaderEpoch(buffer, position),
+    endOffset,
+    records: records.length,
+    unknown,
+    isExpiring: hasDeleteHorizon(buffer, position)
+  }
 }
 
 export interface KeptStateParts {

@@ -50,8 +50,8 @@ export class OutdatedLogs {
     }))
   }
 
-  /** Unlike a damaged log, this one needs no new leader epoch. It ends below the leader's high watermark or before the
-   *  leader's epoch, so none of its fetches can bring it into the in-sync set. */
+  /** Unlike a damaged log, this one needs no new leader epoch. It has diverged, or it ends below the leader's high watermark
+   *  or before the leader's epoch, so none of its fetches can bring it into the in-sync set. */
   isReplaceable({ following, topicPartition }: Partition, topic: Topic): boolean {
     if (following?.status !== 'outdated') return false
     const { nodeId } = this.#options

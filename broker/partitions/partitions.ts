@@ -21,7 +21,6 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { inSlices } from '../runtime/slices.ts'
-import { OutdatedLogs } from './outdated-logs.ts'
 import { DamagedLogs, type Sickness } from './damaged-logs.ts'
 import { ReplicaDirectories } from './directories/directories.ts'
 import { DirectoryMoves } from './directories/directory-moves.ts'
@@ -30,6 +29,7 @@ import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fet
 import { KeptReplicas } from './kept-replicas.ts'
 import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
+import { OutdatedLogs } from './outdated-logs.ts'
 import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { eligibleBrokers } from './partition/roles.ts'
@@ -308,6 +308,7 @@ export class Partitions {
     const { clock, config } = this.#options
     this.#ticking = clock.after(config.get('replica.lag.time.max.ms') / 2, () => {
       for (const partition of this.all()) partition.tick()
+      this.#outdated.deleteOldLogs()
       this.#tick()
     })
   }

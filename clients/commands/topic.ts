@@ -29,7 +29,9 @@ import { collectSettings, collectWords, type TypedSetting } from './base/setting
 import { defineTopicMove } from './cluster/moves.ts'
 import { definePurge, defineUndelete, listDeleted, purgeJustDeleted } from './deleted-topics.ts'
 import { defineElect } from './partitions/elect.ts'
+import { defineRebuild } from './partitions/rebuild.ts'
 import { defineTrim } from './partitions/trim.ts'
+import { defineVerify } from './partitions/verify.ts'
 
 type Flags = ConnectionFlags & OutputFlags
 
@@ -71,6 +73,8 @@ export function define(command: Command): void {
   defineTrim(command.command('trim'))
   defineTopicMove(command.command('move'))
   defineElect(command.command('elect'))
+  defineVerify(command.command('verify'))
+  defineRebuild(command.command('rebuild'))
 }
 
 function count(text: string): number {

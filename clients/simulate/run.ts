@@ -6,6 +6,7 @@ import { METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
 import { Availability, type PartitionState } from './checkers/availability.ts'
 import { checkEndings } from './checkers/endings.ts'
 import { checkPlacement, type Placed } from './checkers/placement.ts'
+import { checkCommittedViews } from './checkers/replicas/committed-views.ts'
 import { History } from './checkers/replicas/history.ts'
 import { ARCHIVE_PREFIX, Tiers } from './checkers/tiers/tiers.ts'
 import { Watch } from './checkers/watch.ts'
@@ -243,6 +244,7 @@ class Run {
     await frame.finish('every writer has its responses', workload.stopWriters())
     await frame.finish('every reassignment is finished', workload.stopOperator())
     await frame.expect('the cluster is whole', () => this.#lack() === null)
+    checkCommittedViews(this.#world.nodes)
     if (this.#world.layout.sharesMachines) {
       await frame.finish('the cluster is balanced', workload.balance())
       this.#checkPlacement(BALANCED_SPREAD)
@@ -254,6 +256,7 @@ class Run {
     await frame.finish('every consumer has finished', workload.stopConsumers())
     checkEndings(this.#history, await frame.finish('everything is read back', workload.readBack()))
     await frame.finish('the clients have made their last checks', verified)
+    checkCommittedViews(this.#world.nodes)
     if (this.#tiers !== null) await this.#settleStore(this.#tiers)
     for (const { broker } of this.#world.nodes) {
       const image = broker?.services.metadata.image

@@ -88,6 +88,8 @@ export const describeCluster = api({
       /** For `copies`: how far the broker must have read the metadata. */
       metadataEnd: i64
     }).tag(1060, 0),
+    /** At most one replica of the responding broker that is to be copied again. A query only asks for its state. */
+    rebuildRequest: array({ topic: text, partition: i32, isQuery: bool }).tag(1065, 0),
     /** Asks for `programs` and `ownFeatures`. */
     includePrograms: bool.tag(1040, 0),
     /** At most one request to the schema registry, as it would be sent over HTTP. */
@@ -222,6 +224,8 @@ export const describeCluster = api({
     mirrorResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1030, 0),
     /** Like `mirrorResponse`. */
     keptResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1060, 0),
+    /** One entry. `isPending`: the old log is still in use, and stays so if the broker restarts. */
+    rebuildResponse: array({ refusal: text.orNull().default(null), isPending: bool, isInSync: bool, endOffset: i64, brokerEpoch: i64 }).tag(1065, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */
     programs: array({ nodeId: i32, isBroker: bool, runsKafka: bool, newestLevel: i16 }).tag(1040, 0),
     ownFeatures: array({ kind: text, name: text, text }).tag(1041, 0),

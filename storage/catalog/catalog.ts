@@ -276,7 +276,11 @@ export class Catalog {
   /** Takes the log out of service immediately. The files of a deleted log are deleted after file.delete.delay.ms, or
    *  at once if space is low. The files of a stray log are kept. Does nothing if there is no log. `onRenamed` is called
    *  as soon as a crash cannot bring the log back. */
-  remove(topicPartition: TopicPartition, fate: DirectoryFate = 'delete', onRenamed?: (path: string) => void): Promise<void> {
+  remove(
+    topicPartition: TopicPartition,
+    fate: DirectoryFate = 'delete',
+    onRenamed?: (path: string) => void
+  ): Promise<void> {
     const name = partitionName(topicPartition)
     return this.#inTurn(name, async () => {
       this.#checkOpen()
@@ -505,7 +509,11 @@ export class Catalog {
 
   /** Renames a partition's directory to take it out of service. Returns the new path, or null if there is no
    *  directory. */
-  async #retire(topicPartition: TopicPartition, fate: DirectoryFate, onRenamed?: (path: string) => void): Promise<string | null> {
+  async #retire(
+    topicPartition: TopicPartition,
+    fate: DirectoryFate,
+    onRenamed?: (path: string) => void
+  ): Promise<string | null> {
     const name = partitionName(topicPartition)
     const log = this.parts.logs.get(name)
     if (!log && !this.#unclaimed.has(name) && !this.#refused.has(name)) return null

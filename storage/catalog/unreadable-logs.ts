@@ -23,6 +23,11 @@ export class UnreadableLogs {
     if (!PASSING.has((cause as { code?: unknown } | undefined)?.code)) this.#names.add(name)
   }
 
+  /** For a log that an operator wants to be copied again. */
+  add(name: string): void {
+    this.#names.add(name)
+  }
+
   /** Called when the log is removed, so that a new log with the same name does not count as unreadable. */
   forget(name: string): void {
     this.#names.delete(name)

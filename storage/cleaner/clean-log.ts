@@ -89,6 +89,7 @@ export async function cleanLog({ state: log }: Log, range: Cleanable, o: CleanOp
   const round = new Round(log, o)
   await round.fillMap(range)
   const endOffset = o.map.latestOffset + 1
+  log.removals.compactedEndOffset = Math.max(log.removals.compactedEndOffset, endOffset)
   await round.clean(range, endOffset)
   return { endOffset, bytesRead: round.bytesRead, bytesKept: round.bytesKept, keys: o.map.size }
 }

@@ -23,6 +23,7 @@ const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
   storeRequest: ofStore,
   mirrorRequest: ofMirror,
   keptRequest: ofKeptTopic,
+  rebuildRequest: ofRebuild,
   // The registry logs its changes itself, because they also arrive over HTTP.
   schemaRequest: null,
   includeStatus: null,
@@ -119,6 +120,14 @@ function ofKeptTopic({ keptRequest: [asked] }: Request, response: Part): Attempt
   const { action, name, newName, acceptsLoss, allowsNewReaders } = asked
   const details = action === 'purge' ? { topicId, count } : { topicId, newName, acceptsLoss, allowsNewReaders, notes }
   return { resource: 'topic', name, action, details, errorCode }
+}
+
+function ofRebuild({ rebuildRequest: [asked] }: Request, response: Part, { nodeId }: Services): Attempt | null {
+  const result = response.rebuildResponse?.[0]
+  const errorCode = result?.refusal ? ErrorCode.INVALID_REQUEST : (response.errorCode ?? ErrorCode.NONE)
+  if (asked === undefined || asked.isQuery || (errorCode === ErrorCode.NONE && result === undefined)) return null
+  const details = { partition: asked.partition, broker: nodeId }
+  return { resource: 'topic', name: asked.topic, action: 'rebuild-replica', details, errorCode }
 }
 
 function ofMirror({ mirrorRequest }: Request, response: Part): Attempt | null {

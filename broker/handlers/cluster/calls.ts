@@ -8,6 +8,7 @@ import { keptResponseTo, keptRightsFor } from './kept-requests.ts'
 import { mirrorResponseTo, mirrorRightsFor } from './mirror-requests.ts'
 import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './node-details.ts'
 import { statusOf } from './node-status.ts'
+import { rebuildResponseTo } from './rebuild-requests.ts'
 import { schemaResponseTo } from './schema-requests.ts'
 import { storeResponseTo, storeRightsFor } from './store-requests.ts'
 
@@ -43,6 +44,12 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
     handle: async (request, { context, services }) => ({
       keptResponse: [await keptResponseTo(request, context, services)]
     })
+  }),
+  rebuildRequest: call({
+    name: 'rebuild',
+    kind: 'command',
+    rights: ['alter'],
+    handle: (request, { services }) => rebuildResponseTo(request, services)
   }),
   schemaRequest: call({
     name: 'schemas',

@@ -20,11 +20,16 @@ export interface Side {
   batches(from: Offset, upto: Offset): AsyncGenerator<Buffer, void>
 }
 
-export interface Pair {
-  readonly name: string
+export interface Sides {
   readonly compacts: boolean
+  /** With `compacts`: a record without a key still has to be on both sides. */
+  readonly keepsKeyless?: boolean
   readonly here: Side
   readonly there: Side
+}
+
+export interface Pair extends Sides {
+  readonly name: string
   /** The source's high watermark, heard after its first bounds, has been reached here. */
   hasCaughtUp(): boolean
   /** Whether the source's retention lets it delete all records before this offset. */
@@ -71,9 +76,21 @@ export async function compareRecords(
   return { differences, records }
 }
 
+/** Compares only the records between two offsets. If it is not complete, the one difference says why. */
+export async function compareRange(
+  sides: Sides,
+  from: Offset,
+  upto: Offset
+): Promise<{ differences: string[]; records: number; isComplete: boolean }> {
+  const comparison = new Comparison(sides)
+  await comparison.run(from, upto)
+  const { differences, records, isComplete } = comparison
+  return { differences, records, isComplete }
+}
+
 class Comparison {
   records = 0
-  readonly #pair: Pair
+  readonly #pair: Sides
   readonly #faults = new Map<Fault, { count: number; first: Offset; last: Offset }>()
   /** The keys whose last record so far is on one side only. */
   readonly #open = new Map<string, Suspect>()
@@ -81,8 +98,12 @@ class Comparison {
   readonly #tombstones = new Map<string, Omit<Suspect, 'valueOffset'>>()
   #givenUpAt: Offset | null = null
 
-  constructor(pair: Pair) {
+  constructor(pair: Sides) {
     this.#pair = pair
+  }
+
+  get isComplete(): boolean {
+    return this.#givenUpAt === null
   }
 
   get differences(): string[] {
@@ -188,6 +209,7 @@ class Comparison {
       } else if (!this.#pair.compacts) this.#note(fault, offset)
       // Compaction also removes records without a key.
       else if (record.key !== null) this.#suspect(key, fault, record)
+      else if (this.#pair.keepsKeyless) this.#note(fault, offset)
     }
   }
 

@@ -5,17 +5,6 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
-import {
-  baseOffset,
-  batchesOf,
-  checkBatch,
-  isControl,
-  isTransactional,
-  lastOffset,
-  producerId,
-  recordCount,
-  sizeInBytes
-} from '../../../protocol/records/batch.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Job } from '../../backup/jobs.ts'
@@ -31,6 +20,7 @@ import type { RunningMirror } from '../running.ts'
 import type { SourceLink } from '../source/link.ts'
 import { describeAt } from '../source/settings.ts'
 import { checkAnswer } from '../source/source.ts'
+import { committedBatches, type Read } from './committed-batches.ts'
 import type { Pair, Side } from './records.ts'
 
 const READ_BYTES = 2 * 1024 * 1024
@@ -43,11 +33,6 @@ const WAIT_MS = 500
 /** A quota delays the requests of several partitions behind each other. */
 const FETCH_MS = 120_000
 const EMPTY_ANSWERS_MAX = 60
-
-interface Read {
-  readonly bytes: Buffer
-  readonly aborted: readonly { readonly producerId: number; readonly firstOffset: Offset }[]
-}
 
 type Bounds = readonly [Offset, Offset]
 
@@ -191,36 +176,6 @@ function sourceSide(running: RunningMirror, link: SourceLink, of: TopicPartition
     throw new MoldauError('ERR_TIMEOUT', `the source sends nothing for offset ${fetchOffset} of ${name}`)
   }
   return { bounds, batches: (from, upto) => committedBatches(read, from, upto) }
-}
-
-/** `read` may return a higher offset at which to go on. */
-async function* committedBatches(
-  read: (offset: Offset) => Promise<Read | Offset>,
-  from: Offset,
-  upto: Offset
-): AsyncGenerator<Buffer, void> {
-  for (let offset = from; offset < upto; ) {
-    const found = await read(offset)
-    if (typeof found === 'number') {
-      offset = found
-      continue
-    }
-    const { bytes } = found
-    const asked = offset
-    const coming = found.aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
-    const aborting = new Set<number>()
-    for (const at of batchesOf(bytes)) {
-      checkBatch(bytes, at)
-      if (baseOffset(bytes, at) >= upto) return
-      offset = lastOffset(bytes, at) + 1
-      while ((coming.at(-1)?.firstOffset ?? Infinity) < offset) aborting.add(coming.pop()!.producerId)
-      if (recordCount(bytes, at) === 0) continue
-      if (isControl(bytes, at)) aborting.delete(producerId(bytes, at))
-      else if (!isTransactional(bytes, at) || !aborting.has(producerId(bytes, at)))
-        yield bytes.subarray(at, at + sizeInBytes(bytes, at))
-    }
-    if (offset <= asked) throw new MoldauError('ERR_MALFORMED', `no whole batch has arrived for offset ${asked}`)
-  }
 }
 
 async function boundsAt(link: SourceLink, wanted: readonly TopicPartition[]): Promise<Bounds[]> {

@@ -323,7 +323,7 @@ export class Following {
         // After a restart, a tiered log does not take its first segment for its start.
         if (log.config.tiering) void this.#recordLogStart()
         if (this.#hasEnded) return
-        this.#step({ kind: 'cut', log: this.#logState() })
+        this.#step({ kind: 'cut', log: this.#logState(), isOutdated: end < log.removals.compactedEndOffset })
         if (this.#cutting === null) this.#records = null
         this.onChange()
       },

@@ -8,6 +8,7 @@ import type { RemoteLog } from '../../../protocol/cluster/remote-log.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailedAssertion, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
+import type { CopySource, LogVersion } from '../../../replication/gap-rule.ts'
 import {
   type Effect,
   hasTooFewWritableReplicas,
@@ -25,7 +26,6 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Traffic } from '../../runtime/load.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { PacedWaiters, Waiters } from '../../runtime/waiters.ts'
-import type { CopySource, LogVersion } from '../../../replication/gap-rule.ts'
 import { Following } from './following.ts'
 import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
 import { abortMirroredTransactions } from './mirrored.ts'

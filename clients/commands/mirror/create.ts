@@ -1,7 +1,6 @@
 // moldau mirror create and update.
 
 import { type Command, InvalidArgumentError, type Option } from 'commander'
-import { plainBytes } from '../../../broker/config/units.ts'
 import type { Preview, SourceProperties } from '../../../broker/mirror/reports.ts'
 import { someOf } from '../../../broker/mirror/reports.ts'
 import {
@@ -19,6 +18,7 @@ import type { Remote } from '../../remote/remote.ts'
 import { commandText } from '../../shell-command.ts'
 import { type ClientProperties, SERVERS } from '../base/connection-flags.ts'
 import { hint, note, printable, printJson, printLine, printTable } from '../base/print.ts'
+import { parseByteRate } from '../base/settings-text.ts'
 import { readSourceFile } from './source-file.ts'
 import { mirrorNamed, type TargetFlags, withTarget, withTargetRemote } from './target.ts'
 
@@ -86,7 +86,11 @@ function withSettings(command: Command, isNew: boolean): Command {
       `topics that go on if the source deletes records before they are copied${unless(DEFAULT_SKIPPING_TOPICS)}`,
       patterns
     )
-    .option('--rate <SIZE>', `bytes per second for all brokers together, such as 50MB, or none${unless('none')}`, rate)
+    .option(
+      '--rate <SIZE>',
+      `bytes per second for all brokers together, such as 50MB, or none${unless('none')}`,
+      parseByteRate
+    )
     .option('--replication-factor <N>', `replicas of new topics${unless('as for the offsets of groups')}`, replicas)
   const config = command.options.find(each => each.long === '--config') as Option
   config.description = "a client's Kafka properties for the source, such as security.protocol"
@@ -95,13 +99,6 @@ function withSettings(command: Command, isNew: boolean): Command {
 
 function patterns(text: string, earlier: string | undefined): string {
   return earlier ? `${earlier},${text}` : text
-}
-
-function rate(text: string): number {
-  if (/^(none|unlimited|-1)$/i.test(text)) return -1
-  const bytes = plainBytes(text.replace(/\/s$/, '').replace(/(?<=^\d+) ?B$/, ''))
-  if (!/^[1-9]\d{0,14}$/.test(bytes)) throw new InvalidArgumentError('It must be a size such as 50MB, or none.')
-  return Number(bytes)
 }
 
 function replicas(text: string): number {

@@ -54,6 +54,7 @@ export const INVARIANTS = {
   available: 'with one faulty node, the others still accept and return records and finish reassignments',
   timestamps: 'no record is deleted too early or refused for a right timestamp, and a lookup by timestamp finds it',
   compaction: 'consumers of a compacted topic get the newest record of each key, and reach the end',
+  'committed-views': 'every in-sync replica gives a consumer with read_committed the same records and keys',
   'copy-whole': "a remote log names only objects that have its leader's batches, and only these batches leave a disk",
   'one-history': 'only committed batches are uploaded, and the remote log is a prefix of the log of every later leader',
   'retention-kept': 'the start of a tiered log passes only records that were deleted or are beyond its total retention',

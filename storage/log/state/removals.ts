@@ -8,9 +8,12 @@ export class Removals {
   endOffset: Offset
   /** The number of removals since the log was opened. Reads with the same count are consistent with each other. */
   count = 0
+  /** Records below this offset may have replaced earlier ones of their keys, which a truncation does not bring back. */
+  compactedEndOffset: Offset
 
-  constructor(logEndOffset: Offset) {
+  constructor(logEndOffset: Offset, cleanerPoint: Offset) {
     this.endOffset = logEndOffset
+    this.compactedEndOffset = Math.min(cleanerPoint, logEndOffset)
   }
 
   /** Must be called in the same turn in which readers begin to see the removal. */

@@ -102,7 +102,7 @@ export class LogState {
     this.segments = new Segments(recovered.segments, o.segmentLimit)
     this.damage = new Damage(this.segments)
     this.gaps = new Gaps(this.segments, o.isForeign ? recovered.endOffset : (o.cleanerPoint ?? 0))
-    this.removals = new Removals(recovered.endOffset)
+    this.removals = new Removals(recovered.endOffset, o.cleanerPoint ?? 0)
     this.epochs = recovered.epochs
     this.producers = recovered.producers
     this.snapshots = recovered.snapshots

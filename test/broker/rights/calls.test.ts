@@ -23,7 +23,7 @@ const NAME = 'present'
 const LOOK: Need[] = ['DESCRIBE CLUSTER']
 const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
 const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
-const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest']
+const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest', 'rebuildRequest']
 
 const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
   // A job that has begun would be open to its owner without rights.
@@ -61,6 +61,13 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofKept({ action: 'undelete' }, ['DELETE TOPIC', 'CREATE TOPIC']),
     ofKept({ action: 'undelete', allowsNewReaders: true }, ['DELETE TOPIC', 'CREATE TOPIC', 'ALTER CLUSTER']),
     ...['sizes', 'copies', 'unknown'].map(action => ofKept({ action }, ['CLUSTER_ACTION CLUSTER']))
+  ],
+  rebuildRequest: [
+    {
+      value: [{ topic: NAME, partition: 0 }],
+      needs: ['ALTER CLUSTER'],
+      isServed: response => response.rebuildResponse.length > 0
+    }
   ],
   schemaRequest: [
     {

@@ -1,0 +1,45 @@
+// Asks a broker to replace its replica of a partition by a new copy, and waits until that copy is in sync.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { pause } from '../../pause.ts'
+import { type Requests, ResponseError } from '../../remote/remote.ts'
+
+export interface ReplicaPlace extends TopicPartition {
+  readonly broker: BrokerId
+}
+
+const POLL_MS = 200
+
+export async function rebuildReplica(
+  remote: Requests,
+  replica: ReplicaPlace,
+  onProgress?: (text: string) => void
+): Promise<void> {
+  let state = await ask(remote, replica, false)
+  while (state.isPending || !state.isInSync) {
+    onProgress?.(
+      state.isPending ? 'waiting for the other replicas to take over' : `copied up to offset ${state.endOffset}`
+    )
+    await pause(POLL_MS)
+    const { isPending, brokerEpoch } = state
+    state = await remote.persist(() => ask(remote, replica, true))
+    if (isPending && state.brokerEpoch !== brokerEpoch) {
+      const message = `broker ${replica.broker} has restarted, and may still have its old log; run the command again`
+      throw new MoldauError('ERR_REQUEST_FAILED', message)
+    }
+  }
+}
+
+async function ask(remote: Requests, { topic, partition, broker }: ReplicaPlace, isQuery: boolean) {
+  const what = `${topic}:${partition} on broker ${broker}`
+  const response = await remote.to(broker, describeCluster, { rebuildRequest: [{ topic, partition, isQuery }] })
+  const { errorCode, errorMessage, rebuildResponse } = response
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, errorMessage, 'ALTER')
+  const [state] = rebuildResponse
+  if (state?.refusal) throw new MoldauError('ERR_REQUEST_FAILED', `${what}: ${state.refusal}`)
+  if (state !== undefined) return state
+  const advice = "move the replica to another broker with 'moldau topic move'"
+  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${what}: the broker is Apache Kafka or older than 0.5.0; ${advice}`)
+}
