@@ -13,6 +13,7 @@ import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { lastOffset } from '../../protocol/records/batch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { SECOND_LOG_MS } from '../../replication/controller/log-comparison.ts'
 
 const LIMIT_MS = 60_000
 const TOPIC = 'orders'
@@ -214,7 +215,7 @@ test('if five nodes lose power and only one replica of a partition returns, that
     await world.until(Promise.all(back.map(node => node.start())), LIMIT_MS)
     const heir = back.find(({ id }) => id <= 3)!
     const isLed = () => [0, 1, 2].every(index => sick.partition(index, heir.id).leader === heir.id)
-    t.ok(await world.waitFor(isLed, 12_000), `a leader when only node ${heir.id} has returned`)
+    t.ok(await world.waitFor(isLed, SECOND_LOG_MS + 2000), `a leader when only node ${heir.id} has returned`)
     world.end()
   }
 })
