@@ -131,7 +131,8 @@ export class KeptState {
   #reading: Reading = { snapshotOffset: -1, records: 0, unknown: 0 }
   #recordsSinceSnapshot = 0
   #snapshotRunning: Promise<unknown> | null = null
-  /** Set from the decision to drop the stored snapshot until the next one is begun. */
+  /** True from the decision to drop the stored snapshot until the next one is begun. */
+  #isSnapshotDropped = false
   #snapshotDrop: Promise<void> | null = null
   #repairWait: { cancel(): void } | null = null
 
@@ -228,7 +229,7 @@ export class KeptState {
   /** Called at a clean stop, so that the next start has to read less of the log. */
   async saveSnapshot(): Promise<void> {
     if (this.#recordsSinceSnapshot === 0 || this.#applied.offset < this.#shown.offset) return
-    await this.#snapshotRunning
+    await (this.#snapshotDrop ?? this.#snapshotRunning)
     await this.#writeSnapshot()
   }
 
@@ -352,9 +353,14 @@ export class KeptState {
   }
 
   #dropSnapshot(log: CoordinatorLog): void {
-    this.#snapshotDrop ??= Promise.resolve(this.#snapshotRunning)
+    if (this.#isSnapshotDropped) return
+    this.#isSnapshotDropped = true
+    this.#snapshotDrop = Promise.resolve(this.#snapshotRunning)
       .then(() => dropSnapshot(this.#place(log)))
       .catch(error => this.#parts.logger.warn({ ...this.where, err: error }, 'coordinator-snapshot-not-written'))
+      .finally(() => {
+        this.#snapshotDrop = null
+      })
   }
 
   #maybeSnapshot(): void {
@@ -364,7 +370,7 @@ export class KeptState {
   }
 
   #writeSnapshot(): Promise<unknown> {
-    if (!this.#state.allowsSnapshot()) return Promise.resolve()
+    if (this.#snapshotDrop || !this.#state.allowsSnapshot()) return Promise.resolve()
     this.#snapshotRunning ??= this.#doWriteSnapshot().finally(() => {
       this.#snapshotRunning = null
     })
@@ -377,10 +383,8 @@ export class KeptState {
     if (!log) return
     const history = this.#history
     this.#recordsSinceSnapshot = 0
-    const drop = this.#snapshotDrop
-    this.#snapshotDrop = null
+    this.#isSnapshotDropped = false
     try {
-      if (drop) await drop
       await writeSnapshot(this.#place(log), this.#state, {
         applied: () => this.#applied,
         isCurrent: () => !this.#isClosed && this.#log === log && this.#history === history

@@ -225,7 +225,13 @@ export const describeCluster = api({
     /** Like `mirrorResponse`. */
     keptResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1060, 0),
     /** One entry. `isPending`: the old log is still in use, and stays so if the broker restarts. */
-    rebuildResponse: array({ refusal: text.orNull().default(null), isPending: bool, isInSync: bool, endOffset: i64, brokerEpoch: i64 }).tag(1065, 0),
+    rebuildResponse: array({
+      refusal: text.orNull().default(null),
+      isPending: bool,
+      isInSync: bool,
+      endOffset: i64,
+      brokerEpoch: i64
+    }).tag(1065, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */
     programs: array({ nodeId: i32, isBroker: bool, runsKafka: bool, newestLevel: i16 }).tag(1040, 0),
     ownFeatures: array({ kind: text, name: text, text }).tag(1041, 0),

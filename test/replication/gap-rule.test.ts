@@ -28,6 +28,10 @@ test('a copy continues only from the version with which it began', async t => {
   t.strictSame(after(begun.source, recordsAt(11)), { isAllowed: true, skipsRemovals: true, source: SENDER })
   for (const change of [{ leaderId: 2 }, { firstLedEpoch: 3 }, { removalCount: 1 }]) {
     t.equal(after({ ...SENDER, ...change }, recordsAt(11)).isAllowed, false)
-    t.strictSame(after({ ...SENDER, ...change }, recordsAt(10)), { isAllowed: true, skipsRemovals: false, source: null })
+    t.strictSame(after({ ...SENDER, ...change }, recordsAt(10)), {
+      isAllowed: true,
+      skipsRemovals: false,
+      source: null
+    })
   }
 })

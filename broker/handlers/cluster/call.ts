@@ -14,7 +14,11 @@ export const CALL_RIGHTS = {
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
   describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store` and `moldau restore`'),
-  alter: on('CLUSTER', 'ALTER', 'for `moldau restore`, `store backup`, `store claim` and `topic rebuild`, and to change mirrors'),
+  alter: on(
+    'CLUSTER',
+    'ALTER',
+    'for `moldau restore`, `store backup`, `store claim` and `topic rebuild`, and to change mirrors'
+  ),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE),
   deleteTopic: on('TOPIC', 'DELETE', 'to undelete or purge it'),

@@ -3,6 +3,7 @@
 // log may not be committed yet.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
+import { encodeRecord } from '../../../broker/groups/state/records.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -216,6 +217,30 @@ test('the coordinator ignores a snapshot that does not match its log', async t =
   t.equal(await offsetsOf(mixed, 'ghost'), '')
   t.equal(used(await start(world => (head(world).format = 9))), -1, 'the format is of a later version')
   t.equal(used(await start(world => world.snapshots.entries.set('groups/0', 'rubbish'))), -1)
+})
+
+test('a snapshot does not bring back an offset whose tombstone arrived shortly before its removal', async t => {
+  const world = await worldOn([batchOf([offset('g', 't', 0, 1)])])
+  await world.restart('clean')
+  const log = world.logs[0]!
+  const records = [{ timestamp: WALL_AT_START, ...encodeRecord(offset('g', 't', 0, null)) }]
+  log.append(buildBatch({ partitionLeaderEpoch: 1, deleteHorizonMs: WALL_AT_START, records }))
+  log.commit()
+  await world.restart('crash')
+  await world.restart('crash')
+  shows(t, world.lines.at(-1), { message: 'groups-loaded', data: { snapshotOffset: -1 } })
+})
+
+test('the snapshot of a replaced log is not used for the new copy', async t => {
+  const world = await worldOn([batchOf([offset('g', 't', 0, 1)])])
+  await world.restart('clean')
+  const log = world.logs[0]!
+  const copy = log.batches.splice(0)
+  await world.restart('crash')
+  log.batches.push(...copy)
+  log.commit()
+  await world.restart('crash')
+  shows(t, world.lines.at(-1), { message: 'groups-loaded', data: { snapshotOffset: -1 } })
 })
 
 test('the coordinator writes snapshots periodically, with committed data only', async t => {

@@ -92,21 +92,28 @@ test('replicas are compared and rebuilt', async t => {
     t.strictSame(await found(), ['3: the record at offset 0 is only here'])
   })
 
-  await t.test('an earlier compaction is a note, and records that one replica has deleted early are a difference', async t => {
-    const { append, verify, logOf } = await createTopic(site, 'former', [1, 2, 3], 'delete')
-    await append(batchOf('a=1'), [2])
-    await append(batchOf('a=2'))
-    const { differences, notes } = await verify()
-    t.strictSame([differences, notes.length], [[], 1])
-    logOf(3).advanceLogStartOffset(1)
-    shows(t, (await verify()).differences[0], { broker: 3, details: ['the offsets 0 to 0 are deleted only here'] })
-  })
+  await t.test(
+    'an earlier compaction is a note, and records that one replica has deleted early are a difference',
+    async t => {
+      const { append, verify, logOf } = await createTopic(site, 'former', [1, 2, 3], 'delete')
+      await append(batchOf('a=1'), [2])
+      await append(batchOf('a=2'))
+      const { differences, notes } = await verify()
+      t.strictSame([differences, notes.length], [[], 1])
+      logOf(3).advanceLogStartOffset(1)
+      shows(t, (await verify()).differences[0], { broker: 3, details: ['the offsets 0 to 0 are deleted only here'] })
+    }
+  )
 
   await t.test('a stopped broker is not compared', async t => {
     const { verify } = await createTopic(site, 'empty', [1, 2, 3], 'delete')
     await site.cluster.kill(3)
-    const isOut = () => site.all.every(({ metadata }) => metadata.image.partition(site.idOf('empty'), 0)!.isr.length === 2)
+    const isOut = () =>
+      site.all.every(({ metadata }) => metadata.image.partition(site.idOf('empty'), 0)!.isr.length === 2)
     await until(isOut, 'broker 3 is out of sync')
-    shows(t, await verify(), { partitions: 1, unchecked: [{ topic: 'empty', partition: 0, text: 'broker 3 is out of sync' }] })
+    shows(t, await verify(), {
+      partitions: 1,
+      unchecked: [{ topic: 'empty', partition: 0, text: 'broker 3 is out of sync' }]
+    })
   })
 })

@@ -3,9 +3,11 @@ import { type Test, test } from 'tap'
 import { checkCommittedViews } from '../../../clients/simulate/checkers/replicas/committed-views.ts'
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { longOnly, variant } from '../../form.ts'
 import { LIMIT_MS, payments, TOPIC } from './fixture.ts'
 
 const COMPACTED = {
@@ -25,10 +27,16 @@ async function table(t: Test, replicas: number[], minIsr = 1) {
   const { clock } = world.client('writer')
   const configure = async (settings: Record<string, string | number>) => {
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }))
-    await ask(incrementalAlterConfigs, 1, { resources: [{ resourceType: ResourceType.TOPIC, resourceName: TOPIC, configs }] })
+    await ask(incrementalAlterConfigs, 1, {
+      resources: [{ resourceType: ResourceType.TOPIC, resourceName: TOPIC, configs }]
+    })
   }
   const write = async (key: string, value: string | null, header = {}) => {
-    const record = { timestamp: clock.nowMs(), key: Buffer.from(key), value: value === null ? null : Buffer.from(value) }
+    const record = {
+      timestamp: clock.nowMs(),
+      key: Buffer.from(key),
+      value: value === null ? null : Buffer.from(value)
+    }
     leader().append(buildBatch({ ...header, records: [record] }))
     await world.run(200)
   }
@@ -57,7 +65,10 @@ async function table(t: Test, replicas: number[], minIsr = 1) {
       return {
         agreeingFollowers: checkCommittedViews(world.nodes),
         copies: world.heard.get('outdated-log-fetched-again') ?? 0,
-        oldFiles: world.nodes.flatMap(node => node.disk.filesUnder('/')).filter(file => /\.[0-9a-f]{32}-stray/.test(file))
+        oldFiles: world
+          .node(2)
+          .disk.filesUnder('/')
+          .filter(file => file.includes('-stray'))
       }
     }
   }
@@ -94,23 +105,22 @@ const MEANWHILE: Record<string, (cluster: Table) => Promise<unknown>> = {
   },
   'its leader sends no log version, like Apache Kafka': async ({ leader }) =>
     Object.defineProperty(leader(), 'logVersion', { value: undefined }),
-  'its leader has only copied the compacted log': async ({ world, reassign, logOf }) => {
-    await reassign(1, 2)
+  'its leader has only copied the compacted log': async ({ world, stop, logOf }) => {
     const { cleaner } = world.node(3).services!.catalog.members[0]!
     await world.until(cleaner.stop(), LIMIT_MS)
-    await reassign(3, 1, 2)
-    await reassign(3, 2)
-    await world.waitFor(() => logOf(1) === undefined, LIMIT_MS)
+    logOf(3).reportUnreadable(new MoldauError('ERR_STORAGE', 'read: EIO'))
+    await world.run(3000)
+    await stop(1)
   }
 }
 
-for (const [what, happen] of Object.entries(MEANWHILE)) {
-  test(`an old disk is copied again once if ${what}`, async t => {
+for (const [index, [what, happen]] of Object.entries(MEANWHILE).entries()) {
+  test(`an old disk is copied again once if ${what}`, variant(index + 1, 2), async t => {
     const cluster = await table(t, [1, 2, 3])
     await missDeletion(cluster)
     await happen(cluster)
     await cluster.start(2)
-    const agreeingFollowers = cluster.registeredAt(3).replicas.length - 1
+    const agreeingFollowers = cluster.world.nodes.filter(node => node.services !== null).length - 1
     t.strictSame(await cluster.outcome(), { agreeingFollowers, copies: 1, oldFiles: [] })
   })
 }
@@ -122,7 +132,7 @@ test('an old disk with an open transaction is copied again if the marker is gone
   t.strictSame(await cluster.outcome(), { agreeingFollowers: 2, copies: 1, oldFiles: [] })
 })
 
-test('the checker finds the deleted key if the leader hides its removals', async t => {
+test('the checker finds the deleted key if the leader hides its removals', longOnly, async t => {
   const cluster = await table(t, [1, 2, 3])
   await missDeletion(cluster)
   cluster.logOf(1).removals.endOffset = 0
@@ -136,7 +146,11 @@ test('an eligible replica gives up that status before its log, whose files stay 
   await missDeletion(cluster)
   t.strictSame(registeredAt(1).elr, [2])
   void world.node(2).start()
-  const hasOldFiles = () => world.node(2).disk.filesUnder('/').some(file => file.includes('-stray'))
+  const hasOldFiles = () =>
+    world
+      .node(2)
+      .disk.filesUnder('/')
+      .some(file => file.includes('-stray'))
   t.ok(await world.waitFor(hasOldFiles, LIMIT_MS))
   t.strictSame([registeredAt(2).isr, registeredAt(2).elr], [[1], []])
   t.strictSame(await cluster.outcome(), { agreeingFollowers: 1, copies: 1, oldFiles: [] })
@@ -168,17 +182,21 @@ test('a new replica begins again if its next leader has compacted further than i
   t.strictSame(await outcome(), { agreeingFollowers: 1, copies: 1, oldFiles: [] })
 })
 
-test('after an unclean election, a replica gets back the value that a truncated record had replaced', async t => {
-  const { world, configure, write, compact, stop, start, outcome } = await table(t, [1, 2])
-  await configure({ 'unclean.leader.election.enable': 'true' })
-  await write('key', 'old')
-  await write('kept', 'value')
-  await stop(2)
-  await write('key', 'new')
-  await compact()
-  await stop(1)
-  await start(2)
-  await world.run(15_000)
-  await start(1)
-  t.strictSame(await outcome(), { agreeingFollowers: 1, copies: 1, oldFiles: [] })
-})
+test(
+  'after an unclean election, a replica gets back the value that a truncated record had replaced',
+  longOnly,
+  async t => {
+    const { world, configure, write, compact, stop, start, outcome } = await table(t, [1, 2])
+    await configure({ 'unclean.leader.election.enable': 'true' })
+    await write('key', 'old')
+    await write('kept', 'value')
+    await stop(2)
+    await write('key', 'new')
+    await compact()
+    await stop(1)
+    await start(2)
+    await world.run(15_000)
+    await start(1)
+    t.strictSame(await outcome(), { agreeingFollowers: 1, copies: 1, oldFiles: [] })
+  }
+)

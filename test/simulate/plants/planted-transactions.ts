@@ -57,6 +57,16 @@ const BUGS: readonly Plant[] = [
     )
   },
   {
+    name: 'transactions: a follower leaves aborted transactions out of its index',
+    // No client notices this while the leaders stay.
+    expected: ['committed-views', 'isolation'],
+    changes: one(
+      'storage/log/append.js',
+      'updateProducer(log, batch);\n        log.epochs.assign(epoch, base);',
+      'log.producers.update(batch, 0); log.epochs.assign(epoch, base);'
+    )
+  },
+  {
     name: 'transactions: recovery leaves an aborted transaction out of the index',
     expected: ['isolation'],
     kinds: ['kill', 'power-loss-all'],
