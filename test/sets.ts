@@ -139,6 +139,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/plants/mirror',
     'simulate/slow-clients',
     'simulate/stories/half-broken-variants',
+    'simulate/stories/late-requests-planted',
     'storage/on-windows'
   ]
 }

@@ -2,9 +2,10 @@
 // (replication/controller/health/). Time in which this process is paused counts against no broker.
 import type { Degradation, HealthReport } from '../../protocol/health.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { isActive } from '../../replication/controller/decision.ts'
+import { isActive, type Rules } from '../../replication/controller/decision.ts'
 import { findCauses, type Observed } from '../../replication/controller/health/causes.ts'
 import { DegradedBrokers } from '../../replication/controller/health/degraded-brokers.ts'
+import { awaitedBeforeShutdown } from '../../replication/controller/spare-replicas.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { hasMark, KNOWS_HEALTH } from '../../replication/metadata/programs.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -17,6 +18,8 @@ const INHERIT_MS = 3000
 /** When most brokers pause, a session lasts this many times their pause, up to SESSION_FACTOR_MAX times as long. */
 const SESSION_PAUSE_FACTOR = 4
 const SESSION_FACTOR_MAX = 5
+/** How long a graceful shutdown waits for replicas to get in sync. A broker waits 5 s for the whole handover. */
+const SHUTDOWN_DELAY_MS = 3000
 
 export interface BrokerHealthOptions {
   readonly config: BrokerConfig
@@ -44,12 +47,19 @@ interface Reported {
   readonly atMs: number
 }
 
+interface Shutdown {
+  readonly brokerEpoch: number
+  readonly untilMs: number
+  readonly awaited: ReadonlySet<BrokerId>
+}
+
 /** The state of one term as the active controller. */
 export class BrokerHealth {
   readonly degraded = new DegradedBrokers()
   readonly epoch: number
   readonly #o: BrokerHealthOptions
   readonly #reports = new Map<BrokerId, Reported>()
+  readonly #shutdowns = new Map<BrokerId, Shutdown>()
   readonly #sinceMs: number
   #inheritedEpoch = 0
   #judgedMs = Number.NEGATIVE_INFINITY
@@ -93,7 +103,26 @@ export class BrokerHealth {
     this.#judge(nowMs)
   }
 
+  /** Called for each heartbeat that asks for a shutdown. True while other replicas have to get in sync first. */
+  delaysShutdown({ brokerId, brokerEpoch }: Heartbeat, image: MetadataImage, rules: Rules): boolean {
+    const broker = image.brokers.get(brokerId)
+    if (broker?.brokerEpoch !== brokerEpoch || !isActive(broker)) return false
+    const nowMs = this.#o.awakeMs()
+    const known = this.#shutdowns.get(brokerId)
+    const untilMs = known?.brokerEpoch === brokerEpoch ? known.untilMs : nowMs + SHUTDOWN_DELAY_MS
+    const awaited = awaitedBeforeShutdown(image, brokerId, rules)
+    this.#shutdowns.set(brokerId, { brokerEpoch, untilMs, awaited })
+    this.#updateAwaited(nowMs)
+    return awaited.size > 0 && nowMs < untilMs
+  }
+
+  #updateAwaited(nowMs: number): void {
+    const waiting = [...this.#shutdowns.values()].filter(shutdown => nowMs < shutdown.untilMs)
+    this.degraded.awaited = new Set(waiting.flatMap(shutdown => [...shutdown.awaited]))
+  }
+
   #judge(nowMs: number): void {
+    this.#updateAwaited(nowMs)
     const { config, logger, image, demote } = this.#o
     const timeoutMs = config.get('moldau.progress.timeout.ms')
     const { brokers } = image()

@@ -428,7 +428,8 @@ export class Controller implements MachineState<MetadataRecord> {
     const response = await this.decide((image, rules) => {
       const othersOffset = this.#sessions.lowestOffsetBut(brokerId, id => isActive(image.brokers.get(id)))
       const shutdownOffset = this.#sessions.shutdownOffset(brokerId)
-      const decision = decideHeartbeat(image, request, { othersOffset, shutdownOffset }, rules)
+      const wantShutDown = request.wantShutDown && !health?.delaysShutdown(request, image, rules)
+      const decision = decideHeartbeat(image, { ...request, wantShutDown }, { othersOffset, shutdownOffset }, rules)
       const { errorCode, isInControlledShutdown, shouldShutDown } = decision.response
       if (errorCode === ErrorCode.NONE) {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)

@@ -18,6 +18,7 @@ import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
+  CHECKS_STAMPS,
   KEEPS_TOPICS,
   KNOWS_HEALTH,
   KNOWS_KAFKAJS,
@@ -283,6 +284,8 @@ export class Registration {
         if (response.shouldShutDown) await this.#readEnd()
         return response.shouldShutDown
       }
+      // The shutdown may be waiting for a degraded replica, which this broker has to admit where it leads.
+      if (response) this.#o.health?.heard({ controllerEpoch: response.controllerEpoch, degraded: response.degraded })
       if (response === null && (await isAlone())) {
         logger.info('left-without-a-controller')
         return false
@@ -330,6 +333,7 @@ export class Registration {
     const marks = [
       CHECKS_SCHEMAS,
       KNOWS_KAFKAJS,
+      CHECKS_STAMPS,
       KNOWS_MIRRORS,
       MOVES_MIRRORS,
       KEEPS_TOPICS,

@@ -12,7 +12,7 @@ import type { Connection } from '../net/connection.ts'
 import type { Response } from '../net/slot.ts'
 import type { Services } from './base/services.ts'
 
-type Needs = Pick<Services, 'authorizer' | 'kafkajs' | 'groups' | 'health' | 'fetchSessions' | 'partitions'>
+type Needs = Pick<Services, 'authorizer' | 'clock' | 'kafkajs' | 'groups' | 'health' | 'fetchSessions' | 'partitions'>
 type Answer<A extends Api> = (request: RequestOf<A>, services: Needs, connection: Connection) => ResponseDraft<A> | null
 
 const entry = <A extends Api>(api: A, answer: Answer<A>) =>
@@ -36,11 +36,13 @@ const ANSWERS = new Map([
     kafkajs.staleProducers.noticed(request)
     return { isStopping: kafkajs.isStopping }
   }),
-  entry(messages.findProducer, (request, { kafkajs }) => kafkajs.findProducer(request)),
-  entry(messages.expectRepeats, (request, { kafkajs }) => {
-    kafkajs.repeats.expect(request)
-    return {}
+  entry(messages.forwardStamp, ({ stamps: [stamp] }, { kafkajs, clock }, connection) => {
+    if (connection.forwardedFor !== null) kafkajs.clientOf(connection).nextStamp = stamp
+    return { clockMs: clock.monotonicMs() }
   }),
+  // With these answers, a stopping broker of release 0.4.0 stores each write that it refuses, and no repeat is dropped.
+  entry(messages.findProducer, () => ({ isFound: true, heldForMs: -1 })),
+  entry(messages.expectRepeats, () => ({})),
   entry(messages.findListedOffsets, (request, { kafkajs }) => ({ offsets: kafkajs.startOffsets.listedFor(request) })),
   entry(messages.storeStartOffsets, ({ groupId, starts }, { groups }) => {
     groups.storeStartOffsets(groupId, starts)
@@ -59,7 +61,9 @@ export function answerBroker(frame: Buffer, connection: Connection, services: Ne
   const found = ANSWERS.get(apiKey)
   if (!found || apiVersion !== 0) return undefined
   const { api, answer } = found
-  if (!services.authorizer.allows(connection.requester, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME, api.name)) {
+  // A stamp comes from the forwarder itself, between the requests of its client.
+  const sender = api === messages.forwardStamp ? connection.caller : connection.requester
+  if (!services.authorizer.allows(sender, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME, api.name)) {
     throw new MoldauError('ERR_CLOSED', `${api.name} needs ClusterAction on the cluster`)
   }
   const position = FIXED_HEADER_BYTES + Math.max(0, frame.readInt16BE(FIXED_HEADER_BYTES - 2))

@@ -104,6 +104,7 @@ export class Dispatch {
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
     if (connection.mayBeKafkajs && listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
+    context.stamp = context.kafkajs?.takeStamp()
     let metered: MeteredRequest | null = null
     // A stopping broker has to see all requests of kafkajs at once.
     const isSentOn = context.kafkajs !== undefined && kafkajs.departure !== null
@@ -290,10 +291,12 @@ function contextOf(
     isForwarded: false,
     connectionId: connection.id,
     arrivedMs: connection.receivedMs,
+    connectedMs: connection.connectedMs,
     signal: connection.signal,
     canSendFiles: connection.canSendFiles,
     holds,
-    kafkajs: undefined
+    kafkajs: undefined,
+    stamp: undefined
   }
 }
 

@@ -1,30 +1,31 @@
 // The kafkajs clients of this broker, and the parts that work for them.
-import type { findProducer } from '../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestHeader } from '../../protocol/frame.ts'
 import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { produce } from '../../protocol/messages/produce.ts'
-import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { Connection } from '../net/connection.ts'
 import { Client, NEVER } from './clients/client.ts'
+import { KAFKAJS } from './clients/defaults.ts'
 import { OtherBrokers } from './clients/other-brokers.ts'
+import { Stamps } from './clients/stamps.ts'
 import type { Surroundings } from './clients/surroundings.ts'
 import { senderOf } from './clients/versions.ts'
+import { RecentWriters } from './forwarding/recent-writers.ts'
 import { ForwardedWrites } from './forwarding/writes.ts'
 import { GrownTopics } from './grown-topics.ts'
+import { SlowBroker } from './slow-broker.ts'
 import { StartOffsets } from './start-offsets.ts'
 import { Departure } from './stop/departure.ts'
-import { Repeats } from './stop/repeats.ts'
 import { StaleProducers } from './stop/stale-producers.ts'
 import { StoppingBrokers } from './stop/stopping-brokers.ts'
+import { HANDOVER_MS } from './stop/timeline.ts'
 
-/** No send of kafkajs waits longer for one of its brokers, by default. */
-const SEND_MS = 30_000
-/** A producer whose batch was forwarded longer ago may have refreshed its metadata since. */
-const FORWARDED_MS = 3000
+const NAMED_PRODUCERS_MAX = 10
 
 export class Kafkajs {
   readonly writes = new ForwardedWrites()
-  readonly repeats: Repeats
+  readonly slowBroker: SlowBroker
+  readonly stamps: Stamps
+  readonly writers: RecentWriters
   readonly startOffsets: StartOffsets
   readonly grownTopics: GrownTopics
   readonly stopping: StoppingBrokers
@@ -41,7 +42,9 @@ export class Kafkajs {
     this.#broker = broker
     this.#isEnabled = broker.config.get('moldau.kafkajs.workarounds.enable')
     this.#others = new OtherBrokers(broker)
-    this.repeats = new Repeats(broker.clock)
+    this.slowBroker = new SlowBroker(broker)
+    this.stamps = new Stamps(broker)
+    this.writers = new RecentWriters(broker)
     this.stopping = new StoppingBrokers(broker.clock)
     this.staleProducers = new StaleProducers(broker)
     this.startOffsets = new StartOffsets(broker, this.#others)
@@ -55,6 +58,13 @@ export class Kafkajs {
 
   get isStopping(): boolean {
     return this.#stopBeganMs !== NEVER
+  }
+
+  /** The client ids of the first few producers whose writes have lately gone through this broker to another. */
+  get forwardedProducers(): string[] {
+    const sinceMs = this.#broker.clock.monotonicMs() - KAFKAJS.requestTimeoutMs
+    const producers = this.#direct().filter(client => client.forwardedMs > sinceMs)
+    return [...new Set(producers.map(client => client.clientId))].sort().slice(0, NAMED_PRODUCERS_MAX)
   }
 
   /** False beside a node of Apache Kafka or of an older release. */
@@ -80,7 +90,7 @@ export class Kafkajs {
   clientOf(connection: Connection): Client {
     const known = this.#clients.get(connection)
     if (known) return known
-    const client = new Client(connection, this.#broker)
+    const client = new Client(connection, this.#broker, this.stamps)
     if (connection.signal.aborted) return client
     this.#clients.set(connection, client)
     connection.signal.addEventListener('abort', () => {
@@ -92,22 +102,6 @@ export class Kafkajs {
     return client
   }
 
-  findProducer({ clientId, producerId }: RequestOf<typeof findProducer>): ResponseOf<typeof findProducer> {
-    const { clock, nodeId } = this.#broker
-    const sinceMs = clock.monotonicMs() - SEND_MS
-    const found = this.#direct().filter(
-      each => each.wroteMs > sinceMs && each.producerId === producerId && each.clientId === clientId
-    )
-    const forwarded = found
-      .flatMap(each => [...each.forwarded.values()])
-      .filter(each => each.atMs > clock.monotonicMs() - FORWARDED_MS)
-    const heldForMs = found
-      .flatMap(each => each.heldSinceMs ?? [])
-      .reduce((longest, each) => Math.max(longest, Math.round(clock.monotonicMs() - each)), -1)
-    const formerLeaders = forwarded.map(each => ({ ...each, brokerId: nodeId }))
-    return { isFound: found.length > 0, formerLeaders, heldForMs }
-  }
-
   stopBegins(): void {
     this.#stopBeganMs = this.#broker.clock.monotonicMs()
   }
@@ -116,8 +110,9 @@ export class Kafkajs {
   async sendClientsOn(refuseConnections: () => void): Promise<void> {
     const clients = (): Client[] => this.#direct()
     if (clients().length + this.writes.clients.length === 0 || this.#others.live.length === 0) return
-    const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs: this.#stopBeganMs }
-    this.departure = new Departure({ ...parts, repeats: this.repeats, clients, refuseConnections })
+    const beganMs = Math.min(this.#broker.clock.monotonicMs(), this.#stopBeganMs + HANDOVER_MS)
+    const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs }
+    this.departure = new Departure({ ...parts, clients, refuseConnections })
     await this.departure.run()
     // Beside other programs, producers have not paused, and their last requests are still to be answered.
     if (this.#others.allKnowKafkajs) this.close()
@@ -125,6 +120,7 @@ export class Kafkajs {
 
   close(): void {
     this.#others.close()
+    this.stamps.close()
     for (const each of [...this.#clients.values(), ...this.writes.clients]) each.close()
   }
 

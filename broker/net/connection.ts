@@ -63,6 +63,8 @@ export class Connection {
   readonly localAddress: string
   readonly localPort: number
   readonly canSendFiles: boolean
+  /** The monotonic time at which the connection was accepted. */
+  readonly connectedMs: number
   /** Anonymous until the client authenticates with a certificate or a SASL login. */
   caller: Caller
   /** Set if another broker sends the requests of its client on this connection. */
@@ -113,6 +115,7 @@ export class Connection {
   #usualLeft = 0
   #draining = false
   #hasEnded = false
+  #hasPeerEnded = false
   /** The number of responses before this side closes. Later requests are still handled, without a response. */
   #responsesLeft = Number.POSITIVE_INFINITY
   /** True if the connection closes as soon as everything is sent, without waiting for the peer to close its side. */
@@ -158,7 +161,7 @@ export class Connection {
     this.remotePort = stream.remotePort ?? 0
     this.localAddress = plainAddress(stream.localAddress)
     this.localPort = stream.localPort ?? 0
-    this.#lastActiveMs = this.#receivedMs = options.nowMs()
+    this.connectedMs = this.#lastActiveMs = this.#receivedMs = options.nowMs()
     stream.setNoDelay(true)
     stream.on('data', chunk => this.#onData(chunk))
     stream.on('drain', () => this.#resumeIfPossible())
@@ -171,6 +174,11 @@ export class Connection {
    *  once. */
   get signal(): AbortSignal {
     return this.#abort.signal
+  }
+
+  /** True once either side has closed. */
+  get isClosing(): boolean {
+    return this.#hasPeerEnded || this.#hasEnded || this.#responsesLeft === 0
   }
 
   /** Whose rights apply to the requests. */
@@ -533,6 +541,7 @@ export class Connection {
 
   /** Called when the peer has sent its last request. The peer still gets the responses to earlier requests. */
   #onEnd(): void {
+    this.#hasPeerEnded = true
     this.#isEndPostponed = this.#paused && !this.#draining
     if (this.#isEndPostponed || (this.staysHalfOpen && this.#responsesLeft > 0)) return
     if (this.#slots.length === 0 && this.#outlet.isEmpty) this.#stream.end()

@@ -48,6 +48,8 @@ export interface RequestContext extends Caller {
   readonly connectionId: number
   /** The monotonic time at which the request was received. */
   readonly arrivedMs?: number
+  /** The monotonic time at which its connection was accepted. */
+  readonly connectedMs?: number
   /** Aborted when the connection has ended or the broker stops. A waiting request can then be dropped. */
   readonly signal: AbortSignal
   /** Keeps the pooled memory of the response's records from being reused until the records are sent. */

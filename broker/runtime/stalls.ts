@@ -11,6 +11,7 @@ const LATE_MS = 100
 
 export class Stalls {
   readonly #clock: Clock
+  readonly #listeners = new Set<(fromMs: number, untilMs: number) => void>()
   #timer: Timer | null = null
   #dueMs = Number.POSITIVE_INFINITY
   #seenMs = 0
@@ -39,6 +40,18 @@ export class Stalls {
   /** Monotonic time that does not advance during stalls. */
   readonly awakeMs = (): number => this.#clock.monotonicMs() - this.totalMs
 
+  /** The listener gets the earliest time at which a stall may have begun, and its end. */
+  onStall(listener: (fromMs: number, untilMs: number) => void): void {
+    this.#listeners.add(listener)
+  }
+
+  /** Tells the listeners of a stall that has just ended. A process can resume with its sockets before its timers. */
+  check(): void {
+    if (this.#pendingMs() === 0) return
+    this.#timer?.cancel()
+    this.#beat()
+  }
+
   /** Calls `fn` when all data received so far has been handled. */
   afterPoll(fn: () => void): void {
     this.#clock.endOfTurn(fn)
@@ -52,7 +65,9 @@ export class Stalls {
   }
 
   #beat(): void {
-    this.#seenMs += this.#pendingMs()
+    const stalledMs = this.#pendingMs()
+    this.#seenMs += stalledMs
+    if (stalledMs > 0) for (const listener of this.#listeners) listener(this.#dueMs - BEAT_MS, this.#dueMs + stalledMs)
     this.#dueMs = this.#clock.monotonicMs() + BEAT_MS
     this.#timer = this.#clock.after(BEAT_MS, () => this.#beat())
   }

@@ -167,7 +167,7 @@ export async function assemble(
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
   const copies = copiesOf(o, parts, () => registration.brokerEpoch)
-  const services = withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers, files)
+  const services = withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers, files, stalls)
   return { ...parts, services, registration }
 }
 
@@ -195,11 +195,18 @@ function healthOf(
 }
 
 /** The workarounds for kafkajs call handlers, which in turn use all services. */
-function withKafkajs(others: Omit<Services, 'kafkajs'>, network: Network, { syncSpeed }: Files): Services {
+function withKafkajs(
+  others: Omit<Services, 'kafkajs'>,
+  network: Network,
+  { syncSpeed }: Files,
+  stalls: Stalls
+): Services {
   const handlers = new Map(HANDLERS.map(each => [each.api, each]))
   const handle: Surroundings['handle'] = (api, request, context) =>
     handlers.get(api)?.handle(request, context, services) as ReturnType<Surroundings['handle']>
-  const services: Services = Object.assign(others, { kafkajs: new Kafkajs({ ...others, network, syncSpeed, handle }) })
+  const services: Services = Object.assign(others, {
+    kafkajs: new Kafkajs({ ...others, network, syncSpeed, stalls, handle })
+  })
   return services
 }
 

@@ -1,6 +1,6 @@
 // The requests that brokers send each other for their kafkajs clients (broker/kafkajs/). Apache Kafka has none of them,
 // and ApiVersions does not list them. They go only to brokers whose registration has the mark KNOWS_KAFKAJS.
-import { api, array, bool, i32, i64, text } from '../schema.ts'
+import { api, array, bool, f64, i32, i64, type RequestOf, text } from '../schema.ts'
 
 const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as const
 
@@ -15,6 +15,31 @@ export const forwardFor = api({
   request: { principal: text, clientHost: text, groupId: text.orNull().default(null) },
   response: {}
 })
+
+/** Reads the receiver's monotonic clock. With a stamp, it also dates the next request of the connection on that clock. It
+ *  goes only to brokers with the mark CHECKS_STAMPS. */
+export const forwardStamp = api({
+  ...OWN,
+  key: 10_008,
+  name: 'ForwardStamp',
+  request: {
+    /** At most one element. */
+    stamps: array({
+      /** The forwarder. */
+      brokerId: i32,
+      /** The client has sent the request no earlier than this. */
+      sentMs: f64,
+      /** After this reading of the clock, the forwarder has seen that the client has not left. */
+      checkedMs: f64,
+      /** For how long after `sentMs` the client waits at least. */
+      patienceMs: i32,
+      /** True for a write with acks=1 that a former leader has acknowledged. */
+      isAcknowledged: bool
+    })
+  },
+  response: { clockMs: f64 }
+})
+export type Stamp = RequestOf<typeof forwardStamp>['stamps'][number]
 
 /** A stopping broker repeats this while it sends its clients to the others. */
 export const stopNotice = api({
@@ -31,7 +56,7 @@ export const stopNotice = api({
   response: { isStopping: bool }
 })
 
-/** Asks whether a producer has written to the receiver lately. */
+/** Asks whether a producer has written to the receiver lately. Only release 0.4.0 sends it. */
 export const findProducer = api({
   ...OWN,
   key: 10_002,
@@ -41,7 +66,7 @@ export const findProducer = api({
   response: { isFound: bool, formerLeaders: FORMER_LEADERS, heldForMs: i32 }
 })
 
-/** Names batches that are stored, although their idempotent producer has got an error. */
+/** Names batches that are stored, although their idempotent producer has got an error. Only release 0.4.0 sends it. */
 export const expectRepeats = api({
   ...OWN,
   key: 10_003,

@@ -187,7 +187,9 @@ export const describeCluster = api({
         disks: array({ directory: text, waitMs: i32, medianMs: i32 }),
         links: array({ brokerId: i32, waitMs: i32, medianMs: i32, trouble: text.orNull() }),
         /** As the broker last heard from the controller. */
-        degraded: degradations
+        degraded: degradations,
+        /** The client ids of some stock kafkajs producers that write through this broker while it is degraded. */
+        forwardedProducers: array(text).tag(1000, 0)
       }).tag(1005, 0),
       /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
       nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0),

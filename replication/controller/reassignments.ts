@@ -16,6 +16,7 @@ import { type Decision, DONE, isElrEnabled, type Outcome, RECORDS_MAX, type Rule
 import { type DesiredChange, isReassigning } from './election.ts'
 import { partitionChange } from './partition-change.ts'
 import { replicasRefusal } from './placement.ts'
+import { neededReplicas } from './spare-replicas.ts'
 
 type AlterRequest = RequestOf<typeof alterPartitionReassignments>
 type ListRequest = RequestOf<typeof listPartitionReassignments>
@@ -118,6 +119,14 @@ function cancelled(
   }
   const desired = { replicas, addingReplicas: [], removingReplicas: [] }
   const isr = partition.isr.filter(id => replicas.includes(id))
+  // The added replicas stay until enough of the original ones are in sync again.
+  if (
+    isr.length > 0 &&
+    isr.length < partition.isr.length &&
+    neededReplicas(image, topic, partitionId, { isr, replicas }, rules).length > 0
+  ) {
+    return moved(image, partition, replicas, true)
+  }
   if (isr.length > 0) return { ...desired, isr }
   // Only replicas that the reassignment added are in sync. The original replicas may lack records, so cancelling needs
   // an unclean election.

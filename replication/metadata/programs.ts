@@ -81,6 +81,8 @@ export const KNOWS_HEALTH = mark('moldau.knows.health')
 export const KNOWS_CUTS = mark('moldau.knows.cuts')
 export const KEEPS_TOPICS = mark('moldau.keeps.topics')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
+/** The broker checks the stamps of forwarded requests. */
+export const CHECKS_STAMPS = mark('moldau.checks.stamps')
 
 export function hasMark({ features }: Registration, { name }: { name: string }): boolean {
   return features.some(each => each.name === name)

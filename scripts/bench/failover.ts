@@ -49,7 +49,8 @@ npm run failover -- [options]    a measurement
   silent                  these two in turn
 
 Exits with 1 if an application on moldau lost or skipped a record, or an idempotent producer stored one twice or out of
-order. Unchanged kafkajs is judged only in planned events, and not by its order. KAFKAJS_LOG_LEVEL=info shows its log.`
+order. Unchanged kafkajs is judged only in planned events, and not by its order or by duplicates in a restart.
+KAFKAJS_LOG_LEVEL=info shows its log.`
 
 const EVENTS_IN_A_ROUND = 6
 /** With the usual 50 partitions each, the internal topics would take most of the time of a drain or a start. */

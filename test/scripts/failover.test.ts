@@ -68,6 +68,7 @@ test('an application flows when its earlier sends have ended, and a later one wa
 
 test('a loss is wrong, except for unchanged kafkajs in an event that is not planned', async t => {
   t.equal(isWrong(resultOf({ twice: 1, failedSends: 1, longestDelayMs: 9000 })), false)
+  t.notOk(isWrong(resultOf({ twiceIdempotent: 1, client: 'kafkajs', event: { name: 'restart', isPlanned: true } })))
   for (const harm of [{ lost: 1 }, { skipped: 1 }, { twiceIdempotent: 1 }, { isStuck: true }]) {
     const unchanged = { ...harm, client: 'kafkajs' }
     const cases = [harm, unchanged, { ...unchanged, event: { name: 'elect', isPlanned: true } }]

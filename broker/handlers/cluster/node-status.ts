@@ -13,7 +13,17 @@ import { type StoreNeeds, storeStatusOf } from './store-status.ts'
 
 type StatusNeeds = Pick<
   Services,
-  'nodeId' | 'config' | 'clock' | 'metadata' | 'controller' | 'security' | 'catalog' | 'console' | 'repairs' | 'health'
+  | 'nodeId'
+  | 'config'
+  | 'clock'
+  | 'metadata'
+  | 'controller'
+  | 'security'
+  | 'catalog'
+  | 'console'
+  | 'repairs'
+  | 'health'
+  | 'kafkajs'
 > &
   StoreNeeds
 
@@ -65,7 +75,13 @@ async function readStatus(services: StatusNeeds) {
     nameTroubles: names?.troubles ?? [],
     cutRecords,
     health: [
-      { oldestSyncMs: health.oldestSyncMs, disks: health.disks, links: health.links, degraded: health.degraded }
+      {
+        oldestSyncMs: health.oldestSyncMs,
+        disks: health.disks,
+        links: health.links,
+        degraded: health.degraded,
+        forwardedProducers: health.ownDegradation ? services.kafkajs.forwardedProducers : []
+      }
     ],
     clock: [{ clockMs: clusterClock.ownNow(), offsetMs: clusterClock.offsetMs, doubtMs: clusterClock.doubtMs }],
     store: await storeStatusOf(services, !isChecked)

@@ -46,11 +46,11 @@ const onSyncGroup = workaround(ROUTES.syncGroup.api, async (request, { client, h
   return response
 })
 
-/** A stopping broker refuses only heartbeats. kafkajs then commits what it has handled, and joins at the new
+/** A stopping or slow broker refuses only heartbeats. kafkajs then commits what it has handled, and joins at the new
  *  coordinator. It would repeat a refused commit at the same broker. */
 const onHeartbeat = workaround(ROUTES.heartbeat.api, async (request, { client, services, handle }) => {
   await services.kafkajs.startOffsets.store(client)
-  const isSentOn = services.kafkajs.departure !== null
+  const isSentOn = services.kafkajs.departure !== null || services.kafkajs.slowBroker.isSlow
   const response = await (isSentOn ? handle(request) : askCoordinator(client, ROUTES.heartbeat, request, handle))
   noteMember(client, request, response.errorCode)
   return response
@@ -95,7 +95,8 @@ const onFindCoordinator = workaround(findCoordinator, async (request, { client, 
   client.transactionalId = request.key
   // During a hold, a part of this send may still reach a broker whose port has closed. A refresh would end its connection.
   const mayRefresh = !client.isForwarded && !kafkajs.isStopping && !kafkajs.stopping.holdsResponses
-  if (mayRefresh && kafkajs.staleProducers.mustRefreshOnce(client)) return { ...response, nodeId: UNKNOWN_NODE }
+  if (mayRefresh && (kafkajs.staleProducers.mustRefreshOnce(client) || kafkajs.slowBroker.mustRefreshOnce(client)))
+    return { ...response, nodeId: UNKNOWN_NODE }
   const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
   const asked = stopping.map(id => client.ask(id, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS }))
   const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)

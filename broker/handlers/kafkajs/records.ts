@@ -8,6 +8,7 @@ import { BATCH_HEADER_BYTES, codecNumber, producerId } from '../../../protocol/r
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { type Client, NEVER } from '../../kafkajs/clients/client.ts'
+import { FETCH_WAIT_MS } from '../../kafkajs/clients/defaults.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { completeFetch, completeListOffsets } from '../../kafkajs/forwarding/reads.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
@@ -17,9 +18,6 @@ import { registeredEndpoint } from '../base/endpoints.ts'
 import type { Services } from '../base/services.ts'
 import { type Call, workaround } from './workaround.ts'
 
-/** kafkajs sends heartbeats only between fetches, and waits for all its fetches before it joins a group or uses other
- *  brokers. Its default wait of 5 s would stop the consumer for that long. 500 ms is the default of Java's client. */
-const FETCH_WAIT_MS = 500
 const FETCH_WAIT_DURING_STOP_MS = 100
 const WITHOUT_SESSION = -1
 
@@ -27,11 +25,12 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   if (client.isForwarded) return handle(request)
   noteProducer(client, request)
   if (kafkajs.departure) return kafkajs.departure.producers.produce(client, request, handle)
+  if (kafkajs.stopping.isEmpty && kafkajs.slowBroker.isSlow) {
+    return andThen(handle(request), response => kafkajs.slowBroker.responseFor(client, request, response))
+  }
   if (kafkajs.stopping.isEmpty) return handle(request)
-  client.heldSinceMs ??= client.wroteMs
   return andThen(handle(request), async response => {
     await kafkajs.stopping.released()
-    client.heldSinceMs = null
     return response
   })
 })
@@ -61,6 +60,11 @@ const onFetch = workaround(fetch, (request, { client, context, services, handle 
   }
   const usualMs = request.minBytes > 1 ? request.maxWaitMs : FETCH_WAIT_MS
   const maxWaitMs = Math.min(request.maxWaitMs, kafkajs.stopping.isEmpty ? usualMs : FETCH_WAIT_DURING_STOP_MS)
+  if (kafkajs.slowBroker.isSlow) {
+    // A follower refuses any other client, which then looks for the leader.
+    context.kafkajs = undefined
+    return handle({ ...request, maxWaitMs })
+  }
   const { fetchedMs } = client
   const completed = andThen(handle({ ...request, maxWaitMs }), response =>
     completeFetch(client, request, response, context.responseMemory ?? WITHOUT_ACCOUNT)
@@ -97,30 +101,17 @@ const onListOffsets = workaround(listOffsets, async (request, { client, services
 })
 
 const onMetadata = workaround(metadata, (request, call) => {
-  const { stopping, departure, repeats, staleProducers } = call.services.kafkajs
+  const { stopping, departure, staleProducers } = call.services.kafkajs
   if (staleProducers.mustFailOnce(call.client)) return andThen(call.handle(request), withFailedTopics)
   staleProducers.noteRefresh(call.client)
-  if (stopping.isEmpty && repeats.isEmpty && departure === null) return call.handle(request)
-  return andThen(call.handle(request), response => withStoppingBrokers(withFormerLeaders(response, call), call))
+  if (stopping.isEmpty && departure === null) return call.handle(request)
+  return andThen(call.handle(request), response => withStoppingBrokers(response, call))
 })
 
 /** kafkajs does not retry this error, so the sends that wait for the metadata reject. */
 function withFailedTopics(response: ResponseDraft<typeof metadata>): ResponseDraft<typeof metadata> {
   const topics = response.topics?.map(each => ({ ...each, errorCode: ErrorCode.BROKER_NOT_AVAILABLE, partitions: [] }))
   return { ...response, topics: topics ?? [] }
-}
-
-function withFormerLeaders(
-  response: ResponseDraft<typeof metadata>,
-  { client, services }: Call<typeof metadata>
-): ResponseDraft<typeof metadata> {
-  const topics = new Map(response.topics?.map(each => [each.name, each.partitions]))
-  for (const { topic, partition, brokerId } of services.kafkajs.repeats.formerLeadersOf(client.producerId)) {
-    const listed = topics.get(topic)?.[partition]
-    if (listed && response.brokers?.some(each => each.nodeId === brokerId))
-      Object.assign(listed, { leaderId: brokerId })
-  }
-  return response
 }
 
 /** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a

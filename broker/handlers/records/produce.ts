@@ -14,7 +14,6 @@ import type { AppendResult } from '../../../storage/log/log.ts'
 import { usesZstd } from '../../../storage/log/write/validate.ts'
 import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
-import { PRODUCE_VERSION } from '../../kafkajs/clients/versions.ts'
 import { appendUnlessCopied } from '../../kafkajs/forwarding/copies.ts'
 import { isPlain, type Write, type WriteResult } from '../../kafkajs/forwarding/writes.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
@@ -166,7 +165,17 @@ class Pending implements Releasable {
     const client = this.context.kafkajs
     if (client === undefined || records === null || !isInCluster(client.broker)) return false
     const { request } = this
-    const write = { topic, partition: response.index, request, records: Buffer.from(records), copies }
+    const sentMs = client.stamps.sentMs(this.context.arrivedMs)
+    const deadlineMs = client.broker.clock.monotonicMs() + Math.max(request.timeoutMs, LEAST_WAIT_MS)
+    const write = {
+      topic,
+      partition: response.index,
+      request,
+      records: Buffer.from(records),
+      copies,
+      sentMs,
+      deadlineMs
+    }
     this.#kept ??= new Map()
     this.#kept.set(response, write)
     return !client.isForwarded && this.services.kafkajs.writes.hasEarlier(client, write)
@@ -326,6 +335,8 @@ function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): 
   const { partition } = located as { partition: Partition }
   if (request.acks === ACKS_ALL && partition.hasTooFewWritableReplicas)
     return fail(response, ErrorCode.NOT_ENOUGH_REPLICAS)
+  const admission = services.kafkajs.writers.admit(partition, records as Buffer, context)
+  if (admission !== ErrorCode.NONE) return fail(response, admission)
   const appendValid = appendOf(records as Buffer, sent, pending)
   const check = partition.log.config.schemaChecks === undefined ? null : services.schemaChecks
   try {
@@ -344,8 +355,7 @@ function appendOf(records: Buffer, { copies }: PartitionRequest, { request, cont
     return appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
   if (context.clientId === CONDITIONAL_CLIENT_ID) return appendIfAtEnd(records)
   if (context.kafkajs !== undefined && copies.length > 0) return appendUnlessCopied(copies)
-  const mayRepeat = context.apiVersion === PRODUCE_VERSION && !services.kafkajs.repeats.isEmpty
-  return mayRepeat ? services.kafkajs.repeats.append : appendNow
+  return appendNow
 }
 
 function answered(

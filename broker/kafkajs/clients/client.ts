@@ -1,17 +1,19 @@
 // One connection of kafkajs: what it is used for, and the links on which its requests go to other brokers. Each
 // connection has links of its own, so that its requests keep their order and delay those of no other client.
 
-import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
-import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
+import { forwardFor, forwardStamp, type Stamp } from '../../../protocol/cluster/kafkajs-messages.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { completed } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
 import { addressOfBroker } from '../../controller/links.ts'
 import type { Connection } from '../../net/connection.ts'
 import { PeerLink } from '../../net/peers.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import { isExpired } from './order-rules.ts'
+import type { Stamps } from './stamps.ts'
 import { isInCluster, knowsKafkajs, type Surroundings } from './surroundings.ts'
 import { versionOf } from './versions.ts'
 
@@ -27,11 +29,20 @@ const COMPRESSED_BYTES_PER_MS = 1000
 export interface KafkajsContext extends RequestContext {
   /** Set if kafkajs has sent the request. */
   kafkajs?: Client | undefined
+  /** Set if another broker has forwarded the request with a stamp. */
+  stamp?: Stamp | undefined
+}
+
+interface AskOptions {
+  readonly version?: number
+  readonly timeoutMs?: number
+  readonly stamp?: Stamp | undefined
 }
 
 export class Client {
   readonly connection: Connection
   readonly broker: Surroundings
+  readonly stamps: Stamps
   /** The monotonic time of the first request. */
   readonly sinceMs: number
   /** Set once the connection has served a member of a group. */
@@ -50,10 +61,12 @@ export class Client {
   wroteMs = NEVER
   fetchedMs = NEVER
   heardMs = NEVER
-  /** When the oldest write arrived whose response has to wait for the stop of another broker. */
-  heldSinceMs: number | null = null
-  /** The partitions whose batches were forwarded, each with the latest time. */
-  readonly forwarded = new Map<string, TopicPartition & { readonly atMs: number }>()
+  /** The latest time at which a batch had to go to another broker. */
+  forwardedMs = NEVER
+  /** True if a graceful shutdown has closed the connection. The sends of its producer are still in progress then. */
+  isEndedByStop = false
+  /** On the connection of a forwarder: the stamp for its next request. */
+  nextStamp: Stamp | undefined
   /** Until then, the client keeps its requests to itself. */
   throttledUntilMs = NEVER
   /** Since when each Fetch has had a partition whose leader could not be reached. */
@@ -64,7 +77,8 @@ export class Client {
   #lastInTurn: { readonly memberId: string; readonly result: Promise<unknown> } | null = null
   #isClosed = false
 
-  constructor(connection: Connection, broker: Surroundings) {
+  constructor(connection: Connection, broker: Surroundings, stamps: Stamps) {
+    this.stamps = stamps
     this.connection = connection
     this.broker = broker
     this.sinceMs = broker.clock.monotonicMs()
@@ -73,6 +87,11 @@ export class Client {
   /** True if another broker sends the requests for its client. */
   get isForwarded(): boolean {
     return this.connection.forwardedFor !== null
+  }
+
+  /** True if nobody waits for the responses any more. */
+  get hasLeft(): boolean {
+    return this.connection.isClosing && !this.isEndedByStop
   }
 
   get clientId(): string {
@@ -96,23 +115,32 @@ export class Client {
     return !this.isForwarded && this.canReach(brokerId)
   }
 
+  /** Throws for an expired stamp. That closes the connection, so that no later request on it overtakes this one. */
+  takeStamp(): Stamp | undefined {
+    const stamp = this.nextStamp
+    this.nextStamp = undefined
+    if (stamp === undefined || !isExpired(stamp, this.broker.clock.monotonicMs())) return stamp
+    throw new MoldauError('ERR_CLOSED', `a request that broker ${stamp.brokerId} has forwarded arrived too late`)
+  }
+
   /** Has a broker, which may be this one, handle a request with the rights of this client. Resolves with null if no
    *  response arrives. The request may have had its effect anyway. */
   async ask<A extends Api>(
     brokerId: BrokerId,
     api: A,
     request: RequestDraft<A>,
-    { version = versionOf(api), timeoutMs = RESPONSE_MS } = {}
+    { version = versionOf(api), timeoutMs = RESPONSE_MS, stamp }: AskOptions = {}
   ): Promise<ResponseOf<A> | null> {
     if (!this.canReach(brokerId)) return null
     this.#requestCount++
     try {
-      if (brokerId !== this.broker.nodeId) return await this.#linkTo(brokerId).send(api, version, request, timeoutMs)
-      const response = await this.broker.handle(
-        api,
-        completed(api.request, version, request),
-        this.#context(api, version)
-      )
+      if (brokerId !== this.broker.nodeId) {
+        const link = this.#linkTo(brokerId)
+        if (stamp) link.send(forwardStamp, 0, { stamps: [stamp] }, timeoutMs).catch(ignoreFailure)
+        return await link.send(api, version, request, timeoutMs)
+      }
+      const context = { ...this.#context(api, version), stamp }
+      const response = await this.broker.handle(api, completed(api.request, version, request), context)
       return completed(api.response, version, response) as ResponseOf<A>
     } catch (error) {
       if (!isFailure(error)) throw error
@@ -194,7 +222,7 @@ export class Client {
  *  refusal names the copy, as for any forwarded batch. */
 class ForwardedToSelf extends Client {
   constructor(origin: Client) {
-    super(origin.connection, origin.broker)
+    super(origin.connection, origin.broker, origin.stamps)
     this.ask = origin.ask.bind(origin)
   }
 

@@ -11,9 +11,11 @@ const RESPONSE_MS = 750
 export class OtherBrokers {
   readonly #broker: Surroundings
   readonly #links = new Map<BrokerId, PeerLink>()
+  readonly #timeoutMs: number
   #isClosed = false
 
-  constructor(broker: Surroundings) {
+  constructor(broker: Surroundings, timeoutMs = RESPONSE_MS) {
+    this.#timeoutMs = timeoutMs
     this.#broker = broker
   }
 
@@ -30,7 +32,7 @@ export class OtherBrokers {
 
   /** The result has null for each broker that does not respond, or does not know the request. */
   ask<A extends Api>(api: A, request: RequestDraft<A>): Promise<(ResponseOf<A> | null)[]> {
-    return Promise.all(this.live.map(id => this.#askOne(id, api, request)))
+    return Promise.all(this.live.map(id => this.askOne(id, api, request)))
   }
 
   close(): void {
@@ -38,7 +40,7 @@ export class OtherBrokers {
     for (const link of this.#links.values()) link.close()
   }
 
-  async #askOne<A extends Api>(brokerId: BrokerId, api: A, request: RequestDraft<A>): Promise<ResponseOf<A> | null> {
+  async askOne<A extends Api>(brokerId: BrokerId, api: A, request: RequestDraft<A>): Promise<ResponseOf<A> | null> {
     if (this.#isClosed || !knowsKafkajs(this.#broker, brokerId)) return null
     const { network, clock, nodeId } = this.#broker
     const link =
@@ -48,7 +50,7 @@ export class OtherBrokers {
         clock,
         clientId: `broker-${nodeId}-kafkajs-${brokerId}`,
         address: () => addressOfBroker(brokerId, this.#broker),
-        timeoutMs: () => RESPONSE_MS,
+        timeoutMs: () => this.#timeoutMs,
         checksIdle: true
       })
     this.#links.set(brokerId, link)

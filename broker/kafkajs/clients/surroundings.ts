@@ -15,6 +15,7 @@ import type { Quotas } from '../../quotas/quotas.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Later } from '../../runtime/later.ts'
 import type { Logger } from '../../runtime/logger.ts'
+import type { Stalls } from '../../runtime/stalls.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
 
 export type Answer<A extends Api> = ResponseDraft<A> | Promise<ResponseDraft<A>> | Later<ResponseDraft<A>>
@@ -36,7 +37,8 @@ export interface Surroundings {
   readonly quotas: Quotas
   readonly controller: Controller
   readonly groups: GroupCoordinator
-  readonly health: Pick<Health, 'isolation'>
+  readonly health: Pick<Health, 'isolation' | 'onIsolation' | 'links' | 'onVerdict' | 'ownDegradation'>
+  readonly stalls: Stalls
   /** Calls this broker's handler of an API. */
   handle(api: Api, request: RequestOf<Api>, context: RequestContext): Answer<Api>
 }
@@ -45,6 +47,7 @@ export interface Leader {
   readonly leader: BrokerId
   readonly leaderEpoch: LeaderEpoch
   readonly isr: readonly BrokerId[]
+  readonly replicas: readonly BrokerId[]
 }
 
 /** Undefined if this broker does not know the partition. The leader is -1 if there is none. */

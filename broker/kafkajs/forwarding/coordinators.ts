@@ -79,15 +79,25 @@ export async function askCoordinator<A extends Api>(
   handle: Handle<A>
 ): Promise<ResponseDraft<A>> {
   const { clock, nodeId } = client.broker
+  const sentMs = client.stamps.sentMs(client.connection.receivedMs)
   let response = await handle(request)
   const untilMs = clock.monotonicMs() + MOVE_MS
   for (let attempt = 0; errorsOf(response).some(code => MOVING.has(code)); attempt++) {
     if (attempt > 0) await pause(clock, RETRY_MS)
     const coordinator = coordinatorOf(client, topic, keyOf(request))
     if (clock.monotonicMs() >= untilMs || client.connection.signal.aborted || !client.canForwardTo(coordinator)) break
-    if (coordinator === nodeId) response = await handle(request)
-    else if (!isForwarded) break
-    else response = ((await client.ask(coordinator, api, request as RequestDraft<A>)) as ResponseDraft<A>) ?? response
+    if (coordinator === nodeId) {
+      response = await handle(request)
+      continue
+    }
+    if (!isForwarded) break
+    const stamper = await client.stamps.stamperFor(coordinator)
+    // A late commit would undo a newer one, and a late EndTxn would end the next transaction.
+    if (client.hasLeft || clock.monotonicMs() - sentMs >= MOVE_MS) break
+    if (stamper === null) continue
+    const stamp = stamper({ sentMs, patienceMs: MOVE_MS, isAcknowledged: false })
+    response =
+      ((await client.ask(coordinator, api, request as RequestDraft<A>, { stamp })) as ResponseDraft<A>) ?? response
   }
   return response
 }

@@ -13,10 +13,13 @@ export interface RefusedBatch {
   readonly isTopicKnown: boolean
   /** Whether another broker than this one is in sync, and so could lead. */
   readonly hasSuccessor: boolean
+  /** Whether a running replica is out of sync, and so may join the in-sync replicas. */
+  readonly hasSpareReplica: boolean
 }
 
 /** For how long after its first refusal a batch is tried again; 0 if the client gets the error. */
-export function retryLimitMs({ errorCode, isTransactional, isTopicKnown, hasSuccessor }: RefusedBatch): number {
+export function retryLimitMs(batch: RefusedBatch): number {
+  const { errorCode, isTransactional, isTopicKnown, hasSuccessor, hasSpareReplica } = batch
   switch (errorCode) {
     case ErrorCode.NOT_LEADER_OR_FOLLOWER:
       return MOVE_MS
@@ -26,9 +29,9 @@ export function retryLimitMs({ errorCode, isTransactional, isTopicKnown, hasSucc
     // The client may have heard of an added partition before this broker.
     case ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
       return isTopicKnown ? SHORT_MS : 0
-    // The verification of a transaction fails with this code while its coordinator moves.
+    // The verification of a transaction also fails with this code, while its coordinator moves.
     case ErrorCode.NOT_ENOUGH_REPLICAS:
-      return isTransactional ? SHORT_MS : 0
+      return hasSpareReplica || isTransactional ? SHORT_MS : 0
     // A broker whose disk is full or has failed hands over its leaderships.
     case ErrorCode.KAFKA_STORAGE_ERROR:
       return hasSuccessor ? SHORT_MS : 0

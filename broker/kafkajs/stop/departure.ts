@@ -4,11 +4,16 @@
 import { type Client, NEVER } from '../clients/client.ts'
 import { Notices } from './notices.ts'
 import { DepartingProducers, type DepartureParts } from './producers.ts'
-import { CLOSE_MS, MEMBERS_UNTIL_MS, PRODUCERS_FROM_MS, PRODUCERS_UNTIL_MS, REACTION_MS, Waits } from './waits.ts'
-
-/** A connection that was not used in a role for this long is not waited for. */
-const MEMBER_SILENT_MS = 10_000
-const FETCHER_SILENT_MS = 1000
+import {
+  CLOSE_MS,
+  FETCHER_SILENT_MS,
+  MEMBER_SILENT_MS,
+  MEMBERS_UNTIL_MS,
+  PRODUCERS_FROM_MS,
+  PRODUCERS_UNTIL_MS,
+  REACTION_MS
+} from './timeline.ts'
+import { Waits } from './waits.ts'
 
 export class Departure {
   /** True once a Fetch ends its connection. */

@@ -5,9 +5,8 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { Client } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { knowsKafkajs, type Surroundings } from '../clients/surroundings.ts'
+import { NOTICE_INTERVAL_MS } from './timeline.ts'
 import type { Waits } from './waits.ts'
-
-const NOTICE_MS = 250
 
 export class Notices {
   holdsResponses = false
@@ -35,7 +34,7 @@ export class Notices {
       throttledProducers: this.throttled
     })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.
-    const isSlow = waits.nowMs - sentMs > NOTICE_MS
+    const isSlow = waits.nowMs - sentMs > NOTICE_INTERVAL_MS
     const staying = asked.filter((id, at) => !knowsKafkajs(broker, id) || !(responses[at]?.isStopping ?? !isSlow))
     const { voters } = broker.controller.metadataLog
     const gone = voters.filter(id => broker.metadata.image.brokers.has(id) && !staying.includes(id))
@@ -45,7 +44,7 @@ export class Notices {
 
   async keepSending(): Promise<void> {
     for (;;) {
-      await pause(this.#broker.clock, NOTICE_MS)
+      await pause(this.#broker.clock, NOTICE_INTERVAL_MS)
       if (this.#waits.isOver) return
       await this.send()
     }

@@ -5,42 +5,39 @@ import type { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { type Client, NEVER } from '../clients/client.ts'
+import { KAFKAJS } from '../clients/defaults.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import type { Answer, Handle, Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
-import { withoutWaiting } from './held-responses.ts'
-import { failure, refuseLastWrite } from './last-write.ts'
+import { refuseLastWrite } from './last-write.ts'
 import type { Notices } from './notices.ts'
 import { isProxied } from './proxies.ts'
-import { type Repeats, SentContents } from './repeats.ts'
-import { CLOSE_MS, LAST_WRITES_UNTIL_MS, PRODUCERS_UNTIL_MS, REACTION_MS, type Waits } from './waits.ts'
+import { actionFor } from './rules.ts'
+import {
+  BACKOFF_MS,
+  CLOSE_MS,
+  HOLD_MS,
+  HOLDS_MAX,
+  LAST_WRITES_UNTIL_MS,
+  NEXT_REQUEST_MS,
+  PRODUCERS_UNTIL_MS,
+  REACTION_MS,
+  RECONNECT_MS,
+  SAME_SEND_MS
+} from './timeline.ts'
+import type { Waits } from './waits.ts'
 
 export interface DepartureParts {
   readonly broker: Surroundings
   readonly others: OtherBrokers
-  readonly repeats: Repeats
   readonly writes: ForwardedWrites
   /** The open connections that come from kafkajs itself. */
   readonly clients: () => Client[]
   /** Closes the ports for clients. */
   readonly refuseConnections: () => void
-  /** When the stop began, on the monotonic clock. */
+  /** When the leaderships were handed over, on the monotonic clock. */
   readonly beganMs: number
 }
-
-/** kafkajs repeats a request after 240 to 360 ms. */
-const BACKOFF_MS = 450
-/** How long the next request of a producer is waited for, if it has to refresh. */
-const NEXT_REQUEST_MS = 2000
-const PRODUCER_SILENT_MS = 30_000
-/** The parts of a send look for the coordinator within this time of each other. */
-const SAME_SEND_MS = 120
-/** How long the next lookup of a transactional producer is waited for, from the beginning of the departure. */
-const NEXT_LOOKUP_MS = 1500
-const HOLD_MS = 600
-const HOLDS_MAX = 3
-/** The time that a producer gets to connect again, beside the round trips. */
-const RECONNECT_MS = 30
 
 export class DepartingProducers {
   readonly #parts: DepartureParts
@@ -58,7 +55,6 @@ export class DepartingProducers {
   readonly #lookedMs = new Map<string, number>()
   /** The first write of each producer in the current hold. */
   readonly #firstHeldMs = new Map<Client, number>()
-  readonly #contents = new SentContents()
   readonly #lookupsUntilMs: number
   #lastWriteCount = 0
   /** Until then, a producer that was made to refresh its metadata may still use the old one. */
@@ -68,7 +64,7 @@ export class DepartingProducers {
     this.#parts = parts
     this.#waits = waits
     this.#notices = notices
-    this.#lookupsUntilMs = waits.nowMs + NEXT_LOOKUP_MS
+    this.#lookupsUntilMs = waits.nowMs + NEXT_REQUEST_MS - BACKOFF_MS
     for (const each of parts.clients().filter(isProducer)) keepHalfOpen(each)
   }
 
@@ -89,35 +85,29 @@ export class DepartingProducers {
 
   produce(client: Client, request: RequestOf<typeof produce>, handle: Handle<typeof produce>): Answer<typeof produce> {
     keepHalfOpen(client)
-    if (request.acks === 0) return handle(request)
     if (!this.#firstHeldMs.has(client)) this.#firstHeldMs.set(client, client.wroteMs)
-    const isAnswered = !this.#ended.has(client)
-    if (this.#toFail.has(client) && isAnswered) return failure(request)
-    const { producerId } = client
-    if (producerId !== NO_PRODUCER_ID && request.transactionalId === null) this.#contents.note(producerId, request)
-    if (isAnswered && !this.#mustRefuse(client)) return handle(request)
+    const action = actionFor({
+      expectsResponse: request.acks !== 0,
+      isTransactional: request.transactionalId !== null,
+      isEnded: this.#ended.has(client),
+      mustRefresh: this.#toRefuse.has(client),
+      hasBacklog: this.#toFail.has(client)
+    })
+    if (action === 'serve') return handle(request)
     this.#toRefuse.delete(client)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
-    const sendsEqualBatches = this.#contents.mayRepeat(producerId)
-    const write = { ...this.#parts, client, handle, isAnswered, sendsEqualBatches }
-    return refuseLastWrite(request, write).finally(() => {
+    return refuseLastWrite(action, client, request, handle).finally(() => {
       this.#lastWriteCount--
       this.#refreshingUntilMs = this.#waits.nowMs + BACKOFF_MS
     })
-  }
-
-  /** The repeat of a first request cannot be told from a later send with equal content, so it would be stored twice.
-   *  Behind a proxy, that is better than a producer that does not refresh. */
-  #mustRefuse(client: Client): boolean {
-    return this.#toRefuse.has(client) && (!this.#contents.hasOnlyOneRequest(client.producerId) || isProxied(client))
   }
 
   async sendOn(): Promise<void> {
     const { clients, others } = this.#parts
     await this.#waits.until(() => !clients().some(each => this.#isThrottled(each)), this.#waits.leftMs - 2 * HOLD_MS)
     if (!others.allKnowKafkajs) {
-      // Other programs hold back no responses, and cannot recognise the repeat of an idempotent batch.
+      // Other programs hold back no responses. Idempotent producers are treated as by Apache Kafka.
       return await this.#refreshActive(each => each.producerId === NO_PRODUCER_ID)
     }
     await this.#refreshActive(noticesDuringSend)
@@ -137,7 +127,8 @@ export class DepartingProducers {
 
   async #refreshActive(isChosen: (producer: Client) => boolean): Promise<void> {
     const spareMs = () => this.#waits.leftMs - 2 * HOLD_MS
-    const isActive = (each: Client) => each.awaitsResponses && this.#waits.nowMs - each.wroteMs < PRODUCER_SILENT_MS
+    const isActive = (each: Client) =>
+      each.awaitsResponses && this.#waits.nowMs - each.wroteMs < KAFKAJS.requestTimeoutMs
     const active = this.#parts.clients().filter(isActive).filter(isChosen)
     if (active.length > 0) await this.#makeRefresh(active, Math.min(NEXT_REQUEST_MS, spareMs()))
     const isCompressing = ({ compressionMs, wroteMs }: Client) =>
@@ -184,6 +175,7 @@ export class DepartingProducers {
     const sinceMs = this.#waits.nowMs
     for (const each of producers) {
       this.#ended.add(each)
+      each.isEndedByStop = true
       each.connection.endAfterResponses()
     }
     await this.#waits.until(() => producers.every(hasClosed), CLOSE_MS)
@@ -260,7 +252,7 @@ export class DepartingProducers {
   /** While the other brokers hold back their responses, a producer that awaits its sends begins no new one. Returns
    *  null if all have paused, and otherwise those that go on. */
   async #holdUntilQuiet(): Promise<Client[] | null> {
-    const { clients, others } = this.#parts
+    const { clients } = this.#parts
     await this.#waits.until(() => this.#lastWriteCount === 0, HOLD_MS)
     if (this.#notices.holdsResponses && this.#isRefreshing()) await this.#hold(false)
     await this.#waits.until(() => !this.#isRefreshing(), BACKOFF_MS + REACTION_MS)
@@ -279,11 +271,10 @@ export class DepartingProducers {
     const writing = new Set(this.#parts.writes.clients)
     const goesOn = (each: Client) =>
       writing.has(each) || each.wroteMs - (this.#firstHeldMs.get(each) ?? each.wroteMs) > REACTION_MS
-    const busy = await withoutWaiting(this.#busyAmong(producers(), 2 * REACTION_MS).filter(goesOn), others, this.#waits)
+    const busy = this.#busyAmong(producers(), 2 * REACTION_MS).filter(goesOn)
     if (busy.length > 0) return busy
     await this.#waits.until(isQuiet, 2 * REACTION_MS)
-    const late = await withoutWaiting(this.#busyAmong(producers(), REACTION_MS), others, this.#waits)
-    return isQuiet() ? null : late
+    return isQuiet() ? null : this.#busyAmong(producers(), REACTION_MS)
   }
 
   #hold(holdsResponses: boolean): Promise<void> {

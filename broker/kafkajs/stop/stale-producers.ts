@@ -4,16 +4,11 @@ import type { stopNotice } from '../../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { type Client, NEVER } from '../clients/client.ts'
+import { KAFKAJS } from '../clients/defaults.ts'
 import type { Surroundings } from '../clients/surroundings.ts'
+import { NOTICE_VALID_MS } from './timeline.ts'
 
 type Notice = RequestOf<typeof stopNotice>
-
-/** kafkajs refreshes older metadata before a send, by default. */
-const METADATA_MAX_AGE_MS = 300_000
-/** A broker that sends no notice for this long has ended. One without kafkajs clients sends none. */
-const WITHOUT_NOTICE_MS = 1500
-/** A throttled producer finds its connection ended within this time after the port has closed. */
-const THROTTLED_REFRESH_MS = 3000
 
 /** A broker that is fenced. */
 interface Absence {
@@ -41,7 +36,7 @@ export class StaleProducers {
 
   noticed(notice: Notice): void {
     const absence = this.#absences.get(notice.brokerId) ?? this.#addAbsence(notice.brokerId)
-    if (!absence.notice?.isPortClosed) absence.closedMs = this.#nowMs() + (notice.isPortClosed ? 0 : WITHOUT_NOTICE_MS)
+    if (!absence.notice?.isPortClosed) absence.closedMs = this.#nowMs() + (notice.isPortClosed ? 0 : NOTICE_VALID_MS)
     absence.notice = notice
   }
 
@@ -62,7 +57,7 @@ export class StaleProducers {
   mustFailOnce(client: Client): boolean {
     if (client.wroteMs === NEVER || this.#failed.has(client)) return false
     const wasThrottled = this.#closed()
-      .filter(each => this.#nowMs() - each.closedMs < THROTTLED_REFRESH_MS)
+      .filter(each => this.#nowMs() - each.closedMs < 2 * NOTICE_VALID_MS)
       .flatMap(each => each.notice?.throttledProducers ?? [])
       .some(each => each.clientId === client.clientId && each.producerId === client.producerId)
     if (wasThrottled) this.#failed.add(client)
@@ -79,7 +74,7 @@ export class StaleProducers {
   }
 
   #addAbsence(brokerId: BrokerId): Absence {
-    const absence = { closedMs: this.#nowMs() + WITHOUT_NOTICE_MS, notice: null, refreshed: new WeakSet<Client>() }
+    const absence = { closedMs: this.#nowMs() + NOTICE_VALID_MS, notice: null, refreshed: new WeakSet<Client>() }
     this.#absences.set(brokerId, absence)
     return absence
   }
@@ -87,7 +82,7 @@ export class StaleProducers {
   #closed(): Absence[] {
     const nowMs = this.#nowMs()
     for (const [id, { closedMs }] of this.#absences) {
-      if (nowMs - closedMs > METADATA_MAX_AGE_MS) this.#absences.delete(id)
+      if (nowMs - closedMs > KAFKAJS.metadataMaxAgeMs) this.#absences.delete(id)
     }
     return [...this.#absences.values()].filter(each => each.closedMs <= nowMs)
   }

@@ -5,8 +5,7 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import { Conditions } from '../../runtime/waiting.ts'
-
-const VALID_MS = 1500
+import { NOTICE_VALID_MS } from './timeline.ts'
 
 export class StoppingBrokers {
   readonly #clock: Clock
@@ -34,7 +33,7 @@ export class StoppingBrokers {
   noticed(notice: RequestOf<typeof stopNotice>): void {
     const { brokerId } = notice
     this.#notices.get(brokerId)?.expiry.cancel()
-    const expiry = this.#clock.after(VALID_MS, () => {
+    const expiry = this.#clock.after(NOTICE_VALID_MS, () => {
       this.#notices.delete(brokerId)
       this.#conditions.changed()
     })
@@ -44,6 +43,6 @@ export class StoppingBrokers {
 
   /** Resolves when producers may get their responses. */
   async released(): Promise<void> {
-    await this.#conditions.until(() => !this.holdsResponses, VALID_MS)
+    await this.#conditions.until(() => !this.holdsResponses, NOTICE_VALID_MS)
   }
 }

@@ -4,18 +4,6 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { RETRY_MS } from '../clients/surroundings.ts'
 
-// These four are counted from the beginning of the stop. Members send a heartbeat every 3 s, or every 5 s without
-// partitions. Docker kills a process after 10 s.
-export const PRODUCERS_FROM_MS = 3300
-export const MEMBERS_UNTIL_MS = 5300
-export const PRODUCERS_UNTIL_MS = 6000
-export const LAST_WRITES_UNTIL_MS = 7000
-
-/** The time that a client gets to act on a response. */
-export const REACTION_MS = 150
-/** The time that a client gets to notice the end of a connection. */
-export const CLOSE_MS = 750
-
 export class Waits {
   /** On the monotonic clock. */
   untilMs: number

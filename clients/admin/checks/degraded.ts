@@ -43,7 +43,17 @@ export function degradedCauses(survey: Survey, state: Nodes): { disks: Finding[]
     if (!diskVerdicts.some(each => each.brokerId === nodeId)) disks.push(...ofDisk(nodeId, health, hangs(health)))
     if (!explained.has(nodeId)) links.push(...ofLinks(nodeId, health, explained))
   }
-  return { disks, links }
+  return { disks, links: [...links, ...verdicts.flatMap(verdict => ofForwardedProducers(verdict, survey))] }
+}
+
+function ofForwardedProducers({ brokerId, cause }: Degradation, survey: Survey): Finding[] {
+  const clientIds = healthOf(survey, brokerId)?.forwardedProducers ?? []
+  if (cause !== 'slow' || clientIds.length === 0) return []
+  const names = clientIds.map(clientId => JSON.stringify(clientId)).join(', ')
+  const text = `producers of stock kafkajs still write through the slow broker ${brokerId}: ${names}`
+  const advice =
+    "they leave when their metadata expires, by default within five minutes; restart them, or import 'moldau/kafkajs', which follows the leaders"
+  return [{ level: 'warning', text, advice }]
 }
 
 function ofVerdict(verdict: Degradation, survey: Survey): Finding {

@@ -12,8 +12,8 @@ export interface ResolvedSend {
   readonly number: number
   readonly values: readonly string[]
   readonly isIdempotent: boolean
-  /** True if its producer begins sends without awaiting earlier ones. */
-  readonly neverWaits?: boolean
+  /** How many graceful shutdowns had ended when it began. */
+  readonly stopsBefore?: number
   /** Where the brokers said that its batches begin. */
   readonly batches: readonly { readonly partition: string; readonly offset: Offset }[]
 }
@@ -22,13 +22,20 @@ export interface ResolvedSend {
  *  interval of 3 s, and then waits for its other fetches. */
 export const REBALANCE_MS = 15_000
 
+/** The value of records that differ only in their timestamps. */
+export const RECURRING = 'recurring'
+
 export class ApplicationHistory {
   /** What the administrator did last, for the messages. */
   lastChange = 'the start'
+  begunStops = 0
+  endedStops = 0
   readonly isLossless: boolean
   readonly #isPlanned: boolean
   readonly #isMended: boolean
-  readonly #sends: (ResolvedSend & { readonly after: string })[] = []
+  readonly #sends: (ResolvedSend & { readonly after: string; readonly metStop: boolean })[] = []
+  readonly #recurring = new Map<number, string>()
+  readonly #sequenced = new Map<string, { readonly service: string; readonly number: number }>()
   readonly #handled = new Map<string, Map<Offset, string>>()
   readonly #firstCommits = new Map<string, Offset>()
   readonly #memberIds = new Map<string, string>()
@@ -50,7 +57,26 @@ export class ApplicationHistory {
   }
 
   resolved(send: ResolvedSend): void {
-    if (!this.#isClosed) this.#sends.push({ ...send, after: this.lastChange })
+    const metStop = this.begunStops > (send.stopsBefore ?? 0)
+    if (!this.#isClosed) this.#sends.push({ ...send, after: this.lastChange, metStop })
+  }
+
+  /** Called when a send has ended of a service that has one at a time, also across its restarts. Under faults, the request
+   *  of a killed process may be delayed on its way to the leader itself, as with Apache Kafka. */
+  sequenced(service: string, value: string, isConfirmed: boolean): void {
+    if (isConfirmed || this.#isPlanned) this.#sequenced.set(value, { service, number: this.#sequenced.size })
+  }
+
+  /** An unused timestamp, by which `nameOf` recognises a record with the value RECURRING. */
+  timestampFor(name: string, nowMs: number): number {
+    let timestamp = nowMs
+    while (this.#recurring.has(timestamp)) timestamp++
+    this.#recurring.set(timestamp, name)
+    return timestamp
+  }
+
+  nameOf(value: string, timestamp: number): string {
+    return value === RECURRING ? (this.#recurring.get(timestamp) ?? value) : value
   }
 
   handled(partition: string, offset: Offset, value: string): void {
@@ -91,9 +117,9 @@ export class ApplicationHistory {
   checkSends(logs: Logs): void {
     const copies = new Map<string, number>()
     for (const log of logs.values()) for (const value of log.values()) copies.set(value, (copies.get(value) ?? 0) + 1)
-    for (const { values, isIdempotent, neverWaits, batches, after } of this.#sends) {
-      // A stop refuses one request of such a producer, and kafkajs may then repeat other parts of that send too.
-      const mostCopies = neverWaits && !this.#isMended && values.length > 1 ? 2 : 1
+    for (const { values, isIdempotent, metStop, batches, after } of this.#sends) {
+      // A stopping broker stores the request that it refuses, and kafkajs may repeat it.
+      const mostCopies = metStop && !this.#isMended ? 2 : 1
       for (const value of this.isLossless ? values : []) {
         const count = copies.get(value) ?? 0
         const isRight = count > 0 && (!isIdempotent || count <= mostCopies)
@@ -101,14 +127,25 @@ export class ApplicationHistory {
       }
       // After an error kafkajs uses a sequence again for other records, and gets the offset of the first ones.
       for (const { partition, offset } of isIdempotent && !this.isLossless ? [] : batches) {
-        // A recognised repeat for another partition than the first time has no offset.
-        if (offset === -1 && isIdempotent && !this.#isMended) continue
         const found = logs.get(partition)?.get(offset) ?? 'nothing'
         const text = () => `${partition}: the send of ${values[0]} got offset ${offset}, where the log has ${found}`
         demand(values.includes(found), 'acked-is-committed', text)
       }
     }
     if (this.#isMended) this.#checkOrder()
+    for (const [partition, log] of logs) this.#checkSequences(partition, log)
+  }
+
+  /** Under faults, only the first copy of a record counts: an attempt that the client has given up may arrive late. */
+  #checkSequences(partition: string, log: ReadonlyMap<Offset, string>): void {
+    const newest = new Map<string, number>()
+    for (const value of this.#isPlanned ? log.values() : new Set(log.values())) {
+      const send = this.#sequenced.get(value)
+      if (send === undefined) continue
+      const text = () => `${partition}: ${value} is stored behind a later record of its service`
+      demand(send.number >= (newest.get(send.service) ?? 0), 'send-order', text)
+      newest.set(send.service, send.number)
+    }
   }
 
   #checkOrder(): void {

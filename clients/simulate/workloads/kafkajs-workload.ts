@@ -90,7 +90,9 @@ export class KafkajsWorkload {
     for (let position = 0; ; ) {
       const fetched = await fetchCommitted(this.#o.courier, { topic, partition }, position, POLL_MS)
       for (const { next, isDelivered, records } of committedBatchesOf(fetched)) {
-        for (const { offset, value } of isDelivered ? records : []) values.set(offset, String(value))
+        for (const { offset, value, timestamp } of isDelivered ? records : []) {
+          values.set(offset, this.#history.nameOf(String(value), timestamp))
+        }
         position = next
       }
       if (position >= fetched.highWatermark) return values

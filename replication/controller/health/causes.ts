@@ -29,6 +29,9 @@ const HANG_FACTOR = 4
 const SLOW_FACTOR = 5
 const SLOW_SYNC_MS = 100
 const SLOW_PING_MS = 150
+/** A starved process runs in bursts, so its pings take anything up to the length of its pauses. The median has to reach
+ *  SLOW_PING_MS, and nearly all pings this. */
+const DELAYED_PING_MS = SLOW_PING_MS / SLOW_FACTOR
 /** A broker with this many times the others' load may be slow. Its successor would be just as slow. */
 const BUSY_FACTOR = 2
 const BUSY_LOAD_MIN = 1024 * 1024
@@ -62,7 +65,7 @@ export function findCauses(brokers: readonly Observed[], timeoutMs: number): Map
     else note(broker, reachesAll ? 'unreachable' : 'cut-off', own)
   }
   for (const broker of heard) if (hasSlowDisk(broker, heard)) note(broker, 'disk-slow')
-  const slow = links.filter(each => each.lowMs >= SLOW_PING_MS * RECOVERY_SHARE)
+  const slow = links.filter(link => isSlowLink(link, 0, RECOVERY_SHARE))
   for (const [broker, own] of blame(slow, brokers, isSilent)) {
     if (hasSlowLinks(broker, own, links, heard)) note(broker, 'slow', own)
   }
@@ -118,8 +121,11 @@ function hasSlowLinks(broker: Observed, own: readonly Link[], links: readonly Li
   const others = othersOf(broker, heard)
   const ids = new Set(others.map(each => each.brokerId))
   const usualMs = worstOf(links.filter(each => ids.has(each.from) && ids.has(each.brokerId)).map(each => each.medianMs))
-  const limitMs = Math.max(SLOW_PING_MS, SLOW_FACTOR * usualMs) * shareOf(broker)
-  return own.some(each => each.lowMs >= limitMs) && !isBusy(broker, others)
+  return own.some(link => isSlowLink(link, usualMs, shareOf(broker))) && !isBusy(broker, others)
+}
+
+function isSlowLink({ lowMs, medianMs }: Link, usualMs: number, share: number): boolean {
+  return medianMs >= SLOW_PING_MS * share && lowMs >= Math.max(DELAYED_PING_MS, SLOW_FACTOR * usualMs) * share
 }
 
 function peersOf(brokerId: BrokerId, own: readonly Link[]): BrokerId[] {

@@ -40,13 +40,18 @@ export class DegradedBrokers {
   readonly #entries = new Map<BrokerId, Entry>()
   /** Brokers that have returned lately. */
   readonly #returned = new Map<BrokerId, { readonly count: number; readonly atMs: number }>()
+  /** The brokers that a graceful shutdown is waiting for. */
+  awaited: ReadonlySet<BrokerId> = new Set()
 
   has(brokerId: BrokerId): boolean {
     return this.#entries.has(brokerId)
   }
 
+  /** An awaited broker may join the in-sync sets if it makes progress. */
   leavesIsr(brokerId: BrokerId): boolean {
-    return this.#entries.get(brokerId)?.leavesIsr === true
+    const entry = this.#entries.get(brokerId)
+    if (!entry?.leavesIsr) return false
+    return !this.awaited.has(brokerId) || (entry.wellSinceMs === null && !isOnlySlow(entry.cause))
   }
 
   peersOf(brokerId: BrokerId): readonly BrokerId[] {
@@ -54,7 +59,10 @@ export class DegradedBrokers {
   }
 
   list(nowMs: number): Degradation[] {
-    return [...this.#entries.values()].map(each => shown(each, nowMs))
+    return [...this.#entries.values()].map(entry => ({
+      ...shown(entry, nowMs),
+      leavesIsr: this.leavesIsr(entry.brokerId)
+    }))
   }
 
   /** Takes over what an earlier controller has decided. */
@@ -97,9 +105,13 @@ export class DegradedBrokers {
   }
 }
 
+function isOnlySlow(cause: string): boolean {
+  return cause === 'slow' || cause === 'disk-slow'
+}
+
 /** If there are too many, a broker that stops its partitions goes before those that only slow them. */
 function mostUrgent(found: Judgement['found'], max: number): Judgement['found'] {
-  const stopping = [...found].filter(([, { cause }]) => cause !== 'slow' && cause !== 'disk-slow')
+  const stopping = [...found].filter(([, { cause }]) => !isOnlySlow(cause))
   return found.size > max && stopping.length > 0 ? new Map(stopping) : found
 }
 

@@ -22,7 +22,8 @@ const EXPLAINED_MS = 1500
 /** True if the result breaks what moldau promises for this client. Times are not judged. */
 export function isWrong({ client, event, lost, skipped, twiceIdempotent, outOfOrder, isStuck }: Result): boolean {
   if (client === UNCHANGED && !event.isPlanned) return false
-  return isStuck || lost + skipped + twiceIdempotent > 0 || (client !== UNCHANGED && outOfOrder > 0)
+  const duplicates = client === UNCHANGED && event.name === 'restart' ? 0 : twiceIdempotent
+  return isStuck || lost + skipped + duplicates > 0 || (client !== UNCHANGED && outOfOrder > 0)
 }
 
 export function sumOf(results: readonly Counts[]): Counts {

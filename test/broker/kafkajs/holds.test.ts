@@ -4,17 +4,18 @@ import { test } from 'tap'
 import type { Client } from '../../../broker/kafkajs/clients/client.ts'
 import type { Notices } from '../../../broker/kafkajs/stop/notices.ts'
 import { DepartingProducers, type DepartureParts } from '../../../broker/kafkajs/stop/producers.ts'
-import { PRODUCERS_UNTIL_MS, Waits } from '../../../broker/kafkajs/stop/waits.ts'
+import { PRODUCERS_UNTIL_MS } from '../../../broker/kafkajs/stop/timeline.ts'
+import { Waits } from '../../../broker/kafkajs/stop/waits.ts'
 import { completed } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { SimulatedClock } from '../../harness/clock.ts'
 
-/** When a producer writes to the stopping broker, and since when another broker holds back a response for it. */
-type Scene = Record<string, { readonly writesMs: readonly number[]; readonly heldSinceMs?: number }>
+/** When a producer writes to the stopping broker. */
+type Scene = Record<string, { readonly writesMs: readonly number[] }>
 
 const REQUEST = completed(produce.request, 7, { acks: -1, topicData: [{ name: 'orders', partitionData: [{}] }] })
 /** Keeps the first hold from ending before its 600 ms. */
-const STREAM = { writesMs: Array.from({ length: 20 }, (_, index) => 10 + 50 * index), heldSinceMs: 10 }
+const STREAM = { writesMs: Array.from({ length: 20 }, (_, index) => 10 + 50 * index) }
 
 /** The producers that get an error. */
 async function refusedIn(scene: Scene): Promise<string[]> {
@@ -38,11 +39,7 @@ async function refusedIn(scene: Scene): Promise<string[]> {
     for (const ms of writesMs) clock.after(ms, write)
     return client
   })
-  const ask = async (_api: unknown, { clientId }: { clientId: string }) => {
-    const heldForMs = clock.monotonicMs() - (scene[clientId]?.heldSinceMs ?? Number.POSITIVE_INFINITY)
-    return [{ isFound: true, heldForMs: Math.max(-1, heldForMs) }]
-  }
-  const others = { allKnowKafkajs: true, ask }
+  const others = { allKnowKafkajs: true }
   const parts = { others, writes: { clients: [] }, clients: () => clients, refuseConnections() {}, beganMs: 0 }
   const waits = new Waits(clock, PRODUCERS_UNTIL_MS)
   const notices = { send: async () => {} } as Notices
@@ -53,13 +50,8 @@ async function refusedIn(scene: Scene): Promise<string[]> {
   return refused.sort()
 }
 
-test('a producer whose sends went on only until one reached another broker gets no error', async t => {
-  const early = { writesMs: [70, 440, 900], heldSinceMs: 440 }
-  const late = { writesMs: [70, 590, 1100], heldSinceMs: 590 }
+test('only a producer that goes on during a hold gets an error', async t => {
+  const early = { writesMs: [70, 900] }
+  const late = { writesMs: [590, 1100] }
   t.strictSame(await refusedIn({ stream: STREAM, early, late }), ['stream'])
-})
-
-test('a producer that goes on gets an error, also if its responses are held back late or never', async t => {
-  const { writesMs } = STREAM
-  t.strictSame(await refusedIn({ late: { writesMs, heldSinceMs: 560 }, never: { writesMs } }), ['late', 'never'])
 })

@@ -1,17 +1,18 @@
 // A broker stops while kafkajs produces and consumes.
 
+import { createHash } from 'node:crypto'
 import net from 'node:net'
 import type { ISocketFactory } from 'kafkajs'
 import { test } from 'tap'
 import { NEVER } from '../../../broker/kafkajs/clients/client.ts'
-import { OtherBrokers } from '../../../broker/kafkajs/clients/other-brokers.ts'
 import { refuseLastWrite } from '../../../broker/kafkajs/stop/last-write.ts'
 import type { Notices } from '../../../broker/kafkajs/stop/notices.ts'
 import { DepartingProducers, type DepartureParts } from '../../../broker/kafkajs/stop/producers.ts'
 import { mayHaveProxy, type Route } from '../../../broker/kafkajs/stop/proxies.ts'
-import { SentContents } from '../../../broker/kafkajs/stop/repeats.ts'
 import { StoppingBrokers } from '../../../broker/kafkajs/stop/stopping-brokers.ts'
-import { PRODUCERS_UNTIL_MS, Waits } from '../../../broker/kafkajs/stop/waits.ts'
+import { PRODUCERS_UNTIL_MS } from '../../../broker/kafkajs/stop/timeline.ts'
+import { Waits } from '../../../broker/kafkajs/stop/waits.ts'
+import { expectRepeats, findProducer } from '../../../protocol/cluster/kafkajs-messages.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
@@ -165,7 +166,7 @@ test("connections that may be a producer's end before the port closes, although 
   t.strictSame(haveEnded, [true, true])
 })
 
-test('a broker that holds back responses tells for whom, and makes no transactional producer refresh', async t => {
+test('a broker that holds back responses makes no transactional producer refresh', async t => {
   const brokers = await Brokers.start(t)
   await brokers.create('orders', [[2, 3, 1]])
   const connection = await brokers.open(2)
@@ -185,14 +186,9 @@ test('a broker that holds back responses tells for whom, and makes no transactio
   await notify(true)
   const written = write(writer, 'orders', 'a', { producerId: 7, producerEpoch: 0, baseSequence: 0 })
   await until(() => brokers.logEnd(2, 'orders') === 1, 'the write')
-  const { clientId } = brokers
-    .accepted(2)
-    .map(each => kafkajs.clientOf(each))
-    .find(each => each.producerId === 7)!
-  const isHeld = () => kafkajs.findProducer({ clientId, producerId: 7 }).heldForMs >= 0
-  t.strictSame([isHeld(), (await find()) > 0], [true, true])
+  t.ok((await find()) > 0)
   await Promise.all([notify(false), written])
-  t.strictSame([isHeld(), await find()], [false, -1])
+  t.equal(await find(), -1)
 })
 
 test('the part of a send that a quota holds back is stored', async t => {
@@ -213,23 +209,22 @@ test('the request for which a producer gets an error', async t => {
   await brokers.create('other', [[1]])
   await write(await brokers.open(1), 'other', 'a')
   const client = kafkajs.clientOf(brokers.accepted(1).findLast(each => each.mayBeKafkajs && each.clientId !== null)!)
-  const others = new OtherBrokers(client.broker)
-  t.teardown(() => others.close())
   const at = (baseSequence: number) => ({ producerId: client.producerId, producerEpoch: 0, baseSequence })
 
-  /** A new producer writes 'a' to the leader, unless it `isOnlyHere`, and has 'b' refused by broker 1. */
-  const refuse = async (
-    name: string,
-    o: { isOnlyHere?: true; sendsEqualBatches?: true; transactionalId?: string } = {}
-  ) => {
+  /** A new producer writes 'a' to the leader, and has 'b' refused by broker 1. */
+  const refuse = async (name: string) => {
     await brokers.create(name, [[2, 3, 1]])
     client.producerId++
-    if (!o.isOnlyHere) await write(leader, name, 'a', at(0))
+    await write(leader, name, 'a', at(0))
     const records = buildBatch({ ...at(1), records: [{ timestamp: 1, key: null, value: Buffer.from('b') }] })
-    const draft = { ...o, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ records }] }] }
+    const draft = { acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ records }] }] }
     const handle = async (request: RequestOf<typeof produce>) => (await client.ask(2, produce, request)) ?? {}
-    const last = { client, others, repeats: kafkajs.repeats, handle, isAnswered: true, sendsEqualBatches: false, ...o }
-    const { responses } = await refuseLastWrite(completed(produce.request, 7, draft), last)
+    const { responses } = await refuseLastWrite(
+      'store-and-refuse',
+      client,
+      completed(produce.request, 7, draft),
+      handle
+    )
     return responses?.[0]?.partitionResponses?.[0]?.errorCode
   }
 
@@ -237,39 +232,18 @@ test('the request for which a producer gets an error', async t => {
   await write(leader, 'dropped', 'c', at(1))
   t.strictSame(await brokers.values('dropped'), ['a', 'b', 'c'], 'is stored, and leaves its sequence to the next')
 
-  await refuse('repeated')
-  t.strictSame(await write(leader, 'repeated', 'b', at(1)), [0, 1])
-  await write(leader, 'repeated', 'c', at(2))
-  await write(leader, 'repeated', 'b', at(3))
-  t.strictSame(await brokers.values('repeated'), ['a', 'b', 'c', 'b'], 'is taken for a repeat only once')
-
-  await write(leader, 'other', 'b', { ...at(0), producerId: client.producerId + 1 })
-  await refuse('stale')
-  const { topics } = await leader.send(metadata, 6, { topics: [{ name: 'other' }] })
-  t.equal(
-    topics[0]?.partitions[0]?.leaderId,
-    2,
-    'leaves a forwarded part of its send with the broker that has answered'
-  )
-
-  await refuse('equal', { sendsEqualBatches: true })
+  await refuse('equal')
+  const olderBroker = await brokers.open(2)
+  const digest = createHash('sha256').update('undefined;1;b1;0').digest('base64')
+  const batches = [{ topic: 'equal', partition: 0, digest, baseOffset: 1 }]
+  t.equal((await olderBroker.send(findProducer, 0, { clientId: 'unknown' })).isFound, true)
+  await olderBroker.send(expectRepeats, 0, { producerId: client.producerId, batches })
   await write(leader, 'equal', 'b', at(1))
-  t.strictSame(await brokers.values('equal'), ['a', 'b', 'b'], 'is stored twice in doubt')
-
-  await refuse('alone', { isOnlyHere: true })
-  t.strictSame(await brokers.values('alone'), [], 'is not stored if its repetition is certain')
-
-  t.equal(await refuse('failed', { transactionalId: 'shop' }), ErrorCode.BROKER_NOT_AVAILABLE, 'fails a transaction')
-})
-
-test('equal content counts as a repetition only if the producer has shown distinct content', async t => {
-  const contents = new SentContents()
-  const after = (value: string, timestamp: number): boolean => {
-    const records = buildBatch({ records: [{ timestamp, key: null, value: Buffer.from(value) }] })
-    contents.note(1, completed(produce.request, 7, { topicData: [{ name: 'orders', partitionData: [{ records }] }] }))
-    return contents.mayRepeat(1)
-  }
-  t.strictSame(['a', 'b', 'a', 'c'].map(after), [true, false, true, true])
+  t.strictSame(
+    await brokers.values('equal'),
+    ['a', 'b', 'b'],
+    'drops no equal record, even if release 0.4.0 asks for it'
+  )
 })
 
 test('a proxy is suspected where the client has not connected to the advertised address', async t => {

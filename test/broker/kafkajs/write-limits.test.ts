@@ -17,7 +17,7 @@ const OFFSETS = { baseOffset: 4, logAppendTimeMs: -1, logStartOffset: 0 }
 const COPY = { leaderEpoch: 0, endOffset: 5, ...OFFSETS }
 
 /** The leader refuses each batch after `waitMs`. Its log has COPY, and has committed it. */
-async function forward(waitMs: number, copies: readonly object[]) {
+async function forward(waitMs: number, copies: readonly object[], deadlineMs = 30_000) {
   const clock = new SimulatedClock()
   const topicsByName = new Map([['orders', { partitions: [{ leader: 2, leaderEpoch: 1, isr: [1, 2] }] }]])
   const ask = async (_brokerId: number, api: Api) => {
@@ -29,10 +29,11 @@ async function forward(waitMs: number, copies: readonly object[]) {
     return { topics: [{ partitions: [{ errorCode: ErrorCode.NONE, ...found }] }] }
   }
   const broker = { nodeId: 1, clock, metadata: { image: { topicsByName } }, health: { isolation: 'none' } }
-  const client = { broker, ask, canReach: () => true, forwarded: new Map() } as unknown as Client
+  const stamps = { stamperFor: async () => (stamp: object) => stamp }
+  const client = { broker, ask, canReach: () => true, stamps } as unknown as Client
   const records = buildBatch({ records: [{ timestamp: 0, key: null, value: null }] })
   const request = { transactionalId: null, acks: -1, timeoutMs: 30_000 }
-  const write = { topic: 'orders', partition: 0, request, records, copies: [] }
+  const write = { topic: 'orders', partition: 0, request, records, copies: [], sentMs: 0, deadlineMs }
   const result = new ForwardedWrites().retry(client, write, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   const timed = result?.then(each => ({ ...each, seconds: Math.floor(clock.monotonicMs() / 1000) }))
   await clock.advance(30_000)
@@ -45,4 +46,8 @@ test('a batch that no leader accepts is refused after 10 s', async t => {
 
 test('the copy of a leader that has waited for more than 10 s is still looked for', async t => {
   t.strictSame(await forward(20_000, [COPY]), { errorCode: ErrorCode.NONE, ...OFFSETS, seconds: 20 })
+})
+
+test('a batch is not tried again after its request has timed out', async t => {
+  t.strictSame(await forward(1000, [], 3000), { ...REFUSED, seconds: 3 })
 })

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import type { KafkajsContext } from '../../../broker/kafkajs/clients/client.ts'
 import type { Later } from '../../../broker/runtime/later.ts'
 import { Kafka } from '../../../clients/kafkajs/index.ts'
-import { forwardFor } from '../../../protocol/cluster/kafkajs-messages.ts'
+import { forwardFor, forwardStamp } from '../../../protocol/cluster/kafkajs-messages.ts'
 import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
@@ -66,6 +66,15 @@ test('writes at a former leader', async t => {
     const forwarding = await brokers.open(1)
     await forwarding.send(forwardFor, 0, { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' })
     t.strictSame(await write(forwarding, 'refused', 'c'), NOT_LEADER)
+  })
+
+  await t.test('a request with an expired stamp closes its connection', async t => {
+    const forwarding = await brokers.open(2)
+    await forwarding.send(forwardFor, 0, { principal: 'User:ANONYMOUS', clientHost: '127.0.0.1' })
+    const { clockMs } = await forwarding.send(forwardStamp, 0, {})
+    await forwarding.send(forwardStamp, 0, { stamps: [{ brokerId: 1, sentMs: clockMs, checkedMs: clockMs - 3000 }] })
+    await t.rejects(write(forwarding, 'refused', 'd'), { code: 'ERR_DISCONNECTED' })
+    t.equal(brokers.logEnd(2, 'refused'), 0)
   })
 
   await t.test('the producer of moldau/kafkajs is one of the other clients', async t => {

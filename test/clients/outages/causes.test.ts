@@ -109,7 +109,7 @@ const nameTrouble = (nodeId: number, hasAddress: boolean) => ({
   nameTroubles: [{ host: `kafka-${nodeId}`, nodeId, text: `the look-up of kafka-${nodeId} takes 5.0 s`, hasAddress }]
 })
 
-const WELL = { oldestSyncMs: 0, disks: [], links: [], degraded: [] }
+const WELL = { oldestSyncMs: 0, disks: [], forwardedProducers: [], links: [], degraded: [] }
 const HUNG = { ...WELL, oldestSyncMs: 4200, disks: [{ directory: '/data', waitMs: 4200, medianMs: 2 }] }
 const unanswered = (brokerId: number) => [{ brokerId, waitMs: 9000, medianMs: 1, trouble: 'connection timed out' }]
 const verdict = (cause: string, peers: number[] = [], returnsInMs = -1) => [
@@ -127,6 +127,10 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'a degraded broker is named with its hung disk': [
     withHealth({ ...WELL, degraded: verdict('disk-hangs') }, HUNG),
     /^problem the disk of broker 2 hangs: a sync in \/data has not ended for 4s; it leads only [^\n]*$/
+  ],
+  'the producers that stay on a slow broker are named': [
+    withHealth({ ...WELL, degraded: verdict('slow', [1, 3]) }, { ...WELL, forwardedProducers: ['shop'] }),
+    /\nwarning producers of stock kafkajs still write through the slow broker 2: "shop" -> .*'moldau\/kafkajs'/
   ],
   'a hung disk is named without a verdict too': [withHealth(WELL, HUNG), /^problem the disk of broker 2 hangs[^\n]*$/],
   'a short wait for a disk is left to the controller': [withHealth(WELL, JUST_HUNG), /^$/],

@@ -51,6 +51,12 @@ test('a disk hangs or is slow only in comparison with the disks of the other bro
   t.strictSame(causesAmong({}, { disk: slow(60), isDegraded: true }, {}), ['2 disk-slow'], 'well only below half')
 })
 
+test('a starved broker is slow although some of its pings are nearly quick', async t => {
+  const seen = (lowMs: number, usualMs: number) =>
+    causesAmong({ links: { 2: { medianMs: usualMs }, 3: { lowMs, medianMs: 200 } } }, {}, {})
+  t.strictSame([seen(50, 2), seen(5, 2), seen(50, 200)], [['3 slow 1'], [], []])
+})
+
 test('brokers on one machine or in one rack are compared with those elsewhere', async t => {
   const hung = { disk: HANGS }
   t.strictSame(causesAmong({}, {}, {}, {}, hung, hung, hung), [], 'the three replicas of a busy partition')

@@ -112,6 +112,16 @@ test('a reassignment can be changed and cancelled', async t => {
   shows(t, partition(on), { replicas: [2, 3], isr: [2, 3], leader: 2 })
 })
 
+test('a cancelled reassignment keeps an added replica until an original one takes its place', async t => {
+  const on = withTopic([1, 2, 3, 4], [1, 2], { 'min.insync.replicas': '2' })
+  reassign(on, [3, 4])
+  alter(on, [1, 3])
+  t.equal(reassign(on, null), 'NONE')
+  shows(t, partition(on), { isr: [1, 3], removingReplicas: [3, 4] })
+  alter(on, [1, 2, 3])
+  shows(t, partition(on), { replicas: [1, 2], isr: [1, 2], addingReplicas: [], removingReplicas: [] })
+})
+
 test('if only new replicas are in sync, cancelling a reassignment requires an unclean election', async t => {
   for (const isUnclean of [false, true]) {
     const on = withTopic([1, 2, 3, 4], [1, 2], isUnclean ? { 'unclean.leader.election.enable': 'true' } : {})

@@ -76,3 +76,15 @@ test('through planned changes a member joins only for a reason, keeps its id, an
     ['members-sent-on', 'ok']
   )
 })
+
+test('the records of a service with one send at a time keep their order', async t => {
+  const stored = (...values: string[]) =>
+    verdictsOf(history => {
+      for (const value of ['a', 'killed', 'b']) history.sequenced('s', value, value !== 'killed')
+      history.checkSends(logsOf(...values))
+    })
+  t.strictSame(stored('a', 'a', 'b'), ['ok', 'ok'])
+  t.strictSame(stored('b', 'a'), ['send-order', 'send-order'])
+  t.strictSame(stored('a', 'b', 'a'), ['send-order', 'ok'])
+  t.strictSame(stored('a', 'b', 'killed'), ['send-order', 'ok'])
+})

@@ -38,6 +38,7 @@ test('a run takes only one of the two packages', async t => {
 const SEARCHES = {
   'leader refuses writes': { firstSeed: 1, ms: 12_000 },
   'leader refuses fetches': { firstSeed: 3, ms: 12_000 },
+  'equals the one before': { firstSeed: 1, ms: 12_000 },
   // The coordinator must stay away for longer than its members retry.
   'leaves its members': { firstSeed: 5, ms: 30_000 }
 }

@@ -1,5 +1,5 @@
 // Each of these bugs undoes one thing that the broker does for kafkajs. Like the bugs in planted.ts, they are injected
-// into the compiled program to test the simulator. Planned changes alone must find them.
+// into the compiled program to test the simulator. Planned changes alone must find them, unless they name faults.
 import { one, type Plant } from './planted.ts'
 
 const OWN = 'broker/kafkajs'
@@ -38,12 +38,25 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping broker does not store the write that it refuses',
     expected: ['send-whole'],
-    changes: one(`${OWN}/stop/last-write.js`, 'await writesElsewhere(write)', 'false')
+    changes: one(`${OWN}/stop/last-write.js`, 'await handle(request)', '{}')
   },
   {
-    name: 'kafkajs: the repeat of a refused write is stored again',
+    name: 'kafkajs: a stopping broker drops a write that equals the one before it',
     expected: ['send-whole'],
-    changes: one(`${OWN}/stop/repeats.js`, '!expected?.batches.length', 'true')
+    changes: one(
+      `${OWN}/stop/producers.js`,
+      'const action = actionFor(',
+      `const before = client.content;
+      client.content = request.topicData[0]?.partitionData[0]?.records.toString('hex', 61);
+      if (client.content === before) return {};
+      const action = actionFor(`
+    )
+  },
+  {
+    name: 'kafkajs: a leader appends a forwarded write behind its successors',
+    expected: ['send-order'],
+    kinds: ['blocked-port', 'cut'],
+    changes: one(`${OWN}/forwarding/recent-writers.js`, 'stamp ? admissionOf', 'false ? admissionOf')
   },
   {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
@@ -70,4 +83,4 @@ const BUGS: readonly Plant[] = [
   }
 ]
 
-export const KAFKAJS_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, clients: ['kafkajs'], kinds: [] }))
+export const KAFKAJS_PLANTS: readonly Plant[] = BUGS.map(each => ({ kinds: [], ...each, clients: ['kafkajs'] }))

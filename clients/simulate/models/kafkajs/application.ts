@@ -2,7 +2,7 @@
 // with many records in a send, and a group of two that begins at the ends of the logs.
 import type * as KafkaJs from 'kafkajs'
 import { pause } from '../../../../storage/files/pause.ts'
-import type { ApplicationHistory } from '../../checkers/application.ts'
+import { type ApplicationHistory, RECURRING } from '../../checkers/application.ts'
 import type { Room } from '../../world/courier.ts'
 import { simulatedRequire } from '../../world/simulated-require.ts'
 import { simulatedKafka } from './client.ts'
@@ -23,12 +23,19 @@ interface Service {
   readonly longestPauseMs: number
   /** Sends on while earlier sends are open, as a web server does. Each such service is in half of the runs. */
   readonly neverWaits?: boolean
+  /** Sends the same keys and values again and again. Only the timestamps tell its records apart. */
+  readonly recurs?: boolean
+  /** Sends one record at a time, always to the same partition, with this `acks`. It is killed in some of its sends. */
+  readonly sequenceAcks?: number
 }
 
 const SERVICES: readonly Service[] = [
   { name: 'plain', config: {}, atOnce: 3, longestPauseMs: 5000 },
   { name: 'plain-stream', config: {}, atOnce: 1, longestPauseMs: 1200, neverWaits: true },
   { name: 'idempotent-stream', config: { idempotent: true }, atOnce: 1, longestPauseMs: 1200, neverWaits: true },
+  { name: 'recurring', config: { idempotent: true }, atOnce: 1, longestPauseMs: 1200, neverWaits: true, recurs: true },
+  { name: 'sequence', config: {}, atOnce: 1, longestPauseMs: 3000, sequenceAcks: -1 },
+  { name: 'sequence-acks-1', config: {}, atOnce: 1, longestPauseMs: 1200, sequenceAcks: 1 },
   { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
   { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 5000 },
   {
@@ -39,6 +46,12 @@ const SERVICES: readonly Service[] = [
   }
 ]
 const MOST_RECORDS = 6
+const ONCE: Service = { name: 'once', config: {}, atOnce: 1, longestPauseMs: 0 }
+const RECURRING_PARTITIONS = 3
+const KILL_ONE_IN = 20
+/** A supervisor kills a service whose send takes this long. */
+const HUNG_MS = 5000
+const RESTART_MS = 300
 const NAP_MS = 100
 
 export interface ApplicationOptions {
@@ -97,20 +110,45 @@ export class Application {
   /** A service starts, and so knows of added partitions, sends one record and ends. */
   async sendOnce(topic: string, partition: number): Promise<void> {
     const producer = this.#client('once').producer()
-    await this.#send('once', false, 1, async ([message]) => {
+    await this.#send(ONCE, 1, async ([message]) => {
       await producer.connect()
       return await producer.send({ topic, messages: [{ ...message!, partition }] })
     })
     await producer.disconnect()
   }
 
-  #client(clientId: string): KafkaJs.Kafka {
-    return simulatedKafka(this.#library, this.#o.room, clientId, () => {
+  #client(clientId: string, killed?: AbortSignal): KafkaJs.Kafka {
+    const onEndedEarly = (): void => {
       if (this.#o.library === 'kafkajs') this.#brokenMs.set(clientId, this.#o.room.clock.monotonicMs())
-    })
+    }
+    return simulatedKafka(this.#library, this.#o.room, clientId, { onEndedEarly, killed })
   }
 
-  async #keepSending({ name, config, atOnce, longestPauseMs, neverWaits }: Service): Promise<void> {
+  async #keepSequence(service: Service, acks: number): Promise<void> {
+    const { random, clock } = this.#o.room
+    while (!this.#isStopping) {
+      const life = new AbortController()
+      const producer = this.#client(service.name, life.signal).producer(service.config)
+      const write = ([message]: KafkaJs.Message[]) =>
+        new Promise<KafkaJs.RecordMetadata[]>((resolve, reject) => {
+          const limitMs = random.below(KILL_ONE_IN) === 0 ? random.below(5) : HUNG_MS
+          const kill = clock.after(limitMs, () => reject(new Error('killed')))
+          const sent = producer.send({ topic: ORDERS, acks, messages: [{ ...message!, partition: 0 }] })
+          sent.finally(() => kill.cancel()).then(resolve, reject)
+        })
+      const isConnected = await succeeds(producer.connect())
+      while (isConnected && !this.#isStopping && (await this.#send(service, 1, write))) {
+        await this.#pause(random.below(service.longestPauseMs * this.#o.rest))
+      }
+      life.abort()
+      void producer.disconnect()
+      await pause(clock, RESTART_MS)
+    }
+  }
+
+  async #keepSending(service: Service): Promise<void> {
+    const { name, config, atOnce, longestPauseMs, neverWaits, recurs, sequenceAcks } = service
+    if (sequenceAcks !== undefined) return await this.#keepSequence(service, sequenceAcks)
     const { random } = this.#o.room
     while (!this.#isStopping) {
       // After a failure, the sequences or the transaction of a producer are beyond repair.
@@ -123,7 +161,8 @@ export class Application {
       }
       let works = await succeeds(producer.connect())
       const send = async () => {
-        if (!(await this.#send(name, config.idempotent === true, 1 + random.below(MOST_RECORDS), write))) works = false
+        const count = recurs ? RECURRING_PARTITIONS : 1 + random.below(MOST_RECORDS)
+        if (!(await this.#send(service, count, write))) works = false
       }
       let open: Promise<unknown> = Promise.resolve()
       do {
@@ -147,28 +186,40 @@ export class Application {
   }
 
   async #send(
-    service: string,
-    isIdempotent: boolean,
+    { name: service, config, recurs, sequenceAcks }: Service,
     count: number,
     write: (messages: KafkaJs.Message[]) => Promise<KafkaJs.RecordMetadata[]>
   ): Promise<boolean> {
     const { room, history } = this.#o
     const number = this.#sends++
     const values = Array.from({ length: count }, (_, index) => `${service}:${number}:${index}`)
+    const stopsBefore = history.endedStops
     const beganMs = room.clock.monotonicMs()
     // kafkajs gives a record without a key another partition in each attempt.
     const hasKeys = room.random.below(3) > 0
-    const messages = values.map(value => ({ key: hasKeys ? String(room.random.below(1000)) : null, value }))
+    const messages = recurs
+      ? this.#recurring(values)
+      : values.map(value => ({ key: hasKeys ? String(room.random.below(1000)) : null, value }))
     const told = await write(messages).catch(() => null)
     this.counts[told === null ? 'kafkajsFailedSends' : 'kafkajsSends']++
+    if (sequenceAcks !== undefined) history.sequenced(service, values[0]!, told !== null)
+    // With acks=1, a change of the leader may lose the record.
+    if (sequenceAcks === 1) return told !== null
     if (told === null || (this.#brokenMs.get(service) ?? -1) >= beganMs) return false
     // A broker that has not answered yet leaves a null in the result.
     const batches = told
       .filter(Boolean)
       .map(each => ({ partition: `${each.topicName}-${each.partition}`, offset: Number(each.baseOffset) }))
-    const neverWaits = SERVICES.some(each => each.name === service && each.neverWaits)
-    history.resolved({ service, number, values, isIdempotent, neverWaits, batches })
+    history.resolved({ service, number, values, isIdempotent: config.idempotent === true, stopsBefore, batches })
     return true
+  }
+
+  #recurring(names: readonly string[]): KafkaJs.Message[] {
+    const { room, history } = this.#o
+    return names.map((name, partition) => {
+      const timestamp = String(history.timestampFor(name, room.clock.nowMs()))
+      return { partition, key: null, value: RECURRING, timestamp }
+    })
   }
 
   /** Starts a new consumer whenever kafkajs has given up, as a supervisor would. */
@@ -203,7 +254,13 @@ export class Application {
     await consumer.subscribe({ topics: [ORDERS, QUIET] })
     await consumer.run({
       eachMessage: ({ topic, partition, message }) =>
-        checked(() => history.handled(`${topic}-${partition}`, Number(message.offset), String(message.value)))
+        checked(() =>
+          history.handled(
+            `${topic}-${partition}`,
+            Number(message.offset),
+            history.nameOf(String(message.value), Number(message.timestamp))
+          )
+        )
     })
   }
 }

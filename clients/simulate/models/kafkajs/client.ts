@@ -3,15 +3,28 @@ import type { Socket } from 'node:net'
 import type * as KafkaJs from 'kafkajs'
 import type { Room } from '../../world/courier.ts'
 
-/** `onEndedEarly` is called when a connection opens that kafkajs has already ended. */
+interface Lifetime {
+  /** Called when a connection opens that kafkajs has already ended. */
+  readonly onEndedEarly?: () => void
+  /** Plays the end of the process: its connections close, and it opens no others. */
+  readonly killed?: AbortSignal | undefined
+}
+
 export function simulatedKafka(
   library: typeof KafkaJs,
   { bootstrap, network }: Room,
   clientId: string,
-  onEndedEarly?: () => void
+  { onEndedEarly, killed }: Lifetime = {}
 ): KafkaJs.Kafka {
+  const open = new Set<ReturnType<typeof network.connect>>()
+  killed?.addEventListener('abort', () => {
+    for (const stream of open) stream.destroy()
+  })
   const socketFactory: KafkaJs.ISocketFactory = ({ host, port, onConnect }) => {
+    if (killed?.aborted) throw new Error('the process has ended')
     const stream = network.connect(host, port)
+    open.add(stream)
+    stream.once('close', () => open.delete(stream))
     const write = stream.write.bind(stream)
     const end = stream.end.bind(stream)
     let hasEnded = false

@@ -63,11 +63,12 @@ export class PlannedChanges {
   }
 
   async run(): Promise<void> {
-    const { courier, dice, cluster, application } = this.#o
+    const { courier, dice, cluster, application, history } = this.#o
     const { clock } = courier.room
     for (;;) {
       await pause(clock, dice.between(POLL_MS, 5000))
       while (cluster.isPlanned && !cluster.isWhole()) await pause(clock, POLL_MS)
+      history.endedStops = history.begunStops
       if (this.#isStopping) return
       await application.hurry(dice.pick(AT_A_CHANGE))
       await this.#change().catch(error => {
@@ -87,6 +88,7 @@ export class PlannedChanges {
       const nodeId = dice.pick(this.#brokers)
       const downMs = dice.pick(DOWN_MS)
       this.#note(`a stop of broker ${nodeId} for ${downMs} ms`)
+      this.#o.history.begunStops++
       cluster.restart(nodeId, downMs)
     } else if (choice < 6) await this.#electAll()
     else if (choice < 9) await this.#move()
