@@ -20,7 +20,7 @@ import {
 import { nodeRdkafka } from './clients/node-rdkafka.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
-import { upgrade, upgradeFromFirst, upgradeFromSecond } from './cluster/upgrade.ts'
+import { upgrade, upgradeFromFirst, upgradeFromSecond, upgradeFromThird } from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
 import { connect } from './connect/connect.ts'
 import { mirrorMaker } from './connect/mirror-maker.ts'
@@ -96,6 +96,7 @@ export const SUITES: readonly Suite[] = [
   moveIn,
   mixed,
   upgrade,
+  upgradeFromThird,
   upgradeFromSecond,
   upgradeFromFirst,
   securing,
@@ -146,6 +147,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         javaGroups,
         mirrorUpgrade,
         upgrade,
+        upgradeFromThird,
         upgradeFromSecond,
         upgradeFromFirst,
         schemas,
@@ -216,9 +218,10 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'mirror-maker': ['connect'],
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
     'mirror-upgrade': ['0.3.0'],
-    upgrade: ['0.3.0'],
+    upgrade: ['0.4.0'],
+    'upgrade-0.3.0': isFast ? [] : ['0.3.0'],
     'upgrade-0.2.0': isFast ? [] : ['0.2.0'],
-    'upgrade-0.1.0': ['0.1.0']
+    'upgrade-0.1.0': isFast ? [] : ['0.1.0']
   }
   return builds[name] ?? []
 }

@@ -14,7 +14,7 @@ import { checkCopies, checkPartition, groupLag, readPartition } from '../../../s
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
 import { CLI, LATE_SYNCS } from '../../harness/processes.ts'
 import { eventually } from '../../harness/waiting.ts'
-import { ONLY_IN_FULL_RUN, programOf, RELEASES, type Release } from '../frame/cache.ts'
+import { NEWEST_RELEASE, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
@@ -27,7 +27,8 @@ const HEAL_LIMIT_MS = 60_000
 const TOGETHER_MS = 2000
 const METADATA_VERSION = 'metadata.version'
 
-export const upgrade = upgradeFrom('0.3.0', 'upgrade')
+export const upgrade = upgradeFrom(NEWEST_RELEASE, 'upgrade')
+export const upgradeFromThird = upgradeFrom('0.3.0', 'upgrade-0.3.0')
 export const upgradeFromSecond = upgradeFrom('0.2.0', 'upgrade-0.2.0')
 export const upgradeFromFirst = upgradeFrom('0.1.0', 'upgrade-0.1.0')
 
@@ -38,11 +39,11 @@ function upgradeFrom(release: Release, name: string): Suite {
     async run(target, checks) {
       const { kind, scratch } = target
       if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
-      if (target.fast && release === ONLY_IN_FULL_RUN) return checks.skip('all', 'only without --fast')
+      if (target.fast && release !== NEWEST_RELEASE) return checks.skip('all', 'only without --fast')
       if (!existsSync(programOf(RELEASES[release]))) {
         return checks.skip('all', `release ${release} is not built; run with --build in a clone with its history`)
       }
-      // On slow disks, upgraded followers ask for continued fetch sessions, which the releases do not know.
+      // On slow disks, upgraded followers ask for continued fetch sessions, which releases up to 0.3.0 do not know.
       const stage = await setUp(scratch, release, target.fast ? [] : LATE_SYNCS)
       try {
         await upgradeUnderLoad(stage, checks, target)
