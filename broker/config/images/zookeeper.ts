@@ -1,5 +1,6 @@
-// Refuses a new broker that expects to find others through ZooKeeper. Each would be a healthy cluster of its own, and
-// acknowledge records that the consumers of the others never get. A single broker needs no ZooKeeper, and starts.
+// Refuses a new broker that names a ZooKeeper and asks for replicas on other brokers. Each broker would be a cluster of
+// its own, and acknowledge records that the consumers of the others never get. An id or a host name does not prove that
+// there are others, so any other broker starts with a warning.
 import { posix } from 'node:path'
 import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
 import { failSetting } from '../security-properties.ts'
@@ -8,8 +9,7 @@ import { type Disk, type Draft, exists } from './draft.ts'
 
 const VOTERS = 'controller.quorum.voters'
 const MAP = 'listener.security.protocol.map'
-const OFFSETS_REPLICAS = 'offsets.topic.replication.factor'
-const REPLICA_COUNTS = [OFFSETS_REPLICAS, 'default.replication.factor', 'min.insync.replicas']
+const REPLICA_COUNTS = ['offsets.topic.replication.factor', 'default.replication.factor', 'min.insync.replicas']
 /** Not 9093, which such files often give to the second broker. */
 const CONTROLLER_PORT = 9490
 
@@ -18,9 +18,10 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
   const origin = unused.find(({ key, text }) => key === 'zookeeper.connect' && text.trim() !== '')?.origin
   if (origin === undefined || draft.text(VOTERS) || draft.text('controller.quorum.bootstrap.servers')) return
   const alone = `${origin}: ZooKeeper is not used, so this broker`
-  const sign = signOfOthers(draft)
+  const brokers = Number(draft.text('moldau.brokers') || 1)
+  const unmet = REPLICA_COUNTS.find(key => Number(draft.text(key)) > brokers)
   // A broker that already serves data must survive an upgrade.
-  if (sign === null || (await hasData(draft, values, disk))) {
+  if (unmet === undefined || (await hasData(draft, values, disk))) {
     draft.warnings.push(`${alone} is a cluster of its own; the brokers of one cluster need ${VOTERS}`)
     return
   }
@@ -29,7 +30,7 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
     prefix === undefined ? `  ${key}=${value}` : `  ${prefix}${key.toUpperCase().replaceAll('.', '_')}: ${value}`
   )
   const message = [
-    `${alone} would be a cluster of its own, but ${sign} suggests that there are others.`,
+    `${alone} would be a cluster of its own, but ${unmet}=${draft.text(unmet)} needs other brokers.`,
     'To form one cluster, give each broker these lines with its own id and listeners, and a new volume.',
     'Keep the volumes of brokers that have run, because they may have records.',
     'The voters are the same for all: ID@HOST:PORT of each broker.',
@@ -53,25 +54,6 @@ function idOf(draft: Draft): string {
 
 function hostsOf(draft: Draft): string[] {
   return [...draft.listeners('advertised.listeners'), ...draft.listeners()].map(each => each.host)
-}
-
-/** Null if the settings are those of a single broker. */
-function signOfOthers(draft: Draft): string | null {
-  const replicas = REPLICA_COUNTS.find(key => Number(draft.text(key)) > Number(draft.text('moldau.brokers') || 1))
-  if (replicas !== undefined) return `${replicas}=${draft.text(replicas)}`
-  const id = idOf(draft)
-  // Only one broker of a cluster has this id, so it may start if the others do not.
-  if (id === '1') return null
-  // Kafka's own example of a single broker has the id 0 and one replica.
-  if (Number(id) > 1 || (id === '0' && draft.text(OFFSETS_REPLICAS) !== '1')) return `the id ${id}`
-  const host = hostsOf(draft).find(each => each.toLowerCase().split('.').some(isNameOfFurtherBroker))
-  return host === undefined ? null : `the host name ${host}`
-}
-
-function isNameOfFurtherBroker(name: string): boolean {
-  const suffix = /(?:kafka|broker)[-_]?(?:node|server)?[-_]?(\d+)$/.exec(name)?.[1]
-  if (suffix !== undefined) return Number(suffix) !== 1
-  return /(kafka|broker)[-_]?([b-e]|two|three)$/.test(name)
 }
 
 function settingsOfCluster(draft: Draft): Record<string, string> {
