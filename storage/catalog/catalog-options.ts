@@ -48,6 +48,7 @@ export type CatalogEvent =
   | 'journal-lost'
   | 'torn-tail-cut'
   | 'records-set-aside'
+  | 'log-files-rebuilt'
   | 'cut-records-kept'
   | 'cut-records-not-kept'
   | 'cut-records-deleted'

@@ -92,6 +92,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     },
     onGap: topicPartition => unreadable.onGap(topicPartition),
     onRecoveryPoint: () => housekeeping.recordSoon(),
+    onRebuilt: data => o.onEvent('warn', 'log-files-rebuilt', data),
     onSetAside: data => o.onEvent('warn', 'records-set-aside', data),
     onTornTail: data => o.onEvent('warn', 'torn-tail-cut', data),
     recordLogStart: async () => {

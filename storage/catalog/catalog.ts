@@ -423,12 +423,13 @@ export class Catalog {
     const isMetadata = topicPartition.topic === METADATA_TOPIC
     try {
       const known = this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
-      const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
+      const owner = known === null ? this.parts.checkpoints.syncedTopicIdOf(name) : known
+      const isNew = owner === undefined || (topicId !== null && owner !== null && owner !== topicId)
       if (isMetadata && !known) await this.#forgetRemovedMetadata(name)
       if (isOnlyReplica && (!isNew || known === undefined)) this.#shortLogs.checkComplete(name)
       if (isNew) {
         this.parts.checkpoints.checkNothingLost(name, topicId, known)
-        if (known) await this.#retire(topicPartition, 'stray')
+        if (owner) await this.#retire(topicPartition, 'stray')
         await this.parts.checkpoints.forget(name, this.parts.logs)
       }
       // The quorum state is stored in the directory of the metadata log, so that directory is created immediately.

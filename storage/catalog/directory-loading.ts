@@ -79,6 +79,7 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
     onEvent('error', 'journal-lost', { directory, reason, logs: short.length, listedIn: shortLogs.file })
   }
   await beginUse(files, directory, () => markUpkeep(files, directory))
+  await checkpoints.repair()
   await replayJournal({ ...o, ...past, directory, directoryId, names, suspects, onShort })
   return {
     names,

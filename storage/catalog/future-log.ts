@@ -12,6 +12,7 @@ import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
 import { damageFailure, damageOf } from '../log/state/damage.ts'
 import { SET_ASIDE_SUFFIX } from '../log/state/set-aside.ts'
+import { writeChecksums } from '../log/write-checksums.ts'
 import type { Catalog } from './catalog.ts'
 import { partitionName } from './directory/partition-names.ts'
 import { asFailure } from './directory-failure.ts'
@@ -207,6 +208,7 @@ export class FutureLog {
       segment.moveTo(state.directory)
       state.options.openFiles.detach(segment.file)
     }
+    writeChecksums(state)
     this.#target.futures.delete(this.#name)
     this.#target.recordHighWatermark(this.#name, this.#source.highWatermarkOf(topicPartition))
     this.#source.release(this.#name)

@@ -19,7 +19,7 @@ import { replaceByCopy } from '../log/segments/segment-files.ts'
 import { setAsidePath } from '../log/state/set-aside.ts'
 import { isValidBatch } from '../log/state/walk.ts'
 import type { CatalogOptions } from './catalog-options.ts'
-import { readTopicId } from './directory/checkpoints.ts'
+import { differInOneBit, readTopicId } from './directory/checkpoints.ts'
 import { parseDirectoryName, takeStock } from './directory/partition-names.ts'
 import type { Suspects } from './directory/suspects.ts'
 import { asFailure } from './directory-failure.ts'
@@ -132,7 +132,8 @@ async function restoreLog(o: ReplayOptions, name: string, entries: readonly Entr
     else outcome.skips.push({ reason: result, baseOffset: baseOffset(batches[0]!, 0), endOffset })
   }
   const topicId = await topicIdIn(files, directory)
-  const isOurs = (entry: Entry): boolean => entry.topicId === null || topicId === null || entry.topicId === topicId
+  const isOurs = (entry: Entry): boolean =>
+    entry.topicId === null || topicId === null || entry.topicId === topicId || differInOneBit(entry.topicId, topicId)
   for (const runs of runsBySegment(entries.filter(entry => !isOurs(entry))).values()) {
     for (const run of runs) note(run, SKIPPED.otherTopic)
   }

@@ -39,6 +39,7 @@ export interface LogOpenerOptions {
   readonly onGap: (topicPartition: TopicPartition) => boolean
   readonly onRecoveryPoint: () => void
   readonly onTornTail: (data: object) => void
+  readonly onRebuilt: (data: object) => void
   readonly onSetAside: (data: object) => void
   readonly recordLogStart: () => Promise<void>
   readonly recordFirstSegment: () => Promise<void>
@@ -70,7 +71,8 @@ export class LogOpener {
     const { checkpoints, logs } = this.#o
     const options = this.optionsOf(topicPartition, topicId, config, isNew)
     const log = await Log.open(options, names => checkpoints.firstSegments.check(options, names, isOnlyReplica, logs))
-    const { directory, logEndOffset, truncatedBytes, setAside } = log.state
+    const { directory, logEndOffset, truncatedBytes, setAside, rebuiltFiles } = log.state
+    if (rebuiltFiles.length > 0) this.#o.onRebuilt({ directory, files: rebuiltFiles })
     if (setAside.length > 0) this.#o.onSetAside({ directory, logEndOffset, files: setAside })
     if (truncatedBytes > 0) this.#o.onTornTail({ directory, logEndOffset, truncatedBytes })
     if (log.state.writer.isRecoveredUnsynced) void this.#syncs.run(() => log.state.writer.syncRecovered())

@@ -8,6 +8,7 @@ import { type FileStage, filePath, SEGMENT_KINDS } from '../log/segments/file-na
 import { Segment } from '../log/segments/segment.ts'
 import { markSegmentDeleted } from '../log/segments/segment-files.ts'
 import type { LogState } from '../log/state/state.ts'
+import { writeChecksums } from '../log/write-checksums.ts'
 
 const WRITE_BYTES = 1024 * 1024
 
@@ -131,6 +132,7 @@ export class CleanedSegment {
     this.#checkPlace()
     this.#rename('swap', null)
     this.#point(null)
+    writeChecksums(log)
     await files.syncDirectory(this.#directory)
     return true
   }

@@ -72,6 +72,7 @@ async function isOldByItsFile(log: LogState, segment: Segment, nowMs: TimestampM
   const fd = files.open(segment.file.path, 'read')
   try {
     segment.loadIndexes()
+    if (segment.timeIndex.isBroken) return false
     const { maxTimestamp: timestamp, maxTimestampOffset: offset } = segment
     return await matchesBatch(files, fd, segment, { timestamp, offset })
   } finally {

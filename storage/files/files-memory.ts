@@ -106,6 +106,15 @@ export class MemoryFiles implements Files {
     return node instanceof MemoryFile && node.flipBit(bit)
   }
 
+  /** Gives a file other content, or with null removes it. The file and its directory are then durable. */
+  replace(file: string, bytes: Buffer | null): void {
+    const directory = this.#directoryAt(path.posix.dirname(unixPath(file)))
+    if (directory === null) return
+    const name = this.#spelled(directory, path.posix.basename(unixPath(file)))
+    directory.apply([[name, bytes && MemoryFile.durableWith(bytes)]])
+    directory.endSync(directory.beginSync())
+  }
+
   /** All files under a directory, sorted by name. */
   filesUnder(directory: string): string[] {
     const found: string[] = []

@@ -44,6 +44,14 @@ export class MemoryFile {
   /** The versions that partial syncs have made durable, by sector. */
   #partlySynced: Map<number, number> | null = null
 
+  static durableWith(bytes: Buffer): MemoryFile {
+    const file = new MemoryFile()
+    file.#pages = Buffer.from(bytes)
+    file.#durable = Buffer.from(bytes)
+    file.sizeInBytes = file.#durableSize = bytes.length
+    return file
+  }
+
   read(buffer: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.sizeInBytes - position))
     // Skip empty reads: in newer versions of Node.js, copy() throws if the position is beyond the end of the buffer.

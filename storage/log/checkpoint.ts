@@ -9,6 +9,7 @@ import { encodeProducers, type ProducerFiles } from './producers/producer-snapsh
 import { EPOCHS_FILE } from './segments/file-names.ts'
 import type { Segment } from './segments/segment.ts'
 import type { LogState } from './state/state.ts'
+import { writeChecksums } from './write-checksums.ts'
 
 /** Recovery reads about 1 GB per second, so it checks this number of bytes in less than a tenth of a second. */
 const CHECKPOINT_BYTES = 64 * 1024 * 1024
@@ -81,6 +82,7 @@ async function run(log: LogState): Promise<Offset> {
     // The log cannot have been truncated since the checkpoint began: a truncation waits for a running checkpoint, and
     // no checkpoint starts during a truncation.
     log.recoveryPoint = Math.max(log.recoveryPoint, await end)
+    writeChecksums(log)
   } catch (error) {
     const isFatal = !isFailure(error, 'ERR_TOO_MANY_FILES')
     if (isFatal && !log.isOffline) log.writer.fail(error, 'checkpoint')

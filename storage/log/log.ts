@@ -29,6 +29,7 @@ import type { Removals } from './state/removals.ts'
 import { LogState } from './state/state.ts'
 import { adoptEpochs, continues, firstStoredOffset, lacksEpochs, noteRemote, type RemoteEnd } from './tiers.ts'
 import { Truncation } from './truncation.ts'
+import { writeChecksums } from './write-checksums.ts'
 
 export type { AppendResult } from './append.ts'
 export { AbortFinder, inOrderOfRecords } from './read/committed-read.ts'
@@ -65,6 +66,7 @@ export class Log {
     const recovered = await recover(o, checkFiles)
     const log = new Log(o, recovered)
     if (recovered.needsCheckpoint) await checkpoint(log.state)
+    else if (recovered.lacksChecksums) writeChecksums(log.state)
     return log
   }
 

@@ -16,10 +16,12 @@ import { EPOCHS_FILE } from './segments/file-names.ts'
 import { positionsIn } from './segments/scan.ts'
 import { Segment } from './segments/segment.ts'
 import { deleteSegmentFiles } from './segments/segment-files.ts'
+import { CHECKSUMS_FILE } from './state/checksums.ts'
 import { damageFailure } from './state/damage.ts'
 import type { CutKeeper } from './state/options.ts'
 import type { LogState } from './state/state.ts'
 import { firstDifference, type RemoteEnd, startWith } from './tiers.ts'
+import { writeChecksums } from './write-checksums.ts'
 
 export class Truncation {
   readonly #log: LogState
@@ -127,6 +129,7 @@ export class Truncation {
       await truncate()
       writer.restartAt(log.logEndOffset)
       truncation.count++
+      writeChecksums(log)
     } catch (error) {
       writer.fail(error, 'write')
       throw error
@@ -166,6 +169,8 @@ export class Truncation {
     log.epochs.truncateFromEnd(end)
     for (const offset of log.checkpoint.atRolls?.keys() ?? []) if (offset > end) log.checkpoint.atRolls?.delete(offset)
     await log.snapshots.deleteAbove(end)
+    // After a crash, the truncated indexes would look damaged.
+    await log.options.files.unlink(path.join(log.directory, CHECKSUMS_FILE))
   }
 }
 

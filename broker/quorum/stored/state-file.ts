@@ -1,7 +1,9 @@
 // The file quorum-state: epoch, leader and vote of this node in Kafka's format. The file's format version equals
 // kraft.version. A vote is written to the disk before being sent, so that this node never votes for two candidates in
-// one epoch.
+// one epoch. A further field, which Kafka and older releases ignore and do not write, has a checksum of the others.
+
 import path from 'node:path'
+import { crc32 } from 'node:zlib'
 import { formatQuorumState, parseQuorumState, type QuorumState } from '../../../protocol/cluster/quorum-state.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { StoredVote } from '../../../replication/quorum/state.ts'
@@ -16,7 +18,7 @@ export function quorumStateFile(directory: string): string {
 export async function readQuorumState(files: Files, directory: string): Promise<QuorumState | null> {
   const file = quorumStateFile(directory)
   const bytes = await files.readFile(file)
-  return bytes === null ? null : stateIn(file, bytes.toString('utf8'))
+  return bytes === null ? null : stateIn(file, bytes.toString('utf8').trim())
 }
 
 /** The deletion is durable when the promise resolves. */
@@ -33,14 +35,19 @@ export function writeQuorumState(
   vote: StoredVote
 ): Promise<void> {
   const text = formatQuorumState({ ...vote, version: kraftVersion, currentVoters: voters.map(each => each.nodeId) })
-  return files.writeFileAtomically(quorumStateFile(directory), Buffer.from(text), true)
+  const checked = JSON.stringify({ ...JSON.parse(text), moldauChecksum: crc32(text) })
+  return files.writeFileAtomically(quorumStateFile(directory), Buffer.from(checked), true)
 }
 
 function stateIn(file: string, text: string): QuorumState {
   try {
-    return parseQuorumState(text)
+    const state = parseQuorumState(text)
+    const { moldauChecksum } = JSON.parse(text)
+    if (moldauChecksum === undefined || moldauChecksum === crc32(formatQuorumState(state))) return state
+    throw new MoldauError('ERR_MALFORMED', 'quorum-state does not match its checksum')
   } catch (error) {
     if (!isFailure(error)) throw error
-    throw new MoldauError(error.code, `${file}: ${error.message}`, { cause: error })
+    const advice = 'if it is damaged, delete it: the node then votes only when it has caught up'
+    throw new MoldauError(error.code, `${file}: ${error.message}; ${advice}`, { cause: error })
   }
 }

@@ -15,15 +15,17 @@ import type { Log } from '../../log/log.ts'
 import type { ActiveSegment, LogOptions } from '../../log/state/options.ts'
 import {
   CLEANER_POINTS,
+  differInOneBit,
   FIRST_SEGMENTS,
   HIGH_WATERMARKS,
+  LOG_START_COPY,
   LOG_START_OFFSETS,
   type OffsetEntry,
   RECOVERY_POINTS,
   SYNCED_ENDS
 } from './checkpoints.ts'
 import { FirstSegments } from './first-segments.ts'
-import { byName, type NamedEntries, OffsetCheckpoint } from './offset-checkpoint.ts'
+import { byName, type NamedEntries, OffsetCheckpoint, type OnDamaged } from './offset-checkpoint.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
@@ -92,17 +94,19 @@ export class CatalogFiles {
     this.retain(syncedEnds.names())
   }
 
-  static async load(
-    files: Files,
-    directory: string,
-    onDamaged: (file: string, error: unknown) => void
-  ): Promise<CatalogFiles> {
-    const load = (name: string) => {
-      const file = path.join(directory, name)
-      return OffsetCheckpoint.load(files, file, error => onDamaged(file, error))
-    }
+  static async load(files: Files, directory: string, onDamaged: OnDamaged): Promise<CatalogFiles> {
+    const load = (name: string) => OffsetCheckpoint.load(files, path.join(directory, name), onDamaged)
     const names = [RECOVERY_POINTS, LOG_START_OFFSETS, HIGH_WATERMARKS, SYNCED_ENDS, CLEANER_POINTS, FIRST_SEGMENTS]
-    return new CatalogFiles(files, directory, await Promise.all(names.map(load)))
+    const loaded = new CatalogFiles(files, directory, await Promise.all(names.map(load)))
+    const copy = path.join(directory, LOG_START_COPY)
+    await loaded.#logStartOffsets.useCopy(copy, loaded.#recoveryPoints.wasForeign, onDamaged)
+    return loaded
+  }
+
+  /** Called at a start, for the files that may otherwise not be written for a long time. */
+  async repair(): Promise<void> {
+    await this.#logStartOffsets.repair()
+    await this.#cleanerPoints.repair()
   }
 
   /** Keeps the offsets of these logs in the files, even if the logs are not opened. */
@@ -188,12 +192,19 @@ export class CatalogFiles {
     const entry = this.#syncedEnds.entry(name)
     const end = topicId !== null && entry?.topicId === topicId ? entry.offset : 0
     const isMetadata = name.startsWith(`${METADATA_TOPIC}-`) && found
-    if (end === 0 && !isMetadata) return
+    const isDamaged = found && topicId !== null && differInOneBit(found, topicId)
+    if (end === 0 && !isMetadata && !isDamaged) return
     const what = found ? `partition.metadata names topic ${found}, not ${topicId}` : 'the directory is missing'
     throw new MoldauError(
       'ERR_LOG_CORRUPT',
       `${name}: ${what}, but ${end > 0 ? `all records below offset ${end}` : 'records'} were synced`
     )
+  }
+
+  /** The topic whose records moldau has synced under this name, for a directory that has lost its partition.metadata. */
+  syncedTopicIdOf(name: string): Uuid | null {
+    const entry = this.#syncedEnds.entry(name)
+    return entry?.active && entry.offset > 0 ? (entry.topicId ?? null) : null
   }
 
   /** Whether the files hold an offset under this name that could be mistaken for an offset of a new log. */

@@ -4,11 +4,14 @@
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
+import { linesOf } from '../../files/text-lines.ts'
 import { pathIn } from '../../log/segments/file-names.ts'
 import type { ActiveSegment } from '../../log/state/options.ts'
 
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
 export const LOG_START_OFFSETS = 'log-start-offset-checkpoint'
+/** A second copy, because nothing else on the disk says which records DeleteRecords has removed. */
+export const LOG_START_COPY = 'moldau-log-start-checkpoint'
 export const HIGH_WATERMARKS = 'replication-offset-checkpoint'
 export const CLEANER_POINTS = 'cleaner-offset-checkpoint'
 /** For each log, the offset below which everything is synced. Only moldau uses this file; Kafka ignores it. */
@@ -18,6 +21,9 @@ export const FIRST_SEGMENTS = 'moldau-first-segment-checkpoint'
 export const META_PROPERTIES = 'meta.properties'
 export const PARTITION_METADATA = 'partition.metadata'
 export const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
+
+/** Begins the entry with the file's checksum (checked-offsets.ts). No topic has a colon in its name. */
+export const CHECKSUM_PREFIX = 'moldau:'
 
 const UUID = /^[A-Za-z0-9_-]{22}$/
 
@@ -34,7 +40,7 @@ export function formatOffsets(entries: readonly OffsetEntry[]): string {
   return `0\n${entries.length}\n${entries.map(lineOf).join('')}`
 }
 
-function lineOf({ topic, partition, offset, topicId, active }: OffsetEntry): string {
+export function lineOf({ topic, partition, offset, topicId, active }: OffsetEntry): string {
   if (topicId === undefined) return `${topic} ${partition} ${offset}\n`
   const segment = active ? ` ${active.baseOffset} ${active.sizeInBytes}` : ''
   return `${topic} ${partition} ${offset} ${topicId}${segment}\n`
@@ -43,8 +49,7 @@ function lineOf({ topic, partition, offset, topicId, active }: OffsetEntry): str
 /** A file that was created but not written yet has no version or count. An empty file yields no entries, as in
  *  Kafka. */
 export function parseOffsets(text: string, file: string): OffsetEntry[] {
-  const lines = text.split(/\r?\n/)
-  if (lines.at(-1) === '') lines.pop()
+  const lines = linesOf(text)
   if (lines.length < 2) return []
   if (lines[0] !== '0') throw malformed(file, 1, 'version 0 is the only supported one')
   const entries = lines.slice(2).map((line, index) => {
@@ -62,7 +67,7 @@ export function parseOffsets(text: string, file: string): OffsetEntry[] {
     return { topic, partition, offset, topicId, active }
   })
   if (lines[1] !== String(entries.length)) throw malformed(file, 2, `${entries.length} entries follow`)
-  return entries
+  return entries.filter(entry => !entry.topic.startsWith(CHECKSUM_PREFIX))
 }
 
 /** Returns no entries if the file is missing. */
@@ -126,12 +131,19 @@ export function formatPartitionMetadata(topicId: Uuid): string {
 /** Throws ERR_LOG_CORRUPT for an invalid partition.metadata. The log's topic id is then unknown. This error affects
  *  only this log, not the whole log directory. */
 export function parsePartitionMetadata(text: string, file: string): Uuid {
-  const [first, second] = text.split(/\r?\n/)
+  const [first, second] = linesOf(text)
   const refuse = (line: number, what: string) => new MoldauError('ERR_LOG_CORRUPT', `${file}, line ${line}: ${what}`)
   if (first !== 'version: 0') throw refuse(1, 'version 0 is the only supported one')
   const topicId = /^topic_id: (\S+)$/.exec(second ?? '')?.[1]
   if (topicId === undefined || !UUID.test(topicId)) throw refuse(2, 'expected a topic_id')
   return topicId
+}
+
+/** Whether two topic ids differ in a single bit of their text. Ids are random, so one of the two is damaged. */
+export function differInOneBit(first: Uuid, second: Uuid): boolean {
+  const differences = Array.from(first, (_, index) => first.charCodeAt(index) ^ second.charCodeAt(index))
+  const [bits, further] = differences.filter(difference => difference !== 0)
+  return bits !== undefined && further === undefined && (bits & (bits - 1)) === 0
 }
 
 /** Returns null if the file is missing or empty, which happens after a crash or with an older Kafka. */
@@ -165,7 +177,7 @@ export function parseCleanShutdown(text: string): number {
  *  surrounding spaces, and escapes with `\`. */
 function parseProperties(text: string): Map<string, string> {
   const entries = new Map<string, string>()
-  for (const line of text.split(/\r?\n/)) {
+  for (const line of linesOf(text)) {
     const match = /^\s*([^#!\s=:][^\s=:]*)\s*[=:\s]\s*(.*)$/.exec(line)
     if (match) entries.set(match[1]!, match[2]!.replace(/\\(.)/g, '$1').trimEnd())
   }

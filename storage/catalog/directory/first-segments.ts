@@ -125,7 +125,7 @@ export class FirstSegments {
 async function hasEpochBelow({ files, directory }: LogOptions, offset: Offset): Promise<boolean> {
   const bytes = await files.readFile(path.join(directory, EPOCHS_FILE))
   try {
-    return LeaderEpochs.parse(bytes?.toString('latin1') ?? '').epochForOffset(offset - 1) !== undefined
+    return LeaderEpochs.parse(bytes?.toString('utf8') ?? '').epochForOffset(offset - 1) !== undefined
   } catch (error) {
     if (isFailure(error, 'ERR_MALFORMED')) return false
     throw error

@@ -5,6 +5,7 @@
 import path from 'node:path'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Files } from '../../files/files.ts'
+import { linesOf } from '../../files/text-lines.ts'
 
 /** The name does not begin with `moldau`, so that the file is not deleted together with moldau's caches. */
 export const SHORT_LOGS_FILE = 'records-may-be-lost.txt'
@@ -25,7 +26,7 @@ export class ShortLogs {
   constructor(files: Files, directory: string) {
     this.#files = files
     this.#file = path.join(directory, SHORT_LOGS_FILE)
-    const lines = files.readFileSync(this.#file)?.toString('utf8').split(/\r?\n/) ?? []
+    const lines = linesOf(files.readFileSync(this.#file)?.toString('utf8') ?? '')
     this.#names = new Set(lines.filter(line => line !== '' && !line.startsWith('#')))
   }
 

@@ -35,25 +35,27 @@ export class Suspects {
   /** Loads the marks from the directories `places`. The first of these must be the log directory itself. */
   static async load(files: Files, places: readonly string[], directoryId: Uuid): Promise<Suspects> {
     const suspects = new Suspects(files, places, directoryId)
+    let isDamaged = false
     for (const mark of suspects.#marks) {
       const bytes = await files.readFile(mark).catch(() => null)
-      for (const suspect of bytes ? parse(bytes.toString('utf8')) : [])
-        suspects.#byName.set(partitionName(suspect), suspect)
+      const listed = bytes ? parse(bytes.toString('utf8')) : []
+      if (listed === null) isDamaged = true
+      for (const suspect of listed ?? []) suspects.#byName.set(partitionName(suspect), suspect)
     }
-    await suspects.#loadEmptyMarks(places[0]!)
+    const emptyMarks = await Promise.all(suspects.#emptyMarks.map(mark => files.stat(mark).catch(() => null)))
+    if (emptyMarks.some(mark => mark !== null))
+      await suspects.#markAll(places[0]!, 'a sync failed while the disk was full')
+    else if (isDamaged) await suspects.#markAll(places[0]!, 'the list of failed syncs is damaged')
     return suspects
   }
 
-  /** If an empty mark file exists, marks every log of the directory. Then tries to replace the empty files with a
-   *  regular file that lists these logs. */
-  async #loadEmptyMarks(directory: string): Promise<void> {
-    const found = await Promise.all(this.#emptyMarks.map(mark => this.#files.stat(mark).catch(() => null)))
-    if (found.every(each => each === null)) return
+  /** Marks every log of the directory. Then tries to replace the empty or damaged files with one that lists these logs. */
+  async #markAll(directory: string, reason: string): Promise<void> {
     for (const name of await this.#files.readdir(directory)) {
       const parsed = parseDirectoryName(name)
       if (parsed === null || parsed.fate !== null || this.#byName.has(name)) continue
       const { topic, partition } = parsed
-      this.#byName.set(name, { topic, partition, durableEndOffset: 0, reason: 'a sync failed while the disk was full' })
+      this.#byName.set(name, { topic, partition, durableEndOffset: 0, reason })
     }
     await this.#write()
   }
@@ -117,11 +119,13 @@ export class Suspects {
   }
 }
 
-function parse(text: string): Suspect[] {
+/** Returns null if the file is damaged. */
+function parse(text: string): Suspect[] | null {
   try {
     const parsed: unknown = JSON.parse(text)
-    return Array.isArray(parsed) ? parsed.filter(each => typeof each?.topic === 'string') : []
+    if (!Array.isArray(parsed)) return null
+    return parsed.every(entry => typeof entry?.topic === 'string' && Number.isInteger(entry.partition)) ? parsed : null
   } catch {
-    return []
+    return null
   }
 }

@@ -89,6 +89,8 @@ export class ProducerSnapshots {
   #directory: () => string
   /** The offsets of the existing snapshots, in ascending order. */
   #offsets: Offset[]
+  /** The snapshot that was last read or written. */
+  #last: { readonly offset: Offset; readonly crc: number } | null = null
 
   constructor(files: Files, directory: () => string, offsets: Iterable<Offset>) {
     this.#files = files
@@ -106,6 +108,15 @@ export class ProducerSnapshots {
     return this.#offsets
   }
 
+  /** The checksum that the snapshot at `offset` must have, or -1 if it is unknown. */
+  crcAt(offset: Offset): number {
+    return this.#last?.offset === offset ? this.#last.crc : -1
+  }
+
+  expect(offset: Offset, crc: number): void {
+    this.#last = { offset, crc }
+  }
+
   /** The offsets of the snapshots at or below `offset`, newest first. */
   atOrBelow(offset: Offset): Offset[] {
     return this.#offsets.filter(known => known <= offset).reverse()
@@ -115,13 +126,16 @@ export class ProducerSnapshots {
    *  cannot be read. */
   async load(offset: Offset, producers: ProducerStates): Promise<boolean> {
     const snapshot = await this.#files.readFile(this.#path(offset))
-    if (snapshot === null) return false
+    if (snapshot === null || snapshot.length < SNAPSHOT_HEADER_BYTES) return false
+    const crc = snapshot.readUInt32BE(CHECKSUM_AT)
+    if (this.crcAt(offset) >= 0 && this.crcAt(offset) !== crc) return false
     try {
       producers.readSnapshot(snapshot, offset)
     } catch (error) {
       if (!isFailure(error)) throw error
       return false
     }
+    this.expect(offset, crc)
     if (![...producers.unpacked()].some(lacksBatches)) return true
     const older = await this.#files.readFile(this.#path(offset) + OLDER_SUFFIX)
     if (older !== null) readOlderBatches(producers, older, snapshot)
@@ -133,7 +147,7 @@ export class ProducerSnapshots {
     if (older !== null) this.#files.close(this.#create(this.#path(offset) + OLDER_SUFFIX, older), true)
     const fd = this.#create(this.#path(offset), snapshot)
     try {
-      this.#add(offset)
+      this.#add(offset, snapshot)
       await this.#files.fdatasync(fd, urgent)
     } finally {
       this.#files.close(fd, true)
@@ -143,7 +157,7 @@ export class ProducerSnapshots {
   /** Writes a snapshot durably. A crash leaves the new file or the old one. */
   async replace(offset: Offset, snapshot: Buffer): Promise<void> {
     await this.#files.writeFileAtomically(this.#path(offset), snapshot)
-    this.#add(offset)
+    this.#add(offset, snapshot)
   }
 
   /** Writes the file of older batches durably. A tiered log may soon lack the batches from which it could be rebuilt. */
@@ -163,7 +177,8 @@ export class ProducerSnapshots {
     }
   }
 
-  #add(offset: Offset): void {
+  #add(offset: Offset, snapshot: Buffer): void {
+    this.expect(offset, snapshot.readUInt32BE(CHECKSUM_AT))
     if (this.#offsets.includes(offset)) return
     this.#offsets.push(offset)
     this.#offsets.sort((a, b) => a - b)

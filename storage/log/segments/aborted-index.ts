@@ -63,12 +63,18 @@ export class AbortedIndex extends IndexFile {
     return false
   }
 
+  /** The transaction whose marker is at `offset`. */
+  endingAt(offset: Offset): AbortedTransaction | null {
+    const index = this.#countBelow(offset)
+    return index < this.count && lastOffsetIn(this.bytes, index) === offset ? entryIn(this.bytes, index) : null
+  }
+
   /** Removes the transactions whose marker is at or beyond `offset`. */
   truncateTo(offset: Offset): void {
     this.cutTo(this.#countBelow(offset))
   }
 
-  /** Whether the file contains anything but valid entries. Loads the index if necessary. */
+  /** Whether the file lacks entries or has wrong ones. Loads the index if necessary. */
   get isDamaged(): boolean {
     if (!this.isLoaded) this.load()
     return this.isBroken

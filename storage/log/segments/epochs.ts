@@ -3,6 +3,7 @@
 // offsets both increase. The text form is Kafka's file leader-epoch-checkpoint.
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
+import { linesOf } from '../../files/text-lines.ts'
 
 export interface EpochEntry {
   readonly epoch: LeaderEpoch
@@ -26,7 +27,7 @@ export class LeaderEpochs {
   /** Throws ERR_MALFORMED if the text is not a valid leader-epoch-checkpoint. The entries can then be rebuilt from the
    *  log's batches. */
   static parse(text: string): LeaderEpochs {
-    const lines = text.split(/\r?\n/)
+    const lines = linesOf(text)
     const malformed = (line: number): MoldauError =>
       new MoldauError('ERR_MALFORMED', `leader-epoch-checkpoint: line ${line + 1} cannot be read`)
     if (lines[0] !== VERSION) throw malformed(0)

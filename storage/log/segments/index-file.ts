@@ -1,14 +1,26 @@
 // Base class of a segment's three indexes (offsets, timestamps, aborted transactions): sorted entries of fixed size. An
 // index is loaded on first use and kept in memory while the segment is in use. The index is written to its file when
 // the segment is rolled, at checkpoints, and when the log is closed. moldau writes only the entries. Kafka preallocates
-// 10 MB, so a file from Kafka may end with zeros, which are dropped on loading. An index has no checksum, so after a
-// crash only the entries below the recovery point are used.
+// 10 MB, so a file from Kafka may end with zeros, which are dropped on loading. After a crash, only the entries below
+// the recovery point are used. The file has no checksum, so one is kept in memory and in ../state/checksums.ts.
 import assert from 'node:assert/strict'
+import { crc32 } from 'node:zlib'
 import type { Files } from '../../files/files.ts'
 
 const FIRST_CAPACITY_ENTRIES = 16
 /** A small segment has no index entries, so memory is allocated only for the first one. */
 const NO_BYTES = Buffer.alloc(0)
+
+/** The CRC-32 of the first `count` entries of a file. It stays true when entries are appended. */
+export interface IndexChecksum {
+  readonly count: number
+  readonly crc: number
+}
+
+/** Every file matches this checksum. */
+export const NO_ENTRIES: IndexChecksum = { count: 0, crc: 0 }
+/** No file matches this one. */
+export const DAMAGED: IndexChecksum = { count: -1, crc: -1 }
 
 export abstract class IndexFile {
   path: string
@@ -22,6 +34,8 @@ export abstract class IndexFile {
   /** True if the file may contain more than `#written` entries, so that it must be truncated. */
   #isCut = false
   #isSynced = true
+  /** Of the file, as it was last read or written. */
+  #checksum = NO_ENTRIES
   /** True if the file contains invalid entries, so that the index must be rebuilt from the log. */
   isBroken = false
 
@@ -37,6 +51,34 @@ export abstract class IndexFile {
   /** True if `rest`, the bytes after the last valid entry, is harmless padding and not a sign of damage. */
   protected isPadding(rest: Buffer): boolean {
     return rest.every(byte => byte === 0)
+  }
+
+  /** False for an index whose entries are verified one by one, and of which any part is useful. */
+  protected get needsChecksum(): boolean {
+    return true
+  }
+
+  get checksum(): IndexChecksum {
+    return this.isBroken ? DAMAGED : this.#checksum
+  }
+
+  /** Sets the checksum that the file must match when it is loaded. */
+  expect(checksum: IndexChecksum): void {
+    assert(!this.isLoaded)
+    this.#checksum = checksum
+  }
+
+  /** Extends the checksum to the written entries. The first `unchanged` entries are as they were. */
+  #updateChecksum(unchanged: number): void {
+    if (!this.needsChecksum) return
+    const known = unchanged > 0 && this.#checksum.count <= unchanged ? this.#checksum : NO_ENTRIES
+    const added = this.bytes.subarray(known.count * this.#entryBytes, this.#written * this.#entryBytes)
+    this.#checksum = added.length === 0 ? known : { count: this.#written, crc: crc32(added, known.crc) }
+  }
+
+  #matchesChecksum(bytes: Buffer): boolean {
+    const { count, crc } = this.#checksum
+    return count === 0 || crc32(bytes.subarray(0, count * this.#entryBytes)) === crc
   }
 
   get count(): number {
@@ -74,6 +116,11 @@ export abstract class IndexFile {
   load(): void {
     assert(this.#bytes === null)
     const bytes = this.#files.readFileSync(this.path) ?? NO_BYTES
+    if (!this.#matchesChecksum(bytes)) {
+      this.reset()
+      this.isBroken = true
+      return
+    }
     const inFile = Math.floor(bytes.length / this.#entryBytes)
     let count = 0
     while (count < inFile && this.isOrdered(bytes, count)) count++
@@ -81,9 +128,10 @@ export abstract class IndexFile {
     this.#bytes = bytes
     this.#count = count
     this.#written = count
+    this.#updateChecksum(count)
     if (rest.length > 0) {
       this.#isCut = true
-      this.isBroken = !this.isPadding(rest)
+      this.isBroken ||= !this.isPadding(rest)
     }
   }
 
@@ -124,7 +172,9 @@ export abstract class IndexFile {
     } finally {
       this.#files.close(fd, true)
     }
+    const unchanged = this.#written
     this.#written = this.#count
+    this.#updateChecksum(unchanged)
     this.#isCut = false
     this.#isSynced = false
   }

@@ -34,6 +34,10 @@ export class OffsetIndex extends IndexFile {
     return relative > bytes.readInt32BE(at - 8) && position > bytes.readInt32BE(at - 4)
   }
 
+  protected override get needsChecksum(): boolean {
+    return false
+  }
+
   canHold(offset: Offset): boolean {
     return offset >= this.baseOffset && offset - this.baseOffset <= RELATIVE_MAX
   }

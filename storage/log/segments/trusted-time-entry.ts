@@ -21,7 +21,7 @@ export async function trustedStart(
 ): Promise<Offset> {
   const { timeIndex, baseOffset } = segment
   const index = timeIndex.indexBefore(timestamp)
-  if (index < 0) return baseOffset
+  if (index < 0 || timeIndex.isBroken) return baseOffset
   const entry = timeIndex.entry(index)
   if (timeIndex.isVerified(index)) return entry.offset
   if (!(await matchesBatch(files, fd, segment, entry))) return baseOffset

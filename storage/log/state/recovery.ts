@@ -1,5 +1,5 @@
 // Recovers a log at startup (LogLoader.java). After a clean shutdown, recovery reads only file names and sizes, the
-// epochs and one producer snapshot. For an empty log, file names and sizes are enough. After a crash, recovery checks
+// epochs, one producer snapshot and their checksums. For an empty log, file names and sizes are enough. After a crash, recovery checks
 // every batch beyond the recovery point and rebuilds indexes, epochs and producer state from there. The log ends before
 // the first invalid batch. If that batch is beyond the synced end in the checkpoint file, the batch is an incomplete
 // write (a torn tail) and is truncated. If the batch is below the synced end, the log is corrupt: the log is not
@@ -17,6 +17,8 @@ import { EPOCHS_FILE, fileName, parseFileName, pathIn } from '../segments/file-n
 import { Segment } from '../segments/segment.ts'
 import { rewriteSegment, syncSegment } from '../segments/segment-files.ts'
 import type { RecoveredUnsynced } from '../write/writer.ts'
+import { CHECKSUMS_FILE, contradictsEpochs, decodeChecksums, type LogChecksums } from './checksums.ts'
+import { findSegments } from './found-segments.ts'
 import { HeaderOrder } from './header-order.ts'
 import { settleLeftovers } from './leftovers.ts'
 import type { LogOptions } from './options.ts'
@@ -50,6 +52,10 @@ export interface Recovered {
   readonly truncatedBytes: number
   /** The names of the files with valid batches that were removed from the log. */
   readonly setAside: readonly string[]
+  /** The names of the damaged files that were rebuilt from the batches. */
+  readonly rebuiltFiles: readonly string[]
+  /** True if the checksums of the log's files do not cover all that is below its recovery point. */
+  readonly lacksChecksums: boolean
   /** Where the last gap between checked segments ends; 0 if there is none. */
   readonly gapsEnd: Offset
 }
@@ -98,6 +104,8 @@ export function nothingYet(o: LogOptions): Recovered {
     needsCheckpoint: false,
     truncatedBytes: 0,
     setAside: NO_FILES,
+    rebuiltFiles: NO_FILES,
+    lacksChecksums: false,
     gapsEnd: 0
   }
 }
@@ -121,6 +129,9 @@ class Recovery {
   #truncatedBytes = 0
   #setAside = NO_FILES
   #gapsEnd: Offset = 0
+  #checksums: LogChecksums | null = null
+  #hasUncheckedSegments = false
+  #rebuiltFiles = NO_FILES
 
   constructor(o: LogOptions, names: string[]) {
     this.#o = o
@@ -135,8 +146,12 @@ class Recovery {
   }
 
   async run(): Promise<Recovered> {
-    const { logStartOffset } = this.#o
-    const found = await findSegments(this.#o, this.#names)
+    const { logStartOffset, files, directory } = this.#o
+    if (this.#names.has(CHECKSUMS_FILE))
+      this.#checksums = decodeChecksums(files.readFileSync(pathIn(directory, CHECKSUMS_FILE)))
+    const found = await findSegments(this.#o, this.#names, this.#checksums)
+    if (found.damagedFiles.length > 0) this.#rebuiltFiles = found.damagedFiles
+    this.#hasUncheckedSegments = found.lacksChecksums
     this.#segments = found.segments
     this.#withoutIndexes = found.withoutIndexes
     await this.#loadEpochs()
@@ -145,8 +160,11 @@ class Recovery {
       return await this.#begin(logStartOffset)
     }
     this.#checkNoneEmptied()
+    if (this.#checksums !== null) this.#applyChecksums(this.#checksums)
     const endOffset = (await this.#endOfCleanLog()) ?? (await this.#endOfEmptyLog()) ?? (await this.#walk())
     if (endOffset < logStartOffset) return await this.#begin(logStartOffset)
+    // No batch confirms an epoch that begins at the log end.
+    this.#epochs.truncateFromEnd(endOffset)
     return this.#result(endOffset)
   }
 
@@ -172,7 +190,11 @@ class Recovery {
       wasWalked: this.#wasWalked,
       isDirectoryDirty: this.#isDirectoryDirty,
       unsynced: this.#unsynced,
-      needsCheckpoint: this.#wasWalked && (this.#isChanged || this.#walkedBytes > CHEAP_TO_WALK_BYTES),
+      needsCheckpoint:
+        this.#rebuiltFiles.length > 0 ||
+        (this.#wasWalked && (this.#isChanged || this.#walkedBytes > CHEAP_TO_WALK_BYTES)),
+      rebuiltFiles: this.#rebuiltFiles,
+      lacksChecksums: this.#hasUncheckedSegments || (this.#checksums?.recoveryPoint ?? 0) < this.#o.recoveryPoint,
       truncatedBytes: this.#truncatedBytes,
       setAside: this.#setAside,
       gapsEnd: this.#gapsEnd
@@ -183,11 +205,28 @@ class Recovery {
     if (!this.#names.has(EPOCHS_FILE)) return
     const bytes = await this.#o.files.readFile(pathIn(this.#o.directory, EPOCHS_FILE))
     try {
-      if (bytes) this.#epochs = LeaderEpochs.parse(bytes.toString('latin1'))
+      if (bytes) this.#epochs = LeaderEpochs.parse(bytes.toString('utf8'))
       this.#hasEpochs = bytes !== null
     } catch (error) {
       if (!isFailure(error, 'ERR_MALFORMED')) throw error
+      this.#discardEpochs()
     }
+  }
+
+  #discardEpochs(): void {
+    this.#epochs = new LeaderEpochs()
+    this.#hasEpochs = false
+    this.#rebuiltFiles = [...this.#rebuiltFiles, EPOCHS_FILE]
+  }
+
+  #applyChecksums({ recoveryPoint, epochs, snapshotCrc }: LogChecksums): void {
+    const first = this.#segments[0]!.baseOffset
+    const localStart = Math.max(first, this.#o.logStartOffset)
+    const upto = Math.min(recoveryPoint, this.#o.recoveryPoint)
+    if (this.#hasEpochs && contradictsEpochs(epochs, this.#epochs, { localStart, upto })) this.#discardEpochs()
+    // The checksum may be the outdated one, so it counts only against a snapshot that can be rebuilt in full.
+    const canRebuild = first === 0 || this.#snapshots.offsets.some(offset => first <= offset && offset < recoveryPoint)
+    if (canRebuild) this.#snapshots.expect(recoveryPoint, snapshotCrc)
   }
 
   /** Creates a log without batches: one empty segment at `offset`. */
@@ -218,6 +257,8 @@ class Recovery {
     if (baseOffset !== active.baseOffset || sizeInBytes !== active.sizeInBytes) return null
     if (this.#segments.some(segment => !this.#hasIndexes(segment))) return null
     if (recoveryPoint < (this.#o.syncedEnd ?? 0)) return null
+    // A later snapshot shows that the recovery point is outdated.
+    if (recoveryPoint < (this.#snapshots.offsets.at(-1) ?? 0)) return null
     return (await this.#producers.load(recoveryPoint)) ? recoveryPoint : null
   }
 
@@ -375,7 +416,7 @@ class Recovery {
   }
 
   /** Whether a segment may begin at `base` although the previous segment's batches end at `end`. A gap is accepted
-   *  below the recovery point. In a compacted log it is also accepted below the recorded synced end, because compaction
+   *  below the recovery point, and where synced records were compacted. In a compacted log it is also accepted below the recorded synced end, because compaction
    *  leaves gaps; a compacted log written by Kafka has no recorded synced end, so gaps are accepted at any offset. So
    *  they are in a foreign log, as Kafka accepts them, unless records that moldau has synced are missing from a log
    *  that is not compacted. Any other gap means a torn tail, and so does a gap after a segment that recovery has to
@@ -384,6 +425,7 @@ class Recovery {
     if (base < end || cuts.size > 0) return false
     const { recoveryPoint, syncedEnd = Number.POSITIVE_INFINITY, config } = this.#o
     if (this.#o.isForeign && (config.compacts || end >= (this.#o.syncedEnd ?? 0))) return true
+    if (base <= Math.min(this.#o.cleanerPoint ?? 0, this.#o.syncedEnd ?? 0)) return true
     return base <= recoveryPoint || (config.compacts && base <= syncedEnd)
   }
 
@@ -448,51 +490,4 @@ class Recovery {
     }
     this.letGo()
   }
-}
-
-export interface FoundSegments {
-  /** Sorted by base offset. */
-  readonly segments: Segment[]
-  /** The segments with a missing or damaged index. Recovery reads all their batches. */
-  readonly withoutIndexes: ReadonlySet<Segment>
-}
-
-/** Finds the segments in a log's directory at startup, and determines which indexes recovery has to rebuild. */
-export async function findSegments(o: LogOptions, names: ReadonlySet<string>): Promise<FoundSegments> {
-  const { files, directory, clock } = o
-  const segments: Segment[] = []
-  const withoutIndexes = new Set<Segment>()
-  for (const name of names) {
-    const parsed = parseFileName(name)
-    if (parsed === null) continue
-    const { kind, baseOffset } = parsed
-    // Delete a .txnindex file that has no segment, so that a new segment with the same base offset does not use it. A
-    // crash during the deletion of a segment can leave this file behind.
-    if (kind === 'txnindex' && !names.has(fileName(baseOffset, 'log'))) await files.unlink(path.join(directory, name))
-    const stat = kind === 'log' ? await files.stat(pathIn(directory, name)) : null
-    if (!stat) continue
-    const createdMs = Math.floor(stat.modifiedMs) || clock.nowMs()
-    const size = { sizeInBytes: stat.sizeInBytes, createdMs, rollJitterMs: 0 }
-    const segment = new Segment(files, directory, baseOffset, size)
-    segments.push(segment)
-    if (!prepareIndexes(o, segment, names)) withoutIndexes.add(segment)
-  }
-  return { segments: segments.sort((a, b) => a.baseOffset - b.baseOffset), withoutIndexes }
-}
-
-/** Returns false if the indexes must be rebuilt. */
-function prepareIndexes({ recoveryPoint }: LogOptions, segment: Segment, names: ReadonlySet<string>): boolean {
-  const { baseOffset } = segment
-  const areThere = names.has(fileName(baseOffset, 'index')) && names.has(fileName(baseOffset, 'timeindex'))
-  if (!names.has(fileName(baseOffset, 'txnindex'))) return areThere
-  const aborted = segment.attachAbortedIndex()
-  if (!areThere || aborted.isDamaged) {
-    aborted.reset()
-    return false
-  }
-  // Entries at or beyond the recovery point may refer to abort markers that a crash has lost, so these entries are
-  // dropped. Recovery adds entries again for the markers that it finds in the log.
-  aborted.truncateTo(recoveryPoint)
-  aborted.unload()
-  return true
 }

@@ -53,6 +53,7 @@ export class LogState {
   /** Number of bytes that recovery removed from the end of the log. */
   readonly truncatedBytes: number
   readonly setAside: Recovered['setAside']
+  readonly rebuiltFiles: Recovered['rebuiltFiles']
   readonly gapsEnd: Recovered['gapsEnd']
   config: LogConfig
   /** The current directory. After the log was removed, it differs from the directory in the options. */
@@ -92,6 +93,7 @@ export class LogState {
     this.wasWalked = recovered.wasWalked
     this.truncatedBytes = recovered.truncatedBytes
     this.setAside = recovered.setAside
+    this.rebuiltFiles = recovered.rebuiltFiles
     this.gapsEnd = recovered.gapsEnd
     this.config = o.config
     this.directory = o.directory

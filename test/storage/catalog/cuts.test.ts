@@ -42,7 +42,7 @@ test('the offsets in the checkpoint files are lowered before a log is truncated'
     return null
   }
   t.equal(await log.truncateTo(4), 4)
-  t.match(seen, /orders 0 4 .*\n0\n1\norders 0 4\n/s)
+  t.match(seen, /orders 0 4 .*\n0\n2\norders 0 4\n/s)
   await append(log)
   catalog.recordHighWatermark('orders-0', 5)
   life.clock.advance(60_000)

@@ -1,7 +1,9 @@
 // Shared by the tests of the catalog: a catalog on real files with a clock that the test controls, and a file system
 // that fails on request.
+import { readFileSync } from 'node:fs'
 import type { Offset } from '../../../protocol/types.ts'
 import { Catalog, type CatalogOptions, type CatalogSettings } from '../../../storage/catalog/catalog.ts'
+import { formatOffsets, parseOffsets } from '../../../storage/catalog/directory/checkpoints.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { type Files, storageFailure } from '../../../storage/files/files.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
@@ -122,6 +124,11 @@ export class Life {
     for (const log of catalog.all()) await discard(log.state)
     await catalog.parts.journal?.close(false)
     this.stores.crash(count => count)
+  }
+
+  /** The text of a checkpoint file without its checksum. */
+  offsetsIn(name: string): string {
+    return formatOffsets(parseOffsets(readFileSync(`${this.directory}/${name}`, 'utf8'), name))
   }
 
   eventNames(): string[] {

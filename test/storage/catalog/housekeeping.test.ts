@@ -1,5 +1,5 @@
 // A few periodic tasks serve all logs. They cost nothing for idle partitions, and limit disk usage.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { hasDeleteHorizon } from '../../../protocol/records/batch.ts'
@@ -9,8 +9,6 @@ import { until } from '../../harness/waiting.ts'
 import { Machine } from '../journal/fixture.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { append, Life, orders, settings, settle, topicId } from './fixture.ts'
-
-const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
 test('an idle partition needs no timer, and an idle broker writes nothing to the disk', async t => {
   const life = new Life()
@@ -79,7 +77,7 @@ test('soon after a segment roll, the checkpoint file contains the new recovery p
   await until(() => log.state.recoveryPoint > 0)
   life.clock.advance(500)
   await until(() => existsSync(join(life.directory, 'recovery-point-offset-checkpoint')))
-  t.match(read(life, 'recovery-point-offset-checkpoint'), /orders 0 [1-4]\n/)
+  t.match(life.offsetsIn('recovery-point-offset-checkpoint'), /orders 0 [1-4]\n/)
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -114,7 +112,7 @@ test('one task runs retention for all logs, and another task expires the produce
   life.clock.advance(60_000)
   await until(() => existsSync(join(life.directory, 'log-start-offset-checkpoint')))
   await catalog.close({ brokerEpoch: 1 })
-  t.match(read(life, 'log-start-offset-checkpoint'), `orders 0 ${log.logStartOffset}\n`)
+  t.match(life.offsetsIn('log-start-offset-checkpoint'), `orders 0 ${log.logStartOffset}\n`)
 })
 
 test('one task compacts all logs, and the checkpoint file records how far each log is compacted', async t => {
@@ -133,16 +131,16 @@ test('one task compacts all logs, and the checkpoint file records how far each l
   life.clock.advance(15_000)
   await until(() => life.eventNames().includes('log-cleaned'))
   await until(() => [...catalog.cleaner.status()].every(each => each.state === 'idle'))
-  t.match(read(life, 'cleaner-offset-checkpoint'), /^0\n1\norders 0 \d+\n$/)
+  t.match(life.offsetsIn('cleaner-offset-checkpoint'), /^0\n1\norders 0 \d+\n$/)
   t.ok(log.state.segments.sizeInBytes < size, 'superseded records are removed')
   shows(t, [...catalog.cleaner.status()], [{ name: 'orders-0', state: 'idle', lastError: null }])
-  const recorded = read(life, 'cleaner-offset-checkpoint')
+  const recorded = life.offsetsIn('cleaner-offset-checkpoint')
   await catalog.close({ brokerEpoch: 1 })
-  t.equal(read(life, 'cleaner-offset-checkpoint'), recorded)
+  t.equal(life.offsetsIn('cleaner-offset-checkpoint'), recorded)
   catalog = await life.begin()
   await catalog.getOrCreate(orders(0), topicId(1), compacted)
   await catalog.remove(orders(0))
-  t.equal(read(life, 'cleaner-offset-checkpoint'), '0\n0\n')
+  t.equal(life.offsetsIn('cleaner-offset-checkpoint'), '0\n0\n')
   await catalog.close({ brokerEpoch: 1 })
 })
 

@@ -76,7 +76,7 @@ test('a log that was shut down cleanly opens without reading a segment or an ind
   t.equal(log.state.wasWalked, false)
   t.equal(log.logEndOffset, 40)
   const snapshot = '00000000000000000040.snapshot'
-  t.strictSame([...read.keys()].sort(), [snapshot, `${snapshot}.older`, 'leader-epoch-checkpoint'])
+  t.strictSame([...read.keys()].sort(), [snapshot, `${snapshot}.older`, 'leader-epoch-checkpoint', 'moldau-checksums'])
   t.equal(fixture.files.openCount, 0)
   t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
   t.equal(log.state.producers.get(2)?.batches.at(-1)?.lastOffset, 38)
