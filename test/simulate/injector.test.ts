@@ -43,6 +43,7 @@ function story(arena: Partial<Arena> = {}): Story {
     failSync: () => () => true,
     wipe: node => note(`wipe ${node}`),
     snapshot: node => () => note(`restore ${node}`),
+    prepareSideFileDamage: () => () => {},
     damageRecords: () => true,
     flipBit: () => true,
     jumpClock: () => {},

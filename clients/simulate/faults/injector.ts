@@ -18,6 +18,8 @@ const HOPELESS_AFTER = 12
 /** A fault without a duration, such as a reset of connections, counts as active for this time. */
 const SHOCK_MS = 3000
 const GRACEFUL_MS = 30_000
+/** The age of an outdated file. */
+const STALE_MS = 3000
 const EXCUSED_MS = 60_000
 const CLOCK_ERROR_HOURS = [2, 8, 30, 8 * 24, 55 * 24]
 
@@ -229,6 +231,8 @@ export class Injector {
         return this.#during(ms, { begin: () => this.#arena.hangDisk(node, ms), end: () => {} })
       case 'damaged-records':
         return this.#arena.damageRecords(node)
+      case 'damaged-side-file':
+        return this.#damageSideFiles(node, ms, dice % 2 === 0)
       case 'failed-sync':
         return this.#failSync(node, ms)
       case 'failed-directory':
@@ -413,7 +417,22 @@ export class Injector {
     return this.#busy.has(node) ? pause(this.#clock, ms) : this.#bringBack(node, ms)
   }
 
-  async #restart(node: number, ms: number): Promise<boolean> {
+  /** Leaves out a node with other damage, which only these files might reveal. */
+  async #damageSideFiles(node: number, ms: number, isGraceful: boolean): Promise<boolean> {
+    const damage = this.#arena.prepareSideFileDamage(node)
+    await pause(this.#clock, STALE_MS)
+    if (!this.#canStrike('restart', node)) return false
+    const whenDown = (): void => {
+      if (node !== this.#damaged) damage()
+    }
+    if (isGraceful) return this.#restart(node, ms, whenDown)
+    this.#arena.kill(node, 'kill')
+    whenDown()
+    await this.#bringBack(node, ms)
+    return true
+  }
+
+  async #restart(node: number, ms: number, whenDown?: () => void): Promise<boolean> {
     if (this.#busy.has(node) || !this.#arena.isUp(node) || this.#arena.isPaused(node)) return false
     this.#busy.add(node)
     const isStopped = await Promise.race([
@@ -422,6 +441,7 @@ export class Injector {
     ])
     // A broker that does not stop in time is killed. Service managers do the same.
     if (!isStopped) this.#arena.kill(node, 'kill')
+    whenDown?.()
     this.#busy.delete(node)
     await this.#bringBack(node, ms)
     return true

@@ -11,6 +11,7 @@ import type { SimStore } from '../world/store.ts'
 import type { SimulatedCluster } from '../world/world.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 import { damageRecords } from './damaged-records.ts'
+import { prepareSideFileDamage } from './damaged-side-files.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
 export const DISK_RESERVE_BYTES = 20_000_000
@@ -240,6 +241,10 @@ export class WorldArena implements Arena {
 
   damageRecords(index: number): boolean {
     return damageRecords(this.#node(index), this.#ledgers.values(), this.#dice)
+  }
+
+  prepareSideFileDamage(index: number): () => void {
+    return prepareSideFileDamage(this.#node(index), this.#dice)
   }
 
   /** The disk has no other record of the log start and the epochs of records that are only in the store. */

@@ -247,6 +247,11 @@ export class SimDisk {
     return this.#files.flipBit(file, position * 8 + this.#o.dice.below(8))
   }
 
+  /** Durably gives a file other content, or with null removes it. */
+  replace(file: string, bytes: Buffer | null): void {
+    this.#files.replace(file, bytes)
+  }
+
   /** Like `flipBitAt`, but `readAt` and `durableAt` hide the change. */
   damageForGood(file: string, position: number): boolean {
     return this.#flipped.flip(this.#files, file, position, this.#o.dice.below(8))

@@ -29,6 +29,8 @@ export const FAULTS = {
   'old-snapshot': 'a node dies, alone or with all others, and returns on an earlier snapshot of its disk',
   'flipped-bit': 'a node dies, and one bit of its log has changed when it returns',
   'damaged-records': 'bits flip for good in old records of a running broker',
+  'damaged-side-file':
+    'a broker stops or is killed, and returns with missing, truncated, outdated or changed indexes or checkpoints',
   'clock-jump': 'the wall clock of a node jumps by minutes and back; that of one node also by days, and for good',
   undelete: 'a topic is deleted during a write, and is undeleted later, in half of the cases under another name',
   purge: 'a topic is deleted and purged; its logs must leave all disks, and its records the object store',
@@ -123,7 +125,8 @@ export const LOSES_A_COPY: ReadonlySet<FaultKind> = new Set([...NEEDS_COPIES, 'f
 
 /** The faults of a run with disasters. Only the disasters damage disks, and the checkers rely on the times of cuts. */
 export const BACKUP_KINDS: readonly FaultKind[] = kindsWith(['tiering']).filter(
-  kind => !LOSES_A_COPY.has(kind) && !['disk-full', 'clock-jump', 'unclean-election'].includes(kind)
+  kind =>
+    !LOSES_A_COPY.has(kind) && !['disk-full', 'damaged-side-file', 'clock-jump', 'unclean-election'].includes(kind)
 )
 
 export const DISASTERS = [
@@ -203,6 +206,7 @@ function drawDuration(random: Random, kind: FaultKind): number {
       return random.below(2) === 0 ? 50 + random.below(1500) : 1000 + random.below(14_000)
     case 'unclean-election':
       return 2000 + random.below(6000)
+    case 'damaged-side-file':
     case 'restart':
     case 'restart-all':
       return random.below(2000)

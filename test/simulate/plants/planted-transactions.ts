@@ -30,6 +30,12 @@ const BUGS: readonly Plant[] = [
     changes: one('storage/log/producers/producers.js', 'this.#open.values().next().value', '[...this.#open].at(-1)')
   },
   {
+    name: 'transactions: a start does not check the index of aborted transactions',
+    expected: ['isolation', 'exactly-once'],
+    kinds: ['damaged-side-file'],
+    changes: one('storage/log/state/found-segments.js', '= checkIndexes(options, segment, expected)', '= null')
+  },
+  {
     name: 'transactions: a leader skips the verification',
     expected: ['fencing', 'transactions-end'],
     changes: one('broker/transactions/writes/verification.js', '!this.#o.isEnabled()', 'true')
