@@ -49,7 +49,7 @@ export interface Arena {
   /** Changes bits of old records while the node runs. Returns false if it has none. */
   damageRecords(node: number): boolean
   /** The returned function damages files beside the segments while the node is down. */
-  prepareSideFileDamage(node: number): () => void
+  prepareSideFileDamage(node: number, choice: number): () => void
   jumpClock(node: number, ms: number): void
   /** Whether there are enough brokers to outvote one clock. */
   readonly survivesWrongClock: boolean

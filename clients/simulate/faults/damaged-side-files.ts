@@ -1,7 +1,6 @@
 // Damages files beside the segments of a node that is down, so that each log is affected by at most one. The broker must
 // notice the damage or do without the file.
 import { posix } from 'node:path'
-import { CHECKSUMS_FILE } from '../../../storage/log/state/checksums.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
 
@@ -16,14 +15,13 @@ const GROUPS = [
 const FILE_BYTES_MAX = 1024 * 1024
 
 /** Notes the files as they are. The returned function does the damage. */
-export function prepareSideFileDamage(node: SimNode, dice: Dice): () => void {
-  const present = GROUPS.filter(group => node.disk.filesUnder('/').some(file => group.test(file)))
-  if (present.length === 0) return () => {}
-  const group = dice.pick(present)
+export function prepareSideFileDamage(node: SimNode, choice: number, dice: Dice): () => void {
+  const group = GROUPS[choice % GROUPS.length]!
   const earlier = contentsOf(node, file => group.test(file))
   return () => {
     // An operating system writes these within seconds. The simulated disk would lose them at any later power failure.
-    for (const [file, bytes] of contentsOf(node, name => name.endsWith(CHECKSUMS_FILE))) node.disk.replace(file, bytes)
+    for (const [file, bytes] of contentsOf(node, name => name.endsWith('/moldau-checksums')))
+      node.disk.replace(file, bytes)
     const contents = contentsOf(node, file => group.test(file))
     const files = [...contents.keys()]
     for (const directory of new Set(files.map(file => posix.dirname(file)))) {

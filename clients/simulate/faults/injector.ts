@@ -232,7 +232,7 @@ export class Injector {
       case 'damaged-records':
         return this.#arena.damageRecords(node)
       case 'damaged-side-file':
-        return this.#damageSideFiles(node, ms, dice % 2 === 0)
+        return this.#damageSideFiles(node, ms, dice)
       case 'failed-sync':
         return this.#failSync(node, ms)
       case 'failed-directory':
@@ -418,14 +418,14 @@ export class Injector {
   }
 
   /** Leaves out a node with other damage, which only these files might reveal. */
-  async #damageSideFiles(node: number, ms: number, isGraceful: boolean): Promise<boolean> {
-    const damage = this.#arena.prepareSideFileDamage(node)
+  async #damageSideFiles(node: number, ms: number, dice: number): Promise<boolean> {
+    const damage = this.#arena.prepareSideFileDamage(node, dice)
     await pause(this.#clock, STALE_MS)
     if (!this.#canStrike('restart', node)) return false
     const whenDown = (): void => {
       if (node !== this.#damaged) damage()
     }
-    if (isGraceful) return this.#restart(node, ms, whenDown)
+    if (dice % 2 === 0) return this.#restart(node, ms, whenDown)
     this.#arena.kill(node, 'kill')
     whenDown()
     await this.#bringBack(node, ms)

@@ -243,8 +243,8 @@ export class WorldArena implements Arena {
     return damageRecords(this.#node(index), this.#ledgers.values(), this.#dice)
   }
 
-  prepareSideFileDamage(index: number): () => void {
-    return prepareSideFileDamage(this.#node(index), this.#dice)
+  prepareSideFileDamage(index: number, choice: number): () => void {
+    return prepareSideFileDamage(this.#node(index), choice, this.#dice)
   }
 
   /** The disk has no other record of the log start and the epochs of records that are only in the store. */

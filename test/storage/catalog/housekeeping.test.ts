@@ -1,5 +1,5 @@
 // A few periodic tasks serve all logs. They cost nothing for idle partitions, and limit disk usage.
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { hasDeleteHorizon } from '../../../protocol/records/batch.ts'
