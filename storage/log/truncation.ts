@@ -164,8 +164,8 @@ export class Truncation {
     await log.options.beforeTruncation?.(end)
     log.logEndOffset = end
     log.recoveryPoint = Math.min(log.recoveryPoint, end)
-    log.tail.truncateTo(end)
     log.removals.truncateTo(end)
+    log.tail.truncateTo(end)
     log.epochs.truncateFromEnd(end)
     for (const offset of log.checkpoint.atRolls?.keys() ?? []) if (offset > end) log.checkpoint.atRolls?.delete(offset)
     await log.snapshots.deleteAbove(end)

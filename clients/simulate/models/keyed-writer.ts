@@ -24,8 +24,8 @@ const SETTINGS = {
   'delete.retention.ms': '10000'
 }
 const KEYS = 6
-/** On average, a new producer begins after this number of batches. */
-const BATCHES_OF_A_PRODUCER = 3
+/** On average, a new producer begins after this number of rounds. */
+const ROUNDS_OF_A_PRODUCER = 3
 /** The key of the last record in the topic. No other record has this key, so compaction never removes that record.
  *  Without that record, the log could end with empty batches, from which a fetch returns no record. */
 const LAST_KEY = 'last'
@@ -46,6 +46,7 @@ export class KeyedWriter {
   /** The newest acknowledged value of each key. Null if the key was deleted. */
   readonly #acked = new Map<string, number | null>()
   #count = 0
+  #rounds = 0
   #isStopping = false
 
   constructor(courier: Courier, load: Load, history: History) {
@@ -70,11 +71,14 @@ export class KeyedWriter {
   async #write(): Promise<void> {
     const { random } = this.#courier.room
     const isStopping = (): boolean => this.#isStopping
-    if (this.#producer === null || random.below(BATCHES_OF_A_PRODUCER) === 0) {
+    if (this.#producer === null || random.below(ROUNDS_OF_A_PRODUCER) === 0) {
       this.#producer = await requestProducerId(this.#courier, this.#history, isStopping)
       this.#sequence = 0
     }
     if (this.#producer === null) return
+    // These keys are never written again, so a replica that has missed a tombstone differs until the end of the run.
+    await this.#set(`once-${this.#rounds + 1}`, this.#count++, isStopping)
+    await this.#set(`once-${this.#rounds++}`, null, isStopping)
     await this.#set(`key-${random.below(KEYS)}`, random.below(5) === 0 ? null : this.#count++, isStopping)
   }
 

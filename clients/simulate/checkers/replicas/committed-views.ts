@@ -47,8 +47,9 @@ function compare(leader: Replica, follower: Replica): boolean {
   return true
 }
 
-/** Null if a segment has damage that is not repaired yet. */
+/** Null if a segment or its index has damage that is not repaired yet. */
 function viewOf({ node, partition: { log, lastStableOffset } }: Replica, from: Offset): Map<string, string> | null {
+  if ([...log.state.segments].some(segment => segment.abortedIndex?.isDamaged)) return null
   const view = new Map([['the last stable offset', String(Math.max(from, lastStableOffset))]])
   const aborts = log.abortFinder(from, lastStableOffset)
   for (const segment of log.state.segments) {
