@@ -34,11 +34,19 @@ test('a run takes only one of the two packages', async t => {
   t.throws(() => optionsFrom({ ...texts, clients: 'kafkajs,moldau/kafkajs' }), /only one of/)
 })
 
+/** Each node in turn is cut off from the other two, while its clients reach it. */
+const CUTS = [0, 1, 2].flatMap(node =>
+  [1, 2].map(
+    (step): Fault => ({ atMs: 9000 + 10_000 * node, kind: 'cut', node, other: (node + step) % 3, ms: 7000, dice: 1 })
+  )
+)
+
 /** These seeds find the bugs. If a code change alters the events, the search goes on with the next. */
 const SEARCHES = {
   'leader refuses writes': { firstSeed: 1, ms: 12_000 },
-  'leader refuses fetches': { firstSeed: 3, ms: 12_000 },
+  'leader refuses fetches': { firstSeed: 4, ms: 12_000 },
   'equals the one before': { firstSeed: 1, ms: 12_000 },
+  'behind its successors': { firstSeed: 1, ms: 40_000, faults: CUTS },
   // The coordinator must stay away for longer than its members retry.
   'leaves its members': { firstSeed: 5, ms: 30_000 }
 }

@@ -55,7 +55,8 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a leader appends a forwarded write behind its successors',
     expected: ['send-order'],
-    kinds: ['blocked-port', 'cut'],
+    kinds: ['cut'],
+    foundBy: 'test/simulate/plants/kafkajs.test.ts',
     changes: one(`${OWN}/forwarding/recent-writers.js`, 'stamp ? admissionOf', 'false ? admissionOf')
   },
   {
