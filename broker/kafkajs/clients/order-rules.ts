@@ -14,8 +14,7 @@ const PRODUCERS_MAX = 256
 export interface Writers {
   /** Until then, anybody may have written. */
   unknownUntilMs: number
-  /** When each broker stopped leading. */
-  readonly formerLeaders: Map<BrokerId, number>
+  readonly formerLeader: FormerLeader | null
   /** The latest write that each broker, including the leader, has received from a client. */
   readonly lastWrites: Map<BrokerId, number>
   /** When the newest connection was opened on which a client has written directly to the leader. */
@@ -26,6 +25,11 @@ export interface Writers {
   readonly firstWrites: FirstWrite[]
 }
 
+export interface FormerLeader {
+  readonly brokerId: BrokerId
+  readonly untilMs: number
+}
+
 interface FirstWrite {
   /** The client id and the producer id. */
   readonly producer: string
@@ -34,10 +38,10 @@ interface FirstWrite {
   readonly atMs: number
 }
 
-export function newWriters(unknownUntilMs: number): Writers {
+export function newWriters(unknownUntilMs: number, formerLeader: FormerLeader | null = null): Writers {
   return {
     unknownUntilMs,
-    formerLeaders: new Map(),
+    formerLeader,
     lastWrites: new Map(),
     newestConnectionMs: NEVER,
     newestKafkajsMs: NEVER,
@@ -74,10 +78,11 @@ export function admissionOf(writers: Writers, stamp: Stamp, producer: string, no
  *  to write through another broker. Other libraries open connections at every election, and a refusal can make a waiting
  *  kafkajs drop records. So they count only against a producer that does not wait. */
 function mayHaveMovedOn(writers: Writers, stamp: Stamp, producer: string): boolean {
+  const { formerLeader } = writers
   const connectedMs = stamp.patienceMs === 0 ? writers.newestConnectionMs : writers.newestKafkajsMs
   return (
     Math.max(writers.unknownUntilMs, connectedMs) > stamp.sentMs ||
-    [...writers.formerLeaders].some(([brokerId, untilMs]) => isLater(brokerId, untilMs, stamp)) ||
+    (formerLeader !== null && isLater(formerLeader.brokerId, formerLeader.untilMs, stamp)) ||
     writers.firstWrites.some(write => write.producer === producer && isLater(write.brokerId, write.atMs, stamp))
   )
 }

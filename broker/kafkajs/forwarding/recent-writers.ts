@@ -5,7 +5,7 @@ import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { KafkajsContext } from '../clients/client.ts'
-import { admissionOf, newWriters, noteFirstWrite, type Writers } from '../clients/order-rules.ts'
+import { admissionOf, type FormerLeader, newWriters, noteFirstWrite, type Writers } from '../clients/order-rules.ts'
 import { isInCluster, type Surroundings } from '../clients/surroundings.ts'
 
 /** Only forwarders get this code. No other Produce response has it. */
@@ -13,9 +13,12 @@ export const OVERTAKEN = ErrorCode.FENCED_LEADER_EPOCH
 /** A forwarder of release 0.4.0 sends no stamps. */
 const UNKNOWN_BROKER = -1
 
-/** Each partition has one, so the rest is allocated only after a write or an election. */
+/** Each partition has one, so `writers` and `connections` exist only from a write until the next election. */
 interface Entry {
   leader: BrokerId
+  formerLeader: FormerLeader | null
+  /** When the leadership before that one ended. */
+  earlierUntilMs: number
   writers: Writers | null
   /** The connections of kafkajs that have written since the last election. */
   connections: WeakSet<object> | null
@@ -59,25 +62,33 @@ export class RecentWriters {
   }
 
   #noteLeaders(topicId: Uuid, indexes: Iterable<number>): void {
-    const { metadata, clock, nodeId } = this.#broker
+    const { metadata, clock } = this.#broker
     const partitions = metadata.image.topicsById.get(topicId)?.partitions ?? []
     const entries = this.#topics.get(topicId) ?? []
     this.#topics.set(topicId, entries)
     for (const index of indexes) {
       const leader = partitions[index]?.leader ?? -1
-      const entry = entries[index] ?? { leader, writers: null, connections: null }
+      const entry = entries[index] ?? {
+        leader,
+        formerLeader: null,
+        earlierUntilMs: 0,
+        writers: null,
+        connections: null
+      }
       entries[index] = entry
       if (entry.leader === leader) continue
-      if (entry.leader >= 0 && entry.leader !== nodeId) {
-        this.#writersOf(entry).formerLeaders.set(entry.leader, clock.monotonicMs())
+      if (entry.leader >= 0) {
+        entry.earlierUntilMs = entry.formerLeader?.untilMs ?? 0
+        entry.formerLeader = { brokerId: entry.leader, untilMs: clock.monotonicMs() }
       }
+      entry.writers = null
       entry.leader = leader
       entry.connections = null
     }
   }
 
   #writersOf(entry: Entry): Writers {
-    entry.writers ??= newWriters(this.#startedMs)
+    entry.writers ??= newWriters(Math.max(this.#startedMs, entry.earlierUntilMs), entry.formerLeader)
     return entry.writers
   }
 }

@@ -32,15 +32,15 @@ test('a forwarded write is refused if a possible successor has written since it 
   t.strictSame(overtakenBy({ newestKafkajsMs: 200 }), allButRecent)
   t.strictSame(overtakenBy({ newestConnectionMs: 200 }), [], 'another library has followed the leader')
   t.strictSame(overtakenBy({ firstWrites: [first] }), allButRecent)
-  t.strictSame(overtakenBy({ formerLeaders: new Map([[3, 200]]) }), allButRecent)
+  t.strictSame(overtakenBy({ formerLeader: { brokerId: 3, untilMs: 200 } }), allButRecent)
   t.strictSame(overtakenBy({ lastWrites: new Map([[2, 200]]) }), ['timed out', 'acknowledged'])
   const firstWrites = [
     { ...first, producer: 'other' },
     { ...first, atMs: 50 },
     { ...first, brokerId: 1 }
   ]
-  const ofForwarder = new Map([[1, 200]])
-  t.strictSame(overtakenBy({ firstWrites, formerLeaders: ofForwarder, lastWrites: ofForwarder }), [])
+  const ofForwarder = { formerLeader: { brokerId: 1, untilMs: 200 }, lastWrites: new Map([[1, 200]]) }
+  t.strictSame(overtakenBy({ firstWrites, ...ofForwarder }), [])
 
   const crowded = newWriters(0)
   for (let count = 0; count < 1000; count++) noteFirstWrite(crowded, { ...first, producer: `${count}` })
