@@ -31,6 +31,7 @@ async function traffic(cluster: LocalCluster, groupId: string) {
   const acked = new Map<string, string>()
   const read = new Map<string, string>()
   const wrong: string[] = []
+  const mayBeTwice = new Set<string>()
   let isStopping = false
   let count = 0
   await Promise.all([producer.connect(), consumer.connect()])
@@ -54,6 +55,12 @@ async function traffic(cluster: LocalCluster, groupId: string) {
   })()
   return {
     acked,
+    /** A graceful shutdown may store a send of stock kafkajs twice. */
+    throughShutdown: async (stop: () => Promise<unknown>) => {
+      const first = count - 1
+      await stop()
+      for (let number = first; number < count; number++) mayBeTwice.add(`${groupId}-${number}`)
+    },
     /** Waits until this many more records are acknowledged. */
     goesOn: async (more = 30) => {
       const from = acked.size
@@ -68,7 +75,7 @@ async function traffic(cluster: LocalCluster, groupId: string) {
       await until(async () => missing().length === 0, 'everything to be read').catch(() => {})
       await Promise.all([producer.disconnect(), consumer.disconnect()])
       const values = [...read.values()].filter(value => value.startsWith(groupId))
-      const twice = values.filter((value, index) => values.indexOf(value) !== index)
+      const twice = values.filter((value, index) => values.indexOf(value) !== index && !mayBeTwice.delete(value))
       return [
         ...missing().map(([value, place]) => `${value} was acknowledged at ${place}, where ${read.get(place)} is`),
         ...twice.map(value => `${value} is there twice`),
@@ -208,7 +215,7 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
       const expired = () => [...lines.values()].flat().filter(line => line.includes('broker-session-expired')).length
       const before = expired()
       for (const nodeId of [1, 2, 3]) {
-        await cluster.process(nodeId).stop()
+        await load.throughShutdown(() => cluster.process(nodeId).stop())
         await load.goesOn(10)
         await restart(cluster, nodeId)
       }
@@ -224,7 +231,11 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
   })
 
   await load.goesOn(200)
-  t.strictSame((await load.end()).slice(0, 20), [], 'every acknowledged record is there exactly once')
+  t.strictSame(
+    (await load.end()).slice(0, 20),
+    [],
+    'every acknowledged record is there, and only a shutdown has repeated any'
+  )
   t.ok(load.acked.size > 200, `${load.acked.size} records acknowledged`)
   const failures = [...lines.values()].flat().filter(line => /"level":"(error|fatal)"/.test(line))
   t.strictSame(failures.slice(0, 20), [], 'no node has logged an error')
