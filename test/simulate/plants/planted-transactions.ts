@@ -31,7 +31,7 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'transactions: a start does not check the index of aborted transactions',
-    expected: ['isolation', 'exactly-once'],
+    expected: ['isolation', 'exactly-once', 'committed-views'],
     kinds: ['damaged-side-file'],
     changes: one('storage/log/state/found-segments.js', '= checkIndexes(options, segment, expected)', '= null')
   },
