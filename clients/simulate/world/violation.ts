@@ -72,7 +72,8 @@ export const INVARIANTS = {
   'mirror-view':
     "a copy shows the source's committed records or table, also after an undelete, a restore or a reversal",
   'mirror-whole': 'a promotion that waits for the source loses no acknowledged record and no committed offset',
-  'send-whole': 'a resolved send of moldau/kafkajs, or without faults of kafkajs, is stored whole; once if idempotent, unless kafkajs meets a shutdown',
+  'send-whole':
+    'a resolved send of moldau/kafkajs, or without faults of kafkajs, is stored whole; once if idempotent, unless kafkajs meets a shutdown',
   'send-order': 'awaited sends are stored in order, also across restarts; so are all idempotent ones of moldau/kafkajs',
   'nothing-skipped': 'a group skips no record; with unchanged kafkajs under faults, none after its first commit',
   'group-stays': 'through planned changes, a group of kafkajs rebalances only for a new coordinator or new partitions',
