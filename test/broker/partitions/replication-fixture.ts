@@ -26,6 +26,7 @@ import { ReplicationThrottle } from '../../../broker/quotas/replication.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
 import { Authorizer } from '../../../broker/security/acls/authorizer.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { completed } from '../../../protocol/frame.ts'
 import { alterPartition } from '../../../protocol/messages/alter-partition.ts'
@@ -155,6 +156,8 @@ export class Node {
       measures: new Measures(),
       // No topic is tiered, so nothing reads from a store.
       tiering: { reads: null },
+      // No write is forwarded, so none can be late.
+      kafkajs: { writers: { admit: () => ErrorCode.NONE } },
       authorizer: new Authorizer(parts)
     } as unknown as Services
     this.isUp = true

@@ -32,10 +32,13 @@ test('a broker that waits for its quorum refuses clients, and accepts other cont
   void world.node(2).start()
   t.equal(await world.until(started, 20_000), 'up')
   t.strictSame(await ports(), ['accepted', 'accepted'])
+  await world.run(1000)
   t.strictSame(
-    world.lines.filter(each => each.msg === 'broker-gone').map(each => each.fields.brokerId),
+    [...world.node(1).services!.metadata.image.brokers.values()]
+      .filter(broker => broker.fenced)
+      .map(broker => broker.brokerId),
     [3],
-    'only the node that has not returned is taken for dead'
+    'only the node that has not returned stays fenced'
   )
 })
 
