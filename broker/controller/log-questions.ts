@@ -6,7 +6,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import { type Answers, isAwaited, type LogEnd } from '../../replication/controller/best-log.ts'
 import type { Rules } from '../../replication/controller/decision.ts'
-import { electionWaitMs } from '../../replication/controller/leaderless.ts'
+import { electionWaitMs, needsElection } from '../../replication/controller/leaderless.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
@@ -34,6 +34,8 @@ interface Question extends Answered {
   readonly answers: Map<BrokerId, LogEnd & { readonly brokerEpoch: number }>
   readonly isRequested: boolean
   readonly askedMs: number
+  /** The time limit, counted from `askedMs`. Each new answer resets it. */
+  limitMs: number
   readonly done: (answered: Answered) => void
 }
 
@@ -61,8 +63,8 @@ export class LogQuestions {
   /** Resolves when further waiting cannot change the choice, or has reached its limit. */
   ask(id: PartitionId, { leaderEpoch }: Partition, { isRequested }: Pick<Question, 'isRequested'>): Promise<Answered> {
     return new Promise(done => {
-      const askedMs = this.#o.awakeMs()
-      const question = { ...id, leaderEpoch, answers: new Map(), isRequested, askedMs, hasExpired: false, done }
+      const wait = { askedMs: this.#o.awakeMs(), limitMs: 0, hasExpired: false }
+      const question = { ...id, ...wait, leaderEpoch, answers: new Map(), isRequested, done }
       if (!this.#isOpen(question, this.#o.rules())) return done(question)
       this.#open.add(question)
       this.#schedule()
@@ -126,6 +128,7 @@ export class LogQuestions {
       const [details] = end.details
       // The log may have changed since an earlier epoch.
       if (details !== undefined && details.leaderEpoch !== question.leaderEpoch) continue
+      if (!question.answers.has(brokerId)) question.limitMs = 0
       question.answers.set(brokerId, { brokerEpoch, lastEpoch: end.lastEpoch, endOffset: end.endOffset, details })
     }
     this.review()
@@ -138,7 +141,10 @@ export class LogQuestions {
     if (topic?.partitions[partitionId]?.leaderEpoch !== leaderEpoch) return false
     const waitMs = electionWaitMs(image, { topic, partitionId, answers, isRequested }, rules)
     if (waitMs === 0) return false
-    question.hasExpired = this.#o.awakeMs() >= askedMs + waitMs
+    // A broker counts as starting only until it registers, but it can answer only after that.
+    const keepsLimit = waitMs < question.limitMs && needsElection(image, topic, partitionId, rules)
+    if (!keepsLimit) question.limitMs = waitMs
+    question.hasExpired = this.#o.awakeMs() >= askedMs + question.limitMs
     return !question.hasExpired
   }
 

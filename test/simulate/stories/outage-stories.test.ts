@@ -13,6 +13,7 @@ test('a node on an old snapshot does not truncate replicas that return in time',
   const outages: stories.Outage[] = [
     { minIsr: 2, thirdDelayMs: 0 },
     { minIsr: 1, thirdDelayMs: 30_000 },
+    { minIsr: 2, thirdDelayMs: 30_000, secondRecoveryMs: 25_000 },
     { minIsr: 1, thirdDelayMs: 0, shutdownOrder: [3, 2, 1] },
     { minIsr: 2, thirdDelayMs: 1000, isSecondBehind: true },
     { minIsr: 2, thirdDelayMs: 6000, isSecondBehind: true }

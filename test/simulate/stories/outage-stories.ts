@@ -1,4 +1,5 @@
 // Scenarios in which all nodes go down, and not all return as they were. outage-stories.test.ts runs them.
+import type { Clock } from '../../../broker/runtime/clock.ts'
 import { DATA_DIRECTORY } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import { pause } from '../../../storage/files/pause.ts'
@@ -13,6 +14,8 @@ export interface Outage {
   readonly shutdownOrder?: readonly number[]
   /** How long after the others node 3 starts. */
   readonly thirdDelayMs: number
+  /** How long node 2 takes to open its logs. It votes meanwhile. */
+  readonly secondRecoveryMs?: number
 }
 
 export interface Outcome {
@@ -54,6 +57,7 @@ export function returnOnOldSnapshot(outage: Outage): Promise<Outcome> {
     const started = Promise.all([
       first.start(),
       second.start(),
+      outage.secondRecoveryMs && delayRecovery(second, clock, outage.secondRecoveryMs),
       pause(clock, outage.thirdDelayMs).then(() => third.start())
     ])
     const nextOffset = await write(courier, 'orders')
@@ -64,6 +68,13 @@ export function returnOnOldSnapshot(outage: Outage): Promise<Outcome> {
     const isInSync = first.services?.metadata.image.topicsByName.get('orders')?.partitions[0]?.isr.length === 3
     return { nextOffset, areReplicasEqual: isInSync && new Set(world.nodes.map(stateOf)).size === 1, setAsideBy }
   })
+}
+
+async function delayRecovery(node: SimNode, clock: Clock, delayMs: number): Promise<void> {
+  while (node.services === null) await pause(clock, 1)
+  const { partitions, clock: nodeClock } = node.services
+  const openLogs = partitions.openLogs.bind(partitions)
+  partitions.openLogs = () => pause(nodeClock, delayMs).then(openLogs)
 }
 
 function hasSetAside({ disk }: SimNode): boolean {
