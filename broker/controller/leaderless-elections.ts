@@ -53,12 +53,12 @@ export class LeaderlessElections {
   }
 
   /** Called with each committed change of the metadata. */
-  changed(image: MetadataImage, { brokers, partitions }: MetadataDelta): void {
+  changed(image: MetadataImage, { brokers, controllers, partitions }: MetadataDelta): void {
     if (!this.#isActive) return
     const hasLostLeader = [...partitions].some(([topicId, ids]) =>
       [...ids].some(id => image.partition(topicId, id)?.leader === NO_LEADER)
     )
-    if (brokers.size > 0 || partitions.size > 0) this.questions.review()
+    if (brokers.size > 0 || controllers.size > 0 || partitions.size > 0) this.questions.review()
     if (brokers.size > 0 || hasLostLeader) this.electWherePossible()
   }
 

@@ -88,7 +88,7 @@ export class LogQuestions {
     return []
   }
 
-  /** Ends the questions that need no more answers. Called when brokers or partitions have changed. */
+  /** Ends the questions that need no more answers. Called when nodes or partitions have changed. */
   review(): void {
     if (this.#open.size === 0) return
     const rules = this.#o.rules()
@@ -152,7 +152,9 @@ export class LogQuestions {
     if (this.#open.size === 0 || this.#timer !== null) return
     this.#timer = this.#o.clock.after(REVIEW_MS, () => {
       this.#timer = null
-      this.review()
+      // A review compares the logs of all open questions, which is too slow to repeat for thousands of partitions.
+      const nowMs = this.#o.awakeMs()
+      if ([...this.#open].some(({ askedMs, limitMs }) => nowMs >= askedMs + limitMs)) this.review()
       this.#schedule()
     })
   }
