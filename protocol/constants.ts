@@ -3,6 +3,7 @@ import type { Uuid } from './types.ts'
 
 /** The isolation level of a consumer that reads only committed records. */
 export const READ_COMMITTED = 1
+export const READ_UNCOMMITTED = 0
 
 /** Timestamps in ListOffsets that ask for the log end offset, the log start offset, and the record with the largest
  *  timestamp. */

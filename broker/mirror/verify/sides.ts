@@ -1,5 +1,5 @@
 // Reads the partitions that this broker leads from its logs and from the source, for a comparison.
-import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
+import { EARLIEST, LATEST, READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
@@ -25,8 +25,6 @@ import type { Pair, Side } from './records.ts'
 
 const READ_BYTES = 2 * 1024 * 1024
 const THROTTLED_BYTES_MIN = 32 * 1024
-const READ_UNCOMMITTED = 0
-const READ_COMMITTED = 1
 const FETCH_WITH_NAMES = 12
 const LIST_OFFSETS_UP_TO = 7
 const WAIT_MS = 500

@@ -3,11 +3,12 @@
 import { committedBatches, type Read } from '../../../broker/mirror/verify/committed-batches.ts'
 import type { Side } from '../../../broker/mirror/verify/records.ts'
 import { DEBUGGING_CONSUMER } from '../../../broker/partitions/local-replica.ts'
-import { EARLIEST, EARLIEST_LOCAL, READ_COMMITTED } from '../../../protocol/constants.ts'
+import { EARLIEST, EARLIEST_LOCAL, READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import { BATCH_HEADER_BYTES, baseOffset } from '../../../protocol/records/batch.ts'
 import { firstGap } from '../../../protocol/records/gaps.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'
@@ -78,16 +79,22 @@ export class ReplicaSide implements Side {
     }
     const start = await this.#localStart()
     if (start > offset) return start
+    // If compaction has removed all batches up to an open transaction, only read_uncommitted shows where the gap ends.
+    const next = (await this.#fetch(offset, 1, READ_UNCOMMITTED))?.records
+    if (next && next.length >= BATCH_HEADER_BYTES && baseOffset(next, 0) > offset) {
+      this.hasGaps = true
+      return baseOffset(next, 0)
+    }
     throw this.#late(`sends no records for offset ${offset}`)
   }
 
   /** Returns null if the offset is outside of the log. */
-  async #fetch(fetchOffset: Offset, maxBytes: number) {
+  async #fetch(fetchOffset: Offset, maxBytes: number, isolationLevel: number = READ_COMMITTED) {
     const { remote, pace } = this.#reading
     const { topic, partition } = this.#place
     const request = {
       replicaId: DEBUGGING_CONSUMER,
-      isolationLevel: READ_COMMITTED,
+      isolationLevel,
       maxWaitMs: FETCH_WAIT_MS,
       minBytes: Math.min(1, maxBytes),
       topics: [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: maxBytes }] }]

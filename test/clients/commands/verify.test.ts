@@ -8,6 +8,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { baseOffset, partitionLeaderEpoch } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
+import { roll } from '../../../storage/log/segment-life.ts'
 import { Site } from '../../broker/backup/fixture.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
@@ -51,7 +52,12 @@ async function createTopic(site: Site, topic: string, brokerIds: number[], polic
 }
 
 test('replicas are compared and rebuilt', async t => {
-  const site = await Site.start(t, null, { 'replica.fetch.wait.max.ms': 20 }, 3)
+  const site = await Site.start(
+    t,
+    null,
+    { 'replica.fetch.wait.max.ms': 20, 'log.cleaner.backoff.ms': 100, 'log.initial.task.delay.ms': 0 },
+    3
+  )
 
   await t.test('a leader with a deleted key is named, and the printed command rebuilds it', async t => {
     const { append, verify } = await createTopic(site, 'users', [1, 2, 3], 'compact')
@@ -104,6 +110,21 @@ test('replicas are compared and rebuilt', async t => {
       shows(t, (await verify()).differences[0], { broker: 3, details: ['the offsets 0 to 0 are deleted only here'] })
     }
   )
+
+  await t.test('compaction has removed the last records before an open transaction', async t => {
+    const { append, verify, logOf } = await createTopic(site, 'accounts', [1, 2, 3], 'compact')
+    const header = { ...PRODUCER, baseSequence: 0, transactional: true }
+    await append(batchOf('aborted=1', header))
+    await append(batchOf('open=1', { ...header, producerId: 8 }))
+    await append(batchOf('aborted=2', { ...header, baseSequence: 1 }))
+    await append(buildMarker({ ...PRODUCER, coordinatorEpoch: 0, commits: false }, Date.now()))
+    const { state } = logOf(1)
+    const uncompacted = state.segments.first
+    roll(state, Date.now())
+    await until(() => state.segments.first !== uncompacted, 'the first segment is compacted')
+    const { partitions, differences, unchecked } = await verify()
+    t.strictSame({ partitions, differences, unchecked }, { partitions: 1, differences: [], unchecked: [] })
+  })
 
   await t.test('a stopped broker is not compared', async t => {
     const { verify } = await createTopic(site, 'empty', [1, 2, 3], 'delete')
