@@ -1,10 +1,13 @@
 // Asks a broker to replace its replica of a partition by a new copy, and waits until that copy is in sync.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
+import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { lastOffset } from '../../../protocol/records/batch.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'
-import { type Requests, ResponseError } from '../../remote/remote.ts'
+import { type Remote, type Requests, ResponseError } from '../../remote/remote.ts'
+import { partitionOf, topicsOf } from '../../remote/topics.ts'
+import { FETCH_BYTES, ReplicaSide } from './replica-side.ts'
 
 export interface ReplicaPlace extends TopicPartition {
   readonly broker: BrokerId
@@ -13,10 +16,11 @@ export interface ReplicaPlace extends TopicPartition {
 const POLL_MS = 200
 
 export async function rebuildReplica(
-  remote: Requests,
+  remote: Remote,
   replica: ReplicaPlace,
   onProgress?: (text: string) => void
 ): Promise<void> {
+  await checkOnlySource(remote, replica, onProgress)
   let state = await ask(remote, replica, false)
   while (state.isPending || !state.isInSync) {
     onProgress?.(
@@ -29,6 +33,33 @@ export async function rebuildReplica(
       const message = `broker ${replica.broker} has restarted, and may still have its old log; run the command again`
       throw new MoldauError('ERR_REQUEST_FAILED', message)
     }
+  }
+}
+
+/** If only one other replica is in sync, its undetected damage can be repaired only from the log that is about to be set
+ *  aside. A read makes its broker find and repair that damage. */
+async function checkOnlySource(
+  remote: Remote,
+  replica: ReplicaPlace,
+  onProgress?: (text: string) => void
+): Promise<void> {
+  const [topic] = await topicsOf(remote, [replica.topic])
+  const [source, another] = partitionOf(topic!, replica.partition).isr.filter(id => id !== replica.broker)
+  if (source === undefined || another !== undefined) return
+  const side = new ReplicaSide(
+    { remote, fetchBytes: FETCH_BYTES, pace: () => Promise.resolve() },
+    replica,
+    source,
+    true
+  )
+  try {
+    for await (const batch of side.batches(...(await side.bounds()))) {
+      onProgress?.(`checked broker ${source} up to offset ${lastOffset(batch, 0)}`)
+    }
+  } catch (error) {
+    ignoreFailure(error)
+    const what = `${replica.topic}:${replica.partition} is not rebuilt, because the only other in-sync replica cannot be read`
+    throw new MoldauError('ERR_REQUEST_FAILED', `${what}: ${(error as Error).message}`, { cause: error })
   }
 }
 

@@ -29,6 +29,7 @@ export interface ReplicaOffsets {
   readonly highWatermark: Offset
 }
 
+export const FETCH_BYTES = 1024 * 1024
 /** From the first version that followers answer to the last one with topic names. */
 const FETCH_VERSIONS = { from: 11, upTo: 12 }
 const FETCH_WAIT_MS = 500

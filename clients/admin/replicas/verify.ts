@@ -7,7 +7,7 @@ import { ofTopic, settingsOf } from '../../remote/configs.ts'
 import { mayPass, type Remote } from '../../remote/remote.ts'
 import { offsetsAt, type PartitionInfo, partitionOf, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { type DifferingReplica, ReplicaComparison } from './comparison.ts'
-import { type ReplicaReading, ReplicaSide } from './replica-side.ts'
+import { FETCH_BYTES, type ReplicaReading, ReplicaSide } from './replica-side.ts'
 
 export interface VerifyOptions {
   /** For all replicas together; -1 for no limit. */
@@ -36,7 +36,6 @@ interface Topic {
 }
 
 const PARTITIONS_AT_ONCE = 4
-const FETCH_BYTES = 1024 * 1024
 const FETCHES_PER_SECOND_MIN = 10
 const SETTINGS = ['cleanup.policy', 'retention.ms', 'retention.bytes', 'remote.storage.enable']
 const LOOKS_COMPACTED =

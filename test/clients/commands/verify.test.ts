@@ -1,4 +1,5 @@
 // moldau topic verify and topic rebuild, on three brokers whose replicas the test makes different.
+import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { rebuildReplica } from '../../../clients/admin/replicas/rebuild.ts'
 import { verifyReplicas } from '../../../clients/admin/replicas/verify.ts'
@@ -84,6 +85,20 @@ test('replicas are compared and rebuilt', async t => {
     await until(() => logOf(2).config.minInsyncReplicas === 2, 'the setting has arrived')
     await t.rejects(rebuildReplica(site.remote, replica), /moldau topic alter pair --set min.insync.replicas=1/)
     await t.rejects(rebuildReplica(site.remote, { ...replica, broker: 3 }), /has no replica/)
+  })
+
+  await t.test('damage to the only other replica is repaired before a rebuild', async t => {
+    const { append, logOf } = await createTopic(site, 'fragile', [1, 2], 'delete')
+    await site.set(ofTopic('fragile'), { 'min.insync.replicas': '1' })
+    await until(() => logOf(2).config.minInsyncReplicas === 1, 'the setting has arrived')
+    await append(batchOf('a=intact'))
+    const { tail, writer, segments } = logOf(1).state
+    await writer.flush()
+    const { path } = segments.first.file
+    writeFileSync(path, readFileSync(path, 'latin1').replace('intact', 'broken'), { encoding: 'latin1', flag: 'r+' })
+    tail.dropBefore(1)
+    await rebuildReplica(site.remote, { topic: 'fragile', partition: 0, broker: 2 })
+    t.match(readFileSync(path, 'latin1'), 'intact')
   })
 
   await t.test('a missed marker leaves a transaction open, and later shows its aborted record', async t => {
