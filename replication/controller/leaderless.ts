@@ -1,7 +1,7 @@
 // Elections for partitions that have no leader, once their replicas have been asked about their logs. The election is
 // clean if a candidate runs (log-comparison.ts). Otherwise it is unclean, where that is allowed (best-log.ts).
 import { LOST_DIRECTORY, ResourceType } from '../../protocol/constants.ts'
-import type { BrokerId } from '../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { directoryOf, NO_LEADER, type Partition, recordFieldsOf, type Topic } from '../metadata/partition.ts'
 import { runsKafka } from '../metadata/programs.ts'
@@ -11,8 +11,11 @@ import { isActive, isRunning, type Rules, recordFor } from './decision.ts'
 import { type ComparedReplica, chooseLeader, comparisonWaitMs } from './log-comparison.ts'
 import { partitionChange } from './partition-change.ts'
 
-/** More leader changes than a partition can be expected to have had in metadata that was lost. */
-const SKIPPED_EPOCHS = 1000
+/** More leader changes than a partition can be expected to have had in metadata that was lost. Dozens of skips
+ *  must fit into the EPOCH_MARGIN of a restore (broker/backup/restore/plan.ts). */
+const SKIPPED_EPOCHS = 100
+/** A log that is further ahead of the metadata is damaged. It must not use up the range of epochs. */
+const EPOCHS_AHEAD_MAX = 100_000
 const NO_ANSWERS: Answers = new Map()
 
 export interface Leaderless {
@@ -56,30 +59,47 @@ export function decideLeaderless(image: MetadataImage, election: Leaderless, rul
   }
   const change = partitionChange(image, topic, partitionId, { election: 'online', chosen: choice.leader }, rules)
   if (change === null) return []
-  const hasUnknownEpoch = [...answers.values()].some(log => log.lastEpoch >= partition.leaderEpoch)
-  return choice.isInDoubt || hasUnknownEpoch ? [doubtRecord(image, election, rules), change] : [change]
+  const logs = [...answers.values()]
+  if (!choice.isInDoubt && logs.every(log => log.lastEpoch < partition.leaderEpoch)) return [change]
+  const soundEpochs = logs.filter(log => !hasDamagedEpoch(log, partition, answers)).map(log => log.lastEpoch)
+  // A leader notices and repairs a damaged epoch only while that is above its own.
+  const leaderEpoch = hasDamagedEpoch(answers.get(choice.leader), partition, answers)
+    ? partition.leaderEpoch
+    : skipEpochs(Math.max(partition.leaderEpoch, ...soundEpochs), rules)
+  return [doubtRecord(image, election, leaderEpoch), change]
 }
 
-/**
- * Precedes an election whose leader is not proven to have all acknowledged records. As after an unclean election, the
- * other replicas then set aside what they truncate.
- *
- * The record also skips leader epochs. An old disk may have cost the quorum its newest metadata, so a missing replica may
- * have records of epochs that this controller does not know. If such an epoch were used again, that replica would not
- * notice that its log differs. The distance is random, because the lost metadata may have skipped epochs too.
- */
-function doubtRecord(image: MetadataImage, { topic, partitionId, answers }: Leaderless, rules: Rules): MetadataRecord {
+/** An old disk may have cost the quorum its newest metadata, so a missing replica may have records of epochs that this
+ *  controller does not know. If such an epoch were used again, that replica would not notice that its log differs. The
+ *  distance is random, because the lost metadata may have skipped epochs too. */
+function skipEpochs(from: LeaderEpoch, { random }: Rules): LeaderEpoch {
+  return from + SKIPPED_EPOCHS + random.below(SKIPPED_EPOCHS)
+}
+
+/** Precedes an election whose leader is not proven to have all acknowledged records. As after an unclean election, the
+ *  other replicas then set aside what they truncate. */
+function doubtRecord(
+  image: MetadataImage,
+  { topic, partitionId }: Leaderless,
+  leaderEpoch: LeaderEpoch
+): MetadataRecord {
   const partition = topic.partitions[partitionId]!
-  const reported = [...answers.values()].filter(log => hasPlausibleEpoch(log, partition)).map(log => log.lastEpoch)
-  const leaderEpoch = Math.max(partition.leaderEpoch, ...reported) + SKIPPED_EPOCHS + rules.random.below(SKIPPED_EPOCHS)
   const partitionEpoch = partition.partitionEpoch + 1
   const marked = { ...partition, leaderEpoch, partitionEpoch, uncleanEpoch: leaderEpoch + 1 }
   return recordFor(image)('PartitionRecord', recordFieldsOf(topic.topicId, partitionId, marked))
 }
 
-/** No checksum covers the epoch of a batch. A damaged one must neither win an election nor use up the range of epochs. */
-function hasPlausibleEpoch({ lastEpoch }: LogEnd, { leaderEpoch }: Partition): boolean {
-  return lastEpoch < leaderEpoch + 100 * SKIPPED_EPOCHS
+/** No checksum covers the epoch of a batch. One that the metadata does not know is believed only if the log is also
+ *  longer than those with known epochs. */
+function hasDamagedEpoch(log: LogEnd | undefined, { leaderEpoch }: Partition, answers: Answers): boolean {
+  if (log === undefined || log.lastEpoch < leaderEpoch) return false
+  if (log.lastEpoch > leaderEpoch + EPOCHS_AHEAD_MAX) return true
+  return [...answers.values()].some(other => other.lastEpoch < leaderEpoch && other.endOffset >= log.endOffset)
+}
+
+function withoutDamagedEpoch(log: LogEnd | undefined, partition: Partition, answers: Answers): LogEnd | undefined {
+  if (log === undefined || !hasDamagedEpoch(log, partition, answers)) return log
+  return { ...log, lastEpoch: -1, details: log.details && { ...log.details, isDamaged: true } }
 }
 
 function mayBeUnclean(image: MetadataImage, { topic, isRequested }: Leaderless, rules: Rules): boolean {
@@ -98,11 +118,9 @@ function replicasOf(
   return partition.replicas
     .toSorted((a, b) => hasRoom(b) - hasRoom(a))
     .map(brokerId => {
-      const log = logOf(image, partition, answers, brokerId)
+      const log = withoutDamagedEpoch(logOf(image, partition, answers, brokerId), partition, answers)
       const isUnusable =
-        (log !== undefined && !hasPlausibleEpoch(log, partition)) ||
-        directoryOf(partition, brokerId) === LOST_DIRECTORY ||
-        rules.isRefused(brokerId, topic.topicId, partitionId)
+        directoryOf(partition, brokerId) === LOST_DIRECTORY || rules.isRefused(brokerId, topic.topicId, partitionId)
       return {
         brokerId,
         isCandidate: candidates.includes(brokerId),

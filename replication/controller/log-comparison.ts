@@ -11,7 +11,7 @@ import { ANSWERS_MS, type LogEnd, UNREADABLE } from './best-log.ts'
 
 /** The longest wait while only one disk has been seen, and another candidate is missing. */
 export const SECOND_LOG_MS = 15_000
-/** The same while the node of another replica is starting. After a crash, it has to recover its logs first. */
+/** The longest wait for a node that is starting. After a crash, it has to recover its logs first. */
 export const RECOVERY_MS = 60_000
 
 export interface ComparedReplica {
@@ -38,9 +38,10 @@ export function comparisonWaitMs(replicas: readonly ComparedReplica[]): number {
   const trusted = usable.filter(isTrusted)
   if (missing.length === 0 || trusted.some(replica => !replica.isDegraded)) return 0
   if (trusted.length > 0) return missing.some(replica => replica.status === 'running') ? ANSWERS_MS : 0
-  if (usable.length !== 1) return ANSWERS_MS
-  if (missing.some(replica => replica.status === 'starting')) return RECOVERY_MS
-  return missing.some(replica => replica.isCandidate) ? SECOND_LOG_MS : ANSWERS_MS
+  if (usable.filter(replica => replica.isCandidate).length !== 1) return ANSWERS_MS
+  const isAlone = usable.length === 1
+  if (missing.some(replica => replica.status === 'starting' && (isAlone || replica.isCandidate))) return RECOVERY_MS
+  return isAlone && missing.some(replica => replica.isCandidate) ? SECOND_LOG_MS : ANSWERS_MS
 }
 
 /** Returns null if no candidate can lead. Among equal logs, the first of `replicas` is chosen. */
@@ -99,6 +100,8 @@ function compareEnds(a: LogEnd, b: LogEnd): number {
 function supersedes(other: LogEnd, candidate: LogEnd): boolean {
   const { details } = other
   if (!details || !candidate.details || details.isDamaged || compareEnds(other, candidate) <= 0) return false
+  // One flipped bit in the epoch of its last batch must not let a log that is behind win.
+  if (other.endOffset <= candidate.endOffset) return false
   if (candidate.lastEpoch < 0) return candidate.endOffset === 0 || details.highWatermark > candidate.endOffset
   const nextEpoch = details.epochs.find(({ epoch }) => epoch > candidate.lastEpoch)
   const commonEndMax = Math.min(nextEpoch?.startOffset ?? other.endOffset, candidate.endOffset)

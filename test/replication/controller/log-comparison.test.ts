@@ -51,6 +51,7 @@ test('the best candidate leads, unless another log is proven to have all that it
       2
     ],
     ['the longer log has missed a deletion', [candidate(log('11', { startOffset: 1 })), other(log('111'))], 1],
+    ['a shorter log has a wrong last epoch', [candidate(log('1111')), other(log('13', { highWatermark: 2 }))], 1],
     ['the longer log is damaged', [SHORT, other(log('111', { isDamaged: true }))], 1],
     ['a candidate has kept running', [candidate(log('111')), KEPT_RUNNING], 2],
     ['a degraded broker is not needed', [degraded(KEPT_RUNNING), SHORT, SHORT], 2],
@@ -83,5 +84,6 @@ test('the wait is longest when one disk would decide alone', async t => {
   t.equal(waitMs(SHORT, SHORT, absent(candidate())), ANSWERS_MS)
   t.equal(waitMs(SHORT, absent(other())), ANSWERS_MS)
   t.equal(waitMs(SHORT, absent(candidate())), SECOND_LOG_MS)
+  t.equal(waitMs(SHORT, other(log('1')), { ...candidate(), status: 'starting' }), RECOVERY_MS)
   t.equal(waitMs(SHORT, { ...other(), status: 'starting' }), RECOVERY_MS)
 })
