@@ -5,6 +5,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import { BATCH_HEADER_BYTES, baseOffset } from '../../../protocol/records/batch.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Job } from '../../backup/jobs.ts'
@@ -155,7 +156,10 @@ function sourceSide(running: RunningMirror, link: SourceLink, of: TopicPartition
     ]
     for (let count = 0; count < EMPTY_ANSWERS_MAX; ) {
       job.check()
-      const request = { maxWaitMs: WAIT_MS, minBytes: 1, maxBytes, isolationLevel: READ_COMMITTED, topics }
+      // If compaction has removed all batches up to an open transaction, only read_uncommitted shows where the gap ends.
+      const seeksGapEnd = count === 1
+      const isolationLevel = seeksGapEnd ? READ_UNCOMMITTED : READ_COMMITTED
+      const request = { maxWaitMs: WAIT_MS, minBytes: 1, maxBytes, isolationLevel, topics }
       const { errorCode, responses, throttleTimeMs } = await link.send(fetch, request, {
         upTo: FETCH_WITH_NAMES,
         timeoutMs: FETCH_MS
@@ -166,9 +170,11 @@ function sourceSide(running: RunningMirror, link: SourceLink, of: TopicPartition
       checkAnswer(errorCode || (answer?.errorCode ?? ErrorCode.NONE), name)
       await running.whenRateAllows(answer?.records?.length ?? 0, job)
       if (throttleTimeMs > 0) await pause(running.parts.clock, throttleTimeMs)
-      if (answer?.records?.length) return { bytes: answer.records, aborted: answer.abortedTransactions ?? [] }
+      const bytes = answer?.records
+      if (bytes?.length && !seeksGapEnd) return { bytes, aborted: answer?.abortedTransactions ?? [] }
+      if (bytes && bytes.length >= BATCH_HEADER_BYTES && baseOffset(bytes, 0) > fetchOffset) return baseOffset(bytes, 0)
       // Kafka sends only an answer that fits into what the copying has left of the quota.
-      if (throttleTimeMs > 0) maxBytes = Math.max(THROTTLED_BYTES_MIN, maxBytes / 2)
+      if (throttleTimeMs > 0 && !bytes?.length) maxBytes = Math.max(THROTTLED_BYTES_MIN, maxBytes / 2)
       else count++
     }
     throw new MoldauError('ERR_TIMEOUT', `the source sends nothing for offset ${fetchOffset} of ${name}`)

@@ -37,3 +37,20 @@ test('it is no difference that the copy deletes expired records first', async t 
   leaderOf(pair.target, 'orders').deleteRecordsBefore(2)
   t.strictSame(await pair.differences(), ['records: orders-0: the offsets 0 to 1 are deleted only here'])
 })
+
+test('a gap directly before an open transaction of the source is no failure', async t => {
+  const pair = await Pair.start(t)
+  await pair.source.create('orders')
+  const partition = leaderOf(pair.source, 'orders')
+  const batch = {
+    partitionLeaderEpoch: partition.leaderEpoch,
+    records: [{ timestamp: Date.now(), key: null, value: null }]
+  }
+  const open = { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true }
+  partition.appendMirrored(buildBatch(batch))
+  partition.appendMirrored(buildBatch({ ...batch, ...open, baseOffset: 5 }))
+  await pair.create()
+  await pair.copied('orders', 6)
+  const { differences, unchecked, records } = await verifyMirror(pair.target.remote, 'm', {})
+  t.strictSame({ differences, unchecked, records }, { differences: [], unchecked: [], records: 1 })
+})
