@@ -1,6 +1,6 @@
 // Finds the segments in a log's directory at startup, and determines which indexes recovery has to rebuild.
 import { type FileKind, fileName, parseFileName, pathIn } from '../segments/file-names.ts'
-import { DAMAGED } from '../segments/index-file.ts'
+import { DAMAGED, NO_ENTRIES } from '../segments/index-file.ts'
 import { Segment } from '../segments/segment.ts'
 import { type LogChecksums, type SegmentChecksums, STILL_GROWING } from './checksums.ts'
 import type { LogOptions } from './options.ts'
@@ -24,12 +24,13 @@ export async function findSegments(
   const recorded = new Map(checksums?.segments.map(segment => [segment.baseOffset, segment]))
   const withoutIndexes = new Set<Segment>()
   const damagedFiles: string[] = []
+  const isOutdated = checksums !== null && checksums.recoveryPoint < options.recoveryPoint
   let lacksChecksums = false
   for (const segment of segments) {
     const { baseOffset } = segment
     if (names.has(fileName(baseOffset, 'txnindex'))) segment.attachAbortedIndex()
     const entry = recorded.get(baseOffset)
-    const expected = entry && isSameSegment(options, segment, entry) ? entry : null
+    const expected = entry && isSameSegment(options, segment, entry) ? stillTrue(entry, isOutdated) : null
     if (expected === null && baseOffset < options.recoveryPoint) lacksChecksums = true
     const damaged = checkIndexes(options, segment, expected)
     // Beyond the recovery point, an incomplete index is a normal result of a crash.
@@ -77,6 +78,11 @@ function checkIndexes(options: LogOptions, segment: Segment, recorded: SegmentCh
   // Kafka's recovery rebuilds time indexes with other entries.
   if (!options.isForeign) segment.timeIndex.expect(recorded.timeIndex)
   return recorded.timeIndex.count === DAMAGED.count ? 'timeindex' : null
+}
+
+/** A power failure can bring back earlier checksums. A recovery may since have rebuilt the time index with other entries. */
+function stillTrue(recorded: SegmentChecksums, isOutdated: boolean): SegmentChecksums {
+  return isOutdated && recorded.timeIndex.count !== DAMAGED.count ? { ...recorded, timeIndex: NO_ENTRIES } : recorded
 }
 
 function isSameSegment({ cleanerPoint = 0, recoveryPoint }: LogOptions, segment: Segment, recorded: SegmentChecksums) {
