@@ -389,7 +389,15 @@ class Recovery {
   #isWrittenDown(from: Offset, end: Offset): boolean {
     const { recoveryPoint, isSuspect } = this.#o
     if (isSuspect || !this.#hasEpochs || end !== recoveryPoint || from !== recoveryPoint) return false
-    return this.#snapshots.offsets.includes(from)
+    return this.#snapshots.offsets.includes(from) && !this.#hasShrunk()
+  }
+
+  /** The previous process may then have ended during a truncation, which a power failure could still undo. */
+  #hasShrunk(): boolean {
+    const { activeWas } = this.#o
+    if (!activeWas) return false
+    const { baseOffset, sizeInBytes } = this.#segments.at(-1)!
+    return baseOffset === activeWas.baseOffset ? sizeInBytes < activeWas.sizeInBytes : baseOffset < activeWas.baseOffset
   }
 
   /** Ends the recovery without further work. The directory still needs a sync, because a file created shortly before

@@ -41,3 +41,6 @@ test('a log directory survives a power loss although its first formatting was in
     t.strictSame(await machine.valuesAfter('drop'), ['first'], `killed after ${steps} steps`)
   }
 })
+
+test('a power loss does not undo an interrupted truncation that a start has accepted', t =>
+  t.resolves(new Story(2233).tell()))
