@@ -177,6 +177,7 @@ test("a follower that was down longer than the retention time continues at the l
   await cluster.restart(3)
   await cluster.until(() => three.partition().logEndOffset === 5)
   t.equal(three.partition().logStartOffset, 3)
+  t.notOk(three.lines.some(line => line.msg === 'log-cut-below-high-watermark'))
   await cluster.until(() => cluster.registered().isr.length === 3)
   await one.produce('6')
   t.equal(three.partition().log.durableEndOffset, 6)
