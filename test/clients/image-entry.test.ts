@@ -6,6 +6,7 @@ import { test } from 'tap'
 import { formatCheckedOffsets } from '../../storage/catalog/directory/checked-offsets.ts'
 import { FIRST_SEGMENTS, SYNCED_ENDS } from '../../storage/catalog/directory/checkpoints.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
+import { needsLinux } from '../systems.ts'
 
 const ENTRY = readFileSync(new URL('../../../container/entry', import.meta.url), 'utf8')
 const OF_THIS_RELEASE = { [SYNCED_ENDS]: formatCheckedOffsets([], 1) }
@@ -33,7 +34,7 @@ function runsInTwoStarts(volumeFiles: Record<string, string>): number {
   return readFileSync(join(directory, 'runs')).length
 }
 
-test('only a volume of 0.3.0 runs a script at each start', { skip: process.platform !== 'linux' }, async t => {
+test('only a volume of 0.3.0 runs a script at each start', needsLinux('the entry script'), async t => {
   t.equal(runsInTwoStarts({ [SYNCED_ENDS]: '0\n0\n' }), 2)
   t.equal(runsInTwoStarts({ [SYNCED_ENDS]: '0\n0\n', [FIRST_SEGMENTS]: '0\n0\n' }), 1, '0.4.0')
   t.equal(runsInTwoStarts(OF_THIS_RELEASE), 1)
