@@ -23,7 +23,7 @@ x-settings: &settings
   # Whoever reaches port 8080 has the same access as at port 9092.
   MOLDAU_CONSOLE: "on"
   MOLDAU_SCHEMA_REGISTRY_LISTENER: ":8081"
-  # An object store for tiered topics and for the back-up (docs/tiered-storage.md):
+  # An object store for tiered topics and for the back-up (docs/reference/object-store.md):
   # MOLDAU_REMOTE_STORE: s3://BUCKET/PREFIX?endpoint=http://HOST:9000
   # AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID}
   # AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY}

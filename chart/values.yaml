@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values, and values.schema.json checks them.
+# docs/reference/helm-chart.md explains these values, and values.schema.json checks them.
 
 # The number of brokers. Without separate controllers: 1, or 3 and more.
 replicas: 3

@@ -199,7 +199,7 @@ const config = program
   .description('List all settings, or get, set or delete those of a running cluster.')
   .argument('[WORD]', 'only settings whose names contain this word')
   .option('--json', 'as JSON')
-  .option('--markdown', 'as the page docs/settings.md')
+  .option('--markdown', 'as the page docs/reference/settings.md')
   .action(async (word: string | undefined, options: { json?: boolean; markdown?: boolean }) => {
     const { settingsAsJson, settingsAsMarkdown, settingsAsText } = await import('../broker/config/listing.ts')
     const list = options.json ? settingsAsJson : options.markdown ? settingsAsMarkdown : settingsAsText

@@ -32,4 +32,4 @@ export class MemoryLimit {
 }
 
 /** The end of a refusal's message. */
-export const NEEDS_MORE_MEMORY = 'or give the broker a larger heap (docs/limits.md)'
+export const NEEDS_MORE_MEMORY = 'or give the broker a larger heap (docs/reference/limits.md)'

@@ -1,4 +1,4 @@
-// Formats the table of all settings, for the command `moldau config` and for docs/settings.md.
+// Formats the table of all settings, for the command `moldau config` and for docs/reference/settings.md.
 
 import type { Setting } from './settings/setting.ts'
 import { AREAS, SCOPES, type Scope, settingOf } from './settings/table.ts'
@@ -97,7 +97,7 @@ const FIRST = [
   'moldau.log.level'
 ]
 
-/** The text of docs/settings.md: common settings, then the other settings by theme, then the settings that have no
+/** The text of docs/reference/settings.md: common settings, then the other settings by theme, then the settings that have no
  *  effect. */
 export function settingsAsMarkdown(word?: string): string {
   const all = rows(word)

@@ -28,7 +28,7 @@ export function refuseUndecoded(handler: Handler, header: RequestHeader, error: 
   if (!isFailure(error, 'ERR_LIMIT')) throw error
   const { api } = handler
   const errorMessage = limits.request.reached(
-    `a ${api.name} request has more than ${elementsMaxOf(handler, limits)} elements: send smaller requests (docs/limits.md)`
+    `a ${api.name} request has more than ${elementsMaxOf(handler, limits)} elements: send smaller requests (docs/reference/limits.md)`
   )
   const { errorCode } = api.response.fields
   if (errorCode === undefined || !isPresent(errorCode, header.apiVersion)) {

@@ -1,4 +1,4 @@
-// Renders the table of rights for docs/permissions.md. APIs that need the same rights share a line.
+// Renders the table of rights for docs/reference/permissions.md. APIs that need the same rights share a line.
 import type { Right } from './base/check.ts'
 import { DEFINITIONS } from './index.ts'
 

@@ -1,4 +1,4 @@
-// All limits on what clients can make this broker remember or build, as fractions of its memory. docs/limits.md says
+// All limits on what clients can make this broker remember or build, as fractions of its memory. docs/reference/limits.md says
 // what happens at each limit.
 import { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { BrokerConfig } from '../config/config.ts'

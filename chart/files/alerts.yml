@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/metrics.md explains the metrics and what to do.
+# Alert rules for Prometheus. docs/reference/metrics.md explains the metrics and what to do.
 groups:
   - name: moldau
     rules:

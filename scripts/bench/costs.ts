@@ -1,4 +1,4 @@
-// Measures the figures of monitoring and tests in docs/performance.md. Needs Linux, and Chromium for the parts
+// Measures the figures of monitoring and tests in docs/reference/performance.md. Needs Linux, and Chromium for the parts
 // `idle` and `search`.
 //   node build/scripts/bench/costs.js [start] [scrape] [idle] [search]     all parts by default
 import { execFileSync } from 'node:child_process'

@@ -50,9 +50,9 @@ test('moldau config lists the settings as text, as JSON, and as the documented p
     }
   )
   t.equal(
-    readFileSync('docs/settings.md', 'utf8'),
+    readFileSync('docs/reference/settings.md', 'utf8'),
     settingsAsMarkdown(),
-    'docs/settings.md is the output of moldau config --markdown'
+    'docs/reference/settings.md is the output of moldau config --markdown'
   )
 })
 

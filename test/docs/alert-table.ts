@@ -1,4 +1,4 @@
-// Renders the rules of docs/alerts.yml as the table in docs/alerts.md.
+// Renders the rules of docs/alerts.yml as the table in docs/reference/alerts.md.
 
 export function alertsAsMarkdown(rules: string): string {
   const rows = rules

@@ -13,9 +13,9 @@ import { alertsAsMarkdown } from './alert-table.ts'
 import { eventsIn } from './log-events.ts'
 import { typesAsMarkdown } from './type-tables.ts'
 
-const COMPATIBILITY = 'docs/compatibility.md'
-const LOG_EVENTS = 'docs/log-events.md'
-const METRICS = 'docs/metrics.md'
+const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
+const LOG_EVENTS = 'docs/reference/log-events.md'
+const METRICS = 'docs/reference/metrics.md'
 const README_LINES = 80
 
 /** Returns the names in the first column of all tables. */
@@ -51,17 +51,17 @@ test('the documented table of APIs equals the list in the ApiVersions response',
 })
 
 test('the documented rights equal the table that the broker enforces', t => {
-  checkGenerated(t, 'docs/permissions.md', 'rights', rightsAsMarkdown().trim())
+  checkGenerated(t, 'docs/reference/permissions.md', 'rights', rightsAsMarkdown().trim())
   t.end()
 })
 
 test('the reference of the JavaScript API has the declared types', t => {
-  checkGenerated(t, 'docs/javascript.md', 'types', typesAsMarkdown())
+  checkGenerated(t, 'docs/reference/javascript-api.md', 'types', typesAsMarkdown())
   t.end()
 })
 
 test('the list of alerts has each rule', t => {
-  checkGenerated(t, 'docs/alerts.md', 'alerts', alertsAsMarkdown(readFileSync('docs/alerts.yml', 'utf8')))
+  checkGenerated(t, 'docs/reference/alerts.md', 'alerts', alertsAsMarkdown(readFileSync('docs/alerts.yml', 'utf8')))
   t.end()
 })
 
@@ -122,7 +122,7 @@ test('the suite `manual` has a scene for each page with commands', t => {
 })
 
 test('the headline figures of the README are those of the page on performance', t => {
-  const page = readFileSync('docs/performance.md', 'utf8')
+  const page = readFileSync('docs/reference/performance.md', 'utf8')
   const pairs = readFileSync('README.md', 'utf8').match(/\| \d[^|]+\| \d[^|]+\|$/gm) ?? []
   t.ok(pairs.length > 0)
   for (const pair of pairs) t.ok(page.includes(pair), pair)

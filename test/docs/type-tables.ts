@@ -1,4 +1,4 @@
-// Renders the types that the package exports, with their comments, for docs/javascript.md. It relies on the layout that
+// Renders the types that the package exports, with their comments, for docs/reference/javascript-api.md. It relies on the layout that
 // the formatter gives to declarations.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -9,7 +9,7 @@ import { contextOf } from './subjects.ts'
 
 const FOREIGN_WRITER = { writes: 3, apartMs: 250, withinMs: 15_000 }
 
-/** A record that is not in the state. docs/schemas.md explains the reasons. */
+/** A record that is not in the state. docs/reference/schema-registry.md explains the reasons. */
 export interface Skipped extends Pick<Stored, 'subject' | 'id'> {
   readonly offset: Offset
   readonly reason: 'unreadable' | 'superseded' | 'id-taken' | 'id-given-again'

@@ -40,7 +40,7 @@ export function refusedLogFindings(statuses: readonly Pick<Status, 'nodeId' | 'r
         advice:
           `start the brokers of the other replicas; if none leads then, 'moldau topic elect ${name.replace(/-(?=\d+$)/, ':')} --unclean' ` +
           `takes the best of their logs, which may lack the newest records, and broker ${nodeId} sets its files aside; ` +
-          'without another replica, restore the log from a backup (docs/backup.md)'
+          'without another replica, restore the log from a backup (docs/reference/backup-and-undelete.md)'
       })
     )
   )

@@ -65,7 +65,7 @@ function outageFinding(failed: readonly Store[]): Finding[] {
   const isUsed = failed.some(each => each.tieredReplicas > 0)
   const isRefused = failed.some(each => each.coverage[0]?.isRefused)
   const remedy = isRefused
-    ? 'give each cluster a store of its own (docs/backup.md)'
+    ? 'give each cluster a store of its own (docs/reference/backup-and-undelete.md)'
     : 'repair the store, or correct moldau.remote.store and its keys'
   const since = `the store has been unusable for ${ageText(failedMs)} on ${brokersText(failed)}`
   const room = 'until then no record leaves the disks before its retention.ms, so enlarge them if the time is short'

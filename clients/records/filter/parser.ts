@@ -1,4 +1,4 @@
-// Parses a filter. docs/filters.md has the grammar. It also accepts the spellings that people know from SQL,
+// Parses a filter. docs/reference/record-filters.md has the grammar. It also accepts the spellings that people know from SQL,
 // JavaScript, jq and JSONPath.
 import { bareOperand, Scanner } from './scanner.ts'
 import {

@@ -54,9 +54,9 @@ test('defaults shrink in a small container, and given values stay', async t => {
   t.strictSame(sizes(small, `moldau.memory.bytes=${99 * MIB}`, `moldau.heap.bytes=${64 * MIB}`), [99, 16, 16, 4, 16])
 })
 
-test('docs/limits.md has a row for every limit', async t => {
+test('docs/reference/limits.md has a row for every limit', async t => {
   const limits = limitsOf({ config: loadConfig({}, LARGE).config, clock: systemClock, logger: { warn: () => {} } })
-  const rows = [...readFileSync('docs/limits.md', 'utf8').matchAll(/^\| `([a-z-]+)` \|/gm)].map(row => row[1])
+  const rows = [...readFileSync('docs/reference/limits.md', 'utf8').matchAll(/^\| `([a-z-]+)` \|/gm)].map(row => row[1])
   t.strictSame(rows.sort(), Object.keys(limits).sort())
 })
 

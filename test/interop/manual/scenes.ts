@@ -18,9 +18,9 @@ import { TROUBLESHOOTING } from './troubleshooting.ts'
 /** The pages whose commands need a container engine, Kubernetes or Apache Kafka, each with what runs them instead. */
 export const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/running/docker.md': 'the suite container runs the entry of the image',
-  'docs/kubernetes.md': 'the suite chart runs the pods',
+  'docs/reference/helm-chart.md': 'the suite chart runs the pods',
   'docs/running/kubernetes.md': 'the suite chart runs the pods',
-  'docs/performance.md': 'test/scripts runs the benchmark'
+  'docs/reference/performance.md': 'test/scripts runs the benchmark'
 }
 
 export const SCENES: Readonly<Record<string, Scene>> = {
@@ -28,14 +28,14 @@ export const SCENES: Readonly<Record<string, Scene>> = {
   ...BUILDING,
   ...RUNNING,
   ...TROUBLESHOOTING,
-  'docs/backup.md': {
+  'docs/reference/backup-and-undelete.md': {
     async prepare(terminal) {
       await terminal.run('mkdir bucket')
       await withOrders(terminal, '--set moldau.remote.store=file://$PWD/bucket')
     }
   },
-  'docs/balancing.md': { prepare: withCluster },
-  'docs/commands.md': {
+  'docs/reference/partition-reassignment.md': { prepare: withCluster },
+  'docs/reference/commands.md': {
     async prepare(terminal) {
       await startBroker(terminal)
       terminal.write('orders.txt', ['customer-1:tea'])
@@ -58,13 +58,13 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       'moldau user add alice --password-stdin': terminal => terminal.run('moldau user delete alice')
     }
   },
-  'docs/cores.md': {
+  'docs/reference/multiple-cores.md': {
     prepare: async terminal =>
       terminal.write('server.properties', ['log.dirs=./four', 'listeners=PLAINTEXT://localhost:9092'])
   },
-  'docs/disks.md': {
+  'docs/reference/disks-and-durability.md': {
     async prepare(terminal) {
-      const [directories = []] = settingsIn('docs/disks.md')
+      const [directories = []] = settingsIn('docs/reference/disks-and-durability.md')
       await withOrders(terminal, directories.map(line => `--set ${withLocalPaths(line)}`).join(' '))
     },
     before: {
@@ -73,7 +73,7 @@ export const SCENES: Readonly<Record<string, Scene>> = {
         terminal.run(withLocalPaths('cp -r /disk2/moldau/orders-0 /var/lib/moldau/orders-0.cut000001-stray'))
     }
   },
-  'docs/filters.md': { prepare: withOrders },
-  'docs/http-api.md': { prepare: withBilling },
-  'docs/quotas.md': { prepare: startBroker }
+  'docs/reference/record-filters.md': { prepare: withOrders },
+  'docs/reference/http-api.md': { prepare: withBilling },
+  'docs/reference/quotas.md': { prepare: startBroker }
 }

@@ -10,7 +10,7 @@ export class Application {
   readonly #index: number
   readonly #notes: Notes
   /** One for each partition. A producer of kafkajs with concurrent sends can confuse two brokers when a connection ends,
-   *  and then sends nothing to one of them (docs/compatibility.md). */
+   *  and then sends nothing to one of them (docs/reference/kafka-compatibility.md). */
   readonly #producers: readonly Producer[]
   readonly #consumer: Consumer
   #producing: Promise<unknown> = Promise.resolve()
