@@ -1,6 +1,6 @@
 // Decides whether and how the records of a topic are backed up.
 import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
-import { isTiered } from '../../replication/controller/tiering-checks.ts'
+import { isTiered } from '../../replication/controller/object-store/tiering-checks.ts'
 import { inheritedText } from '../config/log-settings.ts'
 import { ownerOf } from '../tiering/access/claims.ts'
 import type { BackupParts } from './parts.ts'

@@ -1,5 +1,5 @@
 // The settings of a tiered topic: their effective values, and Kafka's checks of them (LogConfig.java, KIP-950,
-// KIP-1241). The checks that need the state of the cluster are in replication/controller/tiering-checks.ts.
+// KIP-1241). The checks that need the state of the cluster are in replication/controller/object-store/tiering-checks.ts.
 import type { TieringConfig } from '../../storage/log/segments/config.ts'
 import type { TopicKey, topicSettings } from './settings/topics.ts'
 

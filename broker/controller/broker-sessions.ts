@@ -5,10 +5,10 @@
 // full session, and checks each address once.
 //
 // A dead broker is fenced only when the controller knows whether the other members of its in-sync sets run
-// (replication/controller/isr-departure.ts).
+// (replication/controller/elections/isr-departure.ts).
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
-import { Sessions } from '../../replication/controller/sessions.ts'
-import { type Report, reportsRefused } from '../../replication/controller/sick-replicas.ts'
+import { Sessions } from '../../replication/controller/brokers/sessions.ts'
+import { type Report, reportsRefused } from '../../replication/controller/health/sick-replicas.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
 import { pause } from '../../storage/files/pause.ts'
 import type { Address } from '../net/network.ts'

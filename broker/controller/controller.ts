@@ -20,35 +20,35 @@ import {
   decideActivation,
   decideRegisterController
 } from '../../replication/controller/activation.ts'
-import { decideAlterPartition } from '../../replication/controller/alter-partition.ts'
 import {
   decideFence,
   decideHeartbeat,
   decideRegisterBroker,
   decideUnregisterBroker
-} from '../../replication/controller/brokers.ts'
+} from '../../replication/controller/brokers/brokers.ts'
 import {
   type ConfigAlteration,
   type ConfigReplacement,
   decideAlterConfigs,
   decideIncrementalAlterConfigs
-} from '../../replication/controller/configs.ts'
+} from '../../replication/controller/configs/configs.ts'
 import { brokerEpochRefusal, type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
+import type { Keeping } from '../../replication/controller/deletions/kept-entries.ts'
+import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/elections/isr-departure.ts'
+import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/elections/leaders.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
-import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/isr-departure.ts'
-import type { Keeping } from '../../replication/controller/kept-entries.ts'
-import { decideKeptStep, parseKeptStep } from '../../replication/controller/kept-steps.ts'
-import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/leaders.ts'
-import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors.ts'
+import { isFull } from '../../replication/controller/health/sick-replicas.ts'
+import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors/mirrors.ts'
+import { decideStoreChanges } from '../../replication/controller/object-store/store-state.ts'
+import { decideAlterPartition } from '../../replication/controller/partitions/alter-partition.ts'
 import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
-import { isFull } from '../../replication/controller/sick-replicas.ts'
-import { decideStoreChanges } from '../../replication/controller/store-state.ts'
 import {
   type AdmitsPartitions,
   decideCreatePartitions,
   decideCreateTopics,
   decideDeleteTopics
-} from '../../replication/controller/topics.ts'
+} from '../../replication/controller/topics/topics.ts'
+import { decideKeptStep, parseKeptStep } from '../../replication/controller/undelete/kept-steps.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'

@@ -1,13 +1,13 @@
 // Runs the elections of partitions without a leader: asks the replicas first (log-questions.ts), so that the best log is
 // elected. Also counts and logs every unclean election, whichever decision has made it.
 import type { Decision, Rules } from '../../replication/controller/decision.ts'
-import { decideLeaderless, needsElection } from '../../replication/controller/leaderless.ts'
+import { decideLeaderless, needsElection } from '../../replication/controller/elections/leaderless.ts'
 import {
   type AnswersOf,
   decideElectLeaders,
   type ElectionRequest,
   leaderlessIn
-} from '../../replication/controller/leaders.ts'
+} from '../../replication/controller/elections/leaders.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { isUncleanElection, NO_LEADER } from '../../replication/metadata/partition.ts'
@@ -96,7 +96,7 @@ export class LeaderlessElections {
       const before = image.partition(topicId, partitionId)
       if (!before || !isUncleanElection(before, each.record)) return []
       const topic = image.topicsById.get(topicId)?.name
-      // The record before an election may skip epochs (replication/controller/leaderless.ts).
+      // The record before an election may skip epochs (replication/controller/elections/leaderless.ts).
       const previous = records[index - 1]
       const { leaderEpoch } = previous?.type === 'PartitionRecord' ? previous.record : before
       return { topic, partition: partitionId, leader, leaderEpoch: leaderEpoch + 1, replicas: before.replicas }

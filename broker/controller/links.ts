@@ -3,8 +3,8 @@
 
 import type { BrokerId } from '../../protocol/types.ts'
 import { combinedVoters } from '../../replication/controller/activation.ts'
-import { mayHaveOlderNodes } from '../../replication/controller/features.ts'
-import { machineCount } from '../../replication/controller/placement.ts'
+import { mayHaveOlderNodes } from '../../replication/controller/features/features.ts'
+import { machineCount } from '../../replication/controller/partitions/placement.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Address, Network, NodeHost } from '../net/network.ts'

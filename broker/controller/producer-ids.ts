@@ -3,7 +3,7 @@
 // need an id wait for the response.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
-import type { ProducerIdBlock } from '../../replication/controller/leaders.ts'
+import type { ProducerIdBlock } from '../../replication/controller/elections/leaders.ts'
 
 type Block = Pick<ProducerIdBlock, 'errorCode' | 'producerIdStart' | 'producerIdLen'>
 

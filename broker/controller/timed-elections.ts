@@ -1,7 +1,7 @@
 // Elections that the controller starts without a request: it moves leaderships back to preferred replicas, and runs
 // unclean elections for topics that allow them.
 import type { Decision, Rules } from '../../replication/controller/decision.ts'
-import { decideBalance } from '../../replication/controller/leaders.ts'
+import { decideBalance } from '../../replication/controller/elections/leaders.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'

@@ -1,7 +1,7 @@
 // Sends a step of a mirror to the controller, and waits until this broker's metadata shows its outcome.
 import type { Mirror } from '../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { MirrorChange, MirrorStep } from '../../replication/controller/mirrors.ts'
+import type { MirrorChange, MirrorStep } from '../../replication/controller/mirrors/mirrors.ts'
 import { whenShown } from '../controller/shown.ts'
 import type { MirrorParts } from './parts.ts'
 

@@ -1,6 +1,6 @@
 // Describes this broker's logs to the controller, so that a partition without a leader gets the best one.
 import type { AskedLogEnds, LogEnds } from '../../protocol/messages/broker-heartbeat.ts'
-import { UNREADABLE } from '../../replication/controller/best-log.ts'
+import { UNREADABLE } from '../../replication/controller/elections/best-log.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Partition } from './partition/partition.ts'
 import type { Partitions } from './partitions.ts'

@@ -3,7 +3,7 @@
 // which records are committed.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { checkFeatures } from '../../replication/controller/features.ts'
+import { checkFeatures } from '../../replication/controller/features/features.ts'
 import { type MetadataBatch, metadataBatches, snapshotRecords } from '../../replication/metadata/batches.ts'
 import { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'

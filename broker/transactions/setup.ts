@@ -1,7 +1,7 @@
 // Creates the transaction coordinator of this broker, and gives it the logs of the `__transaction_state` partitions that
 // the broker leads or follows.
 import { TRANSACTION_STATE } from '../../protocol/constants.ts'
-import { TRANSACTION_VERSION } from '../../replication/controller/features.ts'
+import { TRANSACTION_VERSION } from '../../replication/controller/features/features.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'

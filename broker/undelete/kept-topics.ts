@@ -4,7 +4,7 @@ import type { Marker } from '../../protocol/cluster/marker.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
-import type { Keeping } from '../../replication/controller/kept-entries.ts'
+import type { Keeping } from '../../replication/controller/deletions/kept-entries.ts'
 import {
   haveKeptTopicsChanged,
   KEPT_RESOURCE,

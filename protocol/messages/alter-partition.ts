@@ -26,7 +26,7 @@ export const alterPartition = api({
         partitionEpoch: i32
       })
     }),
-    /** moldau's own: changes of the state of the object store (replication/controller/store-state.ts). */
+    /** moldau's own: changes of the state of the object store (replication/controller/object-store/store-state.ts). */
     storeChanges: array({
       resource: text,
       name: text,
@@ -38,7 +38,7 @@ export const alterPartition = api({
     restoreStep: bytes.orNull().tag(1020, 2).default(null),
     /** A MirrorStep (replication/controller/mirrors/steps.ts) as JSON. */
     mirrorStep: bytes.orNull().tag(1030, 2).default(null),
-    /** A KeptStep (replication/controller/kept-steps.ts) as JSON. */
+    /** A KeptStep (replication/controller/undelete/kept-steps.ts) as JSON. */
     keptStep: bytes.orNull().tag(1060, 2).default(null)
   },
   response: {

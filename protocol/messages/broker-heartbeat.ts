@@ -5,7 +5,7 @@
 import { degradations, healthReports } from '../health.ts'
 import { api, array, bool, i16, i32, i64, type RequestOf, type ResponseOf, uuid } from '../schema.ts'
 
-/** At most one entry (LogDetails in replication/controller/best-log.ts). `leaderEpoch` is the epoch without a leader in
+/** At most one entry (LogDetails in replication/controller/elections/best-log.ts). `leaderEpoch` is the epoch without a leader in
  *  which the log was described. */
 const logDetails = array({
   leaderEpoch: i32,
@@ -73,7 +73,7 @@ export const brokerHeartbeat = api({
     degraded: degradations.tag(1005, 0),
     /** The epoch of the quorum. */
     controllerEpoch: i32.tag(1006, 0),
-    /** The partitions for which an election compares the logs (replication/controller/leaderless.ts). */
+    /** The partitions for which an election compares the logs (replication/controller/elections/leaderless.ts). */
     askedLogEnds: array({ topicId: uuid, partitionId: i32 }).tag(1020, 0)
   }
 })

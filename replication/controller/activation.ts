@@ -12,9 +12,9 @@ import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.
 import { KEEPS_TOPICS, KNOWS_HEALTH, KNOWS_MIRRORS, MOVES_MIRRORS, runsKafka } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
-import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features.ts'
-import { droppedKeptEntries } from './kept-entries.ts'
-import { KNOWS_TIERING } from './tiering-checks.ts'
+import { droppedKeptEntries } from './deletions/kept-entries.ts'
+import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features/features.ts'
+import { KNOWS_TIERING } from './object-store/tiering-checks.ts'
 
 /** The first metadata.version that has UnregisterControllerRecord (4.4-IV2). */
 const LEVEL_WITH_UNREGISTRATION = 33

@@ -19,14 +19,14 @@ import {
   restoredOf,
   restoreOf
 } from '../metadata/store-state.ts'
-import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs.ts'
+import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs/configs.ts'
 import { type Decision, type Outcome, type Rules, recordFor } from './decision.ts'
+import { cancelledStoreDeletion } from './deletions/store-deletions.ts'
+import { storeRecord } from './object-store/store-state.ts'
+import { oldNodeRefusal } from './object-store/tiering-checks.ts'
 import { decideCreateAcls } from './security/acls.ts'
-import { cancelledStoreDeletion } from './store-deletions.ts'
-import { storeRecord } from './store-state.ts'
-import { oldNodeRefusal } from './tiering-checks.ts'
-import { topicNameRefusal } from './topic-names.ts'
-import { decideCreateTopics } from './topics.ts'
+import { topicNameRefusal } from './topics/topic-names.ts'
+import { decideCreateTopics } from './topics/topics.ts'
 
 /** The keys are in base64. */
 export interface RestoredUser {

@@ -93,7 +93,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   },
   {
     name: 'mirror-deletes-promoted-topics',
-    file: 'replication/controller/mirrors.js',
+    file: 'replication/controller/mirrors/mirrors.js',
     find: 'if (deletesTopics && isPromoted(mirror))',
     replace: 'if (false)',
     tests: [FOLLOWING_TEST]

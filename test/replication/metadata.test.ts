@@ -5,7 +5,7 @@ import path from 'node:path'
 import { test } from 'tap'
 import { encodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
-import { checkFeatures, FEATURES } from '../../replication/controller/features.ts'
+import { checkFeatures, FEATURES } from '../../replication/controller/features/features.ts'
 import {
   leaderChangeBatch,
   metadataBatch,

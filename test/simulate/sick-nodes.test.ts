@@ -13,7 +13,7 @@ import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { lastOffset } from '../../protocol/records/batch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
-import { SECOND_LOG_MS } from '../../replication/controller/log-comparison.ts'
+import { SECOND_LOG_MS } from '../../replication/controller/elections/log-comparison.ts'
 
 const LIMIT_MS = 60_000
 const TOPIC = 'orders'

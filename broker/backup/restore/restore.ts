@@ -2,7 +2,7 @@
 // of the groups: settings and topics, and then what lets clients in: quotas, ACLs and users. Every step can be repeated.
 
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { ConfigOperation } from '../../../replication/controller/configs.ts'
+import { ConfigOperation } from '../../../replication/controller/configs/configs.ts'
 import { hasTopicsOfUsers, type RestoreStep, restoreRefusal } from '../../../replication/controller/restore.ts'
 import { creationSteps } from '../../../replication/controller/security/acls.ts'
 import { restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'

@@ -1,6 +1,6 @@
 // Finds the topics that a store has of a cluster, with their partitions. Nothing is written.
 import type { LeaderEpoch, TimestampMs, Uuid } from '../../../protocol/types.ts'
-import { isTiered } from '../../../replication/controller/tiering-checks.ts'
+import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Job } from '../jobs.ts'

@@ -3,8 +3,8 @@
 // made here and are not stored (KIP-412).
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { ConfigOperation } from '../../../replication/controller/configs.ts'
-import { isTiered } from '../../../replication/controller/tiering-checks.ts'
+import { ConfigOperation } from '../../../replication/controller/configs/configs.ts'
+import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
 import { encryptionRefusal } from '../../config/consistency.ts'
 import { cordonRefusal } from '../../config/directories.ts'
 import { settingOf, settingRefusal } from '../../config/settings/table.ts'

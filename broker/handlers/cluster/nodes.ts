@@ -9,7 +9,7 @@ import { controllerRegistration } from '../../../protocol/messages/controller-re
 import { unregisterBroker } from '../../../protocol/messages/unregister-broker.ts'
 import { unregisterController } from '../../../protocol/messages/unregister-controller.ts'
 import { decideUnregisterController } from '../../../replication/controller/activation.ts'
-import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
+import { decideAssignReplicasToDirs } from '../../../replication/controller/brokers/replica-directories.ts'
 import { guardCluster, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 

@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { UPGRADE_WITH_DEAD_VOTERS, updateFeatures } from '../../../protocol/messages/update-features.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
-import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
+import { decideUpdateFeatures } from '../../../replication/controller/features/update-features.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { KRAFT_VERSION } from '../../../replication/quorum/voters.ts'
 import { guardCluster, on } from '../base/check.ts'

@@ -5,7 +5,7 @@
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
-import { transactionsRefusal } from '../../../replication/controller/features.ts'
+import { transactionsRefusal } from '../../../replication/controller/features/features.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isCoordinatorKey } from '../../shares/state/operations.ts'
 import { divide, on } from '../base/check.ts'

@@ -5,7 +5,7 @@ import { createDelegationToken } from '../../../protocol/messages/create-delegat
 import { describeDelegationToken } from '../../../protocol/messages/describe-delegation-token.ts'
 import { expireDelegationToken } from '../../../protocol/messages/expire-delegation-token.ts'
 import { renewDelegationToken } from '../../../protocol/messages/renew-delegation-token.ts'
-import { LEVEL_WITH_TOKENS } from '../../../replication/controller/features.ts'
+import { LEVEL_WITH_TOKENS } from '../../../replication/controller/features/features.ts'
 import {
   type DelegationToken,
   decideCreateToken,

@@ -7,7 +7,7 @@ import { listPartitionReassignments } from '../../../protocol/messages/list-part
 import {
   decideAlterPartitionReassignments,
   decideListPartitionReassignments
-} from '../../../replication/controller/reassignments.ts'
+} from '../../../replication/controller/partitions/reassignments.ts'
 import type { Refuse } from '../base/answer.ts'
 import { guardCluster, on, partitionErrors } from '../base/check.ts'
 import { ALL_THAT_FIT, handler } from '../base/handler.ts'

@@ -8,7 +8,7 @@ import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.t
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
-import { transactionsRefusal } from '../../../replication/controller/features.ts'
+import { transactionsRefusal } from '../../../replication/controller/features/features.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
 import { nextProducerOf } from '../../transactions/decide.ts'
 import { addPartitions } from '../../transactions/writes/add-partitions.ts'

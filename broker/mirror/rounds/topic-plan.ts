@@ -2,7 +2,7 @@
 import type { Mirror, MirrorSettings } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { type Offset, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
-import type { CopiedTopic } from '../../../replication/controller/mirror-topics.ts'
+import type { CopiedTopic } from '../../../replication/controller/mirrors/mirror-topics.ts'
 import { isPromotedName, writingMirrorOf } from '../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import type { OwnTopic } from '../context.ts'

@@ -1,6 +1,6 @@
 // Follows the source's topics: creates the copies of new ones, and passes on added partitions, settings and ACLs. No topic
 // is ever deleted.
-import type { CopiedTopic } from '../../../replication/controller/mirror-topics.ts'
+import type { CopiedTopic } from '../../../replication/controller/mirrors/mirror-topics.ts'
 import type { MirrorContext } from '../context.ts'
 import { Pace } from '../pace.ts'
 import type { SourceMetadata } from '../source/source.ts'

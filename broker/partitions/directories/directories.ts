@@ -3,7 +3,7 @@
 import { LOST_DIRECTORY } from '../../../protocol/constants.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../../protocol/types.ts'
-import { LEVEL_WITH_DIRECTORIES } from '../../../replication/controller/partition-change.ts'
+import { LEVEL_WITH_DIRECTORIES } from '../../../replication/controller/partitions/partition-change.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { directoryOf, NO_LEADER, type Topic } from '../../../replication/metadata/partition.ts'
 import {
@@ -58,7 +58,7 @@ export class ReplicaDirectories {
   #isCaughtUp = false
   /** True if the node has one directory and its previous registration does not list that directory. The controller then
    *  assigns all replicas to that directory and treats them as empty (decideReturn in
-   *  replication/controller/brokers.ts). */
+   *  replication/controller/brokers/brokers.ts). */
   #isReplaced = false
 
   constructor(o: ReplicaDirectoriesOptions) {

@@ -2,7 +2,7 @@
 
 import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { tieredTopics } from '../../../replication/controller/tiering-checks.ts'
+import { tieredTopics } from '../../../replication/controller/object-store/tiering-checks.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { kafkaNodes } from '../../../replication/metadata/programs.ts'

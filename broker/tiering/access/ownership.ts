@@ -3,7 +3,7 @@
 // cluster's entry names its claim. Every broker must find that one claim, which shows that all use the same store.
 
 import { MoldauError } from '../../../protocol/failure.ts'
-import { tieredTopics } from '../../../replication/controller/tiering-checks.ts'
+import { tieredTopics } from '../../../replication/controller/object-store/tiering-checks.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { HISTORY, isRestoring, lastCutNumber, OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
 import { pause } from '../../../storage/files/pause.ts'

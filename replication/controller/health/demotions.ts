@@ -7,7 +7,7 @@ import type { MetadataImage } from '../../metadata/image.ts'
 import { changed, NO_LEADER, type Partition, type Topic } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { isActive, type Rules } from '../decision.ts'
-import { effectiveMinIsr, partitionChange } from '../partition-change.ts'
+import { effectiveMinIsr, partitionChange } from '../partitions/partition-change.ts'
 
 export function decideDemotions(image: MetadataImage, rules: Rules): MetadataRecord[] {
   const records: MetadataRecord[] = []
@@ -33,7 +33,7 @@ function demotionOf(image: MetadataImage, topic: Topic, id: number, rules: Rules
   const mayLead = isr.some(isReached) ? isReached : isHealthy
   const record = partitionChange(image, topic, id, { isr, election: 'online' }, rules, mayLead)
   if (record === null) return null
-  // The successor is chosen by a comparison of the logs (../leaderless.ts).
+  // The successor is chosen by a comparison of the logs (../elections/leaderless.ts).
   if (isr.length === 0) return record
   const after = changed(partition, record.record)
   if (after.leader === NO_LEADER || after.leaderRecoveryState !== partition.leaderRecoveryState) return null

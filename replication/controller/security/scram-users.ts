@@ -14,7 +14,7 @@ import {
 import type { MetadataImage } from '../../metadata/image.ts'
 import type { DraftOfType, MetadataRecord } from '../../metadata/records.ts'
 import { type Decision, DONE, type Outcome, RECORDS_MAX, recordFor, refused } from '../decision.ts'
-import { LEVEL_WITH_SCRAM } from '../features.ts'
+import { LEVEL_WITH_SCRAM } from '../features/features.ts'
 
 type Request = RequestOf<typeof alterUserScramCredentials>
 type Change = Request['deletions'][number] | Request['upsertions'][number]

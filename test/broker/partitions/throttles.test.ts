@@ -2,8 +2,8 @@
 
 import { type Test, test } from 'tap'
 import { ResourceType } from '../../../protocol/constants.ts'
-import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
-import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
+import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
+import { decideAlterPartitionReassignments } from '../../../replication/controller/partitions/reassignments.ts'
 import { shows } from '../../harness/shows.ts'
 import { ReplicatingBrokers } from './replication-fixture.ts'
 import { isOne } from './replication-story.ts'

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { VoterLevels } from '../../../broker/quorum/peers.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { METADATA_VERSION } from '../../../replication/controller/features.ts'
+import { METADATA_VERSION } from '../../../replication/controller/features/features.ts'
 
 /** A connection to a voter that supports metadata versions up to `maxVersion`. If `maxVersion` is null, the voter does
  *  not respond. */

@@ -22,7 +22,7 @@ import {
 } from '../../../protocol/acls.ts'
 import { type AddressRange, addressOf, rangeOf } from '../../../protocol/address-ranges.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
-import { METADATA_VERSION } from '../../../replication/controller/features.ts'
+import { METADATA_VERSION } from '../../../replication/controller/features/features.ts'
 import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'

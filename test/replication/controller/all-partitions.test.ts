@@ -1,9 +1,9 @@
 // Tests that a decision is reused only for partitions that would get the same one by themselves.
 import { test } from 'tap'
 import { LOST_DIRECTORY, ResourceType } from '../../../protocol/constants.ts'
-import { changeAllPartitions } from '../../../replication/controller/all-partitions.ts'
 import { recordFor } from '../../../replication/controller/decision.ts'
-import { partitionChange } from '../../../replication/controller/partition-change.ts'
+import { changeAllPartitions } from '../../../replication/controller/partitions/all-partitions.ts'
+import { partitionChange } from '../../../replication/controller/partitions/partition-change.ts'
 import { type Partition, RECOVERING } from '../../../replication/metadata/partition.ts'
 import type { DraftOfType } from '../../../replication/metadata/records.ts'
 import { type ControllerState, cluster, directoryOf, idOf } from './cluster.ts'

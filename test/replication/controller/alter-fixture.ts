@@ -1,6 +1,6 @@
 // Creates AlterPartition requests like those of a leader, for tests.
 import { errorName } from '../../../protocol/errors.ts'
-import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
+import { decideAlterPartition } from '../../../replication/controller/partitions/alter-partition.ts'
 import { type ControllerState, partition, run } from './cluster.ts'
 
 export const epochOf = (on: ControllerState, id: number): number => on.image.brokers.get(id)?.brokerEpoch ?? -1

@@ -5,8 +5,12 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
-import { decideFence, decideRegisterBroker, decideUnregisterBroker } from '../../../replication/controller/brokers.ts'
-import { decideBalance, decideElectLeaders } from '../../../replication/controller/leaders.ts'
+import {
+  decideFence,
+  decideRegisterBroker,
+  decideUnregisterBroker
+} from '../../../replication/controller/brokers/brokers.ts'
+import { decideBalance, decideElectLeaders } from '../../../replication/controller/elections/leaders.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
 import {

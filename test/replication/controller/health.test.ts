@@ -2,11 +2,11 @@
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Cause, LinkTiming, Timing } from '../../../protocol/health.ts'
-import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
+import { decideBalance } from '../../../replication/controller/elections/leaders.ts'
 import { findCauses, type Observed } from '../../../replication/controller/health/causes.ts'
 import { DegradedBrokers } from '../../../replication/controller/health/degraded-brokers.ts'
 import { decideDemotions } from '../../../replication/controller/health/demotions.ts'
-import { decideBalance } from '../../../replication/controller/leaders.ts'
+import { decideAlterPartition } from '../../../replication/controller/partitions/alter-partition.ts'
 import { shows } from '../../harness/shows.ts'
 import { type ControllerState, electLeaderless, partition, run, withTopic } from './cluster.ts'
 

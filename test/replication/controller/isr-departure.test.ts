@@ -1,6 +1,6 @@
 // How brokers leave their in-sync sets when several of them are down.
 import { test } from 'tap'
-import { mustDelayDeparture } from '../../../replication/controller/isr-departure.ts'
+import { mustDelayDeparture } from '../../../replication/controller/elections/isr-departure.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
 import { type ControllerState, electLeaderless, heartbeat, idOf, partition, register, withTopic } from './cluster.ts'

@@ -9,11 +9,11 @@ import {
   decideUnregisterController,
   OWN_FEATURES
 } from '../../../replication/controller/activation.ts'
-import { initialFeatureRecords, transactionsRefusal } from '../../../replication/controller/features.ts'
-import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
+import { initialFeatureRecords, transactionsRefusal } from '../../../replication/controller/features/features.ts'
+import { decideUpdateFeatures } from '../../../replication/controller/features/update-features.ts'
+import { decideAlterPartitionReassignments } from '../../../replication/controller/partitions/reassignments.ts'
 import { decideAlterUsers } from '../../../replication/controller/security/scram-users.ts'
-import { decideCreatePartitions, decideCreateTopics } from '../../../replication/controller/topics.ts'
-import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
+import { decideCreatePartitions, decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { type ControllerState, cluster, directoryOf, heartbeat, idOf, register, run, withTopic } from './cluster.ts'

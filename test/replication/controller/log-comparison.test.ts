@@ -1,13 +1,18 @@
 // Which replica leads a partition that has no leader, and how long the election waits for answers.
 import { test } from 'tap'
-import { ANSWERS_MS, type LogDetails, type LogEnd, UNREADABLE } from '../../../replication/controller/best-log.ts'
+import {
+  ANSWERS_MS,
+  type LogDetails,
+  type LogEnd,
+  UNREADABLE
+} from '../../../replication/controller/elections/best-log.ts'
 import {
   type ComparedReplica,
   chooseLeader,
   comparisonWaitMs,
   RECOVERY_MS,
   SECOND_LOG_MS
-} from '../../../replication/controller/log-comparison.ts'
+} from '../../../replication/controller/elections/log-comparison.ts'
 
 type Replica = Omit<ComparedReplica, 'brokerId'>
 

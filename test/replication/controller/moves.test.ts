@@ -1,11 +1,11 @@
 // Reassignments of replicas, case by case (KIP-455).
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
-import { decideFence } from '../../../replication/controller/brokers.ts'
+import { decideFence } from '../../../replication/controller/brokers/brokers.ts'
 import {
   decideAlterPartitionReassignments,
   decideListPartitionReassignments
-} from '../../../replication/controller/reassignments.ts'
+} from '../../../replication/controller/partitions/reassignments.ts'
 import { shows } from '../../harness/shows.ts'
 import { alter } from './alter-fixture.ts'
 import { type ControllerState, directoryOf, electLeaderless, partition, run, withTopic } from './cluster.ts'

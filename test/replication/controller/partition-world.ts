@@ -2,9 +2,9 @@
 // decision of the controller.
 
 import assert from 'node:assert/strict'
-import type { LogEnd } from '../../../replication/controller/best-log.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
-import { decideCreateTopics } from '../../../replication/controller/topics.ts'
+import type { LogEnd } from '../../../replication/controller/elections/best-log.ts'
+import { decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
 import { isDirectoryOnline, type Partition } from '../../../replication/metadata/partition.ts'
 import { type SeededRandom, seededRandom } from '../../harness/random.ts'
 import { type ControllerState, cluster, run } from './cluster.ts'

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../protocol/constants.ts'
 import { errorName } from '../../../protocol/errors.ts'
-import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
+import { decideAssignReplicasToDirs } from '../../../replication/controller/brokers/replica-directories.ts'
 import { shows } from '../../harness/shows.ts'
 import {
   type ControllerState,

@@ -1,8 +1,8 @@
 // The steps of a restore can be repeated, and replace nothing that the cluster has.
 import { test } from 'tap'
 import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
+import { tieringMarks } from '../../../replication/controller/object-store/tiering-checks.ts'
 import { decideRestoreStep, type RestoreStep } from '../../../replication/controller/restore.ts'
-import { tieringMarks } from '../../../replication/controller/tiering-checks.ts'
 import { restoreOf, storeEntry } from '../../../replication/metadata/store-state.ts'
 import { cluster, run } from './cluster.ts'
 

@@ -1,7 +1,7 @@
 // Schema validation can be turned on only when no registered broker would ignore it.
 import { test } from 'tap'
-import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
-import { CHECKS_SCHEMAS } from '../../../replication/controller/schema-checks.ts'
+import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
+import { CHECKS_SCHEMAS } from '../../../replication/controller/configs/schema-checks.ts'
 import { run, withTopic } from './cluster.ts'
 
 const VALUES = 'confluent.value.schema.validation'

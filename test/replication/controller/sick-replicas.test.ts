@@ -2,10 +2,10 @@
 // if the number of other in-sync replicas is at least min.insync.replicas.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
-import { decideFence } from '../../../replication/controller/brokers.ts'
-import { decideBalance } from '../../../replication/controller/leaders.ts'
-import { decideCreateTopics } from '../../../replication/controller/topics.ts'
+import { decideFence } from '../../../replication/controller/brokers/brokers.ts'
+import { decideBalance } from '../../../replication/controller/elections/leaders.ts'
+import { decideAlterPartition } from '../../../replication/controller/partitions/alter-partition.ts'
+import { decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
 import { shows } from '../../harness/shows.ts'
 import { type ControllerState, electLeaderless, heartbeat, partition, run, withTopic } from './cluster.ts'
 

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { formatRemoteLog, NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
 import { errorName } from '../../../protocol/errors.ts'
-import { decideStoreChanges } from '../../../replication/controller/store-state.ts'
+import { decideStoreChanges } from '../../../replication/controller/object-store/store-state.ts'
 import { REMOTE_LOG, remoteLogOf, resourceOf } from '../../../replication/metadata/store-state.ts'
 import { epochOf, topicIdOf } from './alter-fixture.ts'
 import { type ControllerState, idOf, partition, run, withTopic } from './cluster.ts'

@@ -1,9 +1,13 @@
 // A topic can be tiered only while every node knows tiering and every broker has a store.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { decideRegisterBroker } from '../../../replication/controller/brokers.ts'
-import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
-import { type TieringFacts, tieredTopicRefusal, tieringMarks } from '../../../replication/controller/tiering-checks.ts'
+import { decideRegisterBroker } from '../../../replication/controller/brokers/brokers.ts'
+import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
+import {
+  type TieringFacts,
+  tieredTopicRefusal,
+  tieringMarks
+} from '../../../replication/controller/object-store/tiering-checks.ts'
 import { registration, run, withTopic } from './cluster.ts'
 
 const ON = { 'remote.storage.enable': 'true' }

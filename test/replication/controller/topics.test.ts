@@ -3,13 +3,13 @@
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { autoTopics } from '../../../replication/controller/auto-create.ts'
-import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
+import { autoTopics } from '../../../replication/controller/topics/auto-create.ts'
+import { topicNameRefusal } from '../../../replication/controller/topics/topic-names.ts'
 import {
   decideCreatePartitions,
   decideCreateTopics,
   decideDeleteTopics
-} from '../../../replication/controller/topics.ts'
+} from '../../../replication/controller/topics/topics.ts'
 import { shows } from '../../harness/shows.ts'
 import { cluster, directoryOf, heartbeat, register, run } from './cluster.ts'
 

@@ -77,6 +77,6 @@ export const CHANGE_PLANTS: readonly Plant[] = [
     expected: ['placement'],
     clients: [],
     layout: { brokers: 6, machines: 3 },
-    changes: one('replication/controller/placement.js', 'return machine ?? brokerId', 'return brokerId')
+    changes: one('replication/controller/partitions/placement.js', 'return machine ?? brokerId', 'return brokerId')
   }
 ]

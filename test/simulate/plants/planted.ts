@@ -153,7 +153,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'keep a fenced broker in the in-sync set',
     expected: ['isr-alive'],
     changes: one(
-      'replication/controller/brokers.js',
+      'replication/controller/brokers/brokers.js',
       "return [...withoutBroker(image, brokerId, 'gone', rules), fenced]",
       'return [fenced]'
     )
@@ -162,7 +162,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'elect a replica that is not in sync',
     expected: ['complete-leader', 'progress'],
     changes: one(
-      'replication/controller/election.js',
+      'replication/controller/partitions/election.js',
       'const isClean = (id) => !needsComparison && (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)',
       'const isClean = (id) => mayLead(id)'
     )
@@ -170,7 +170,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'elect a restarted replica whatever the other logs have',
     expected: ['complete-leader'],
-    changes: one('replication/controller/log-comparison.js', 'log.details?.wasInSync === true', 'true'),
+    changes: one('replication/controller/elections/log-comparison.js', 'log.details?.wasInSync === true', 'true'),
     kinds: ['old-snapshot']
   },
   {
@@ -313,13 +313,17 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'give producer ids twice',
     expected: ['producer-ids'],
-    changes: one('replication/controller/leaders.js', 'producerIdStart + PRODUCER_ID_BLOCK_SIZE', 'producerIdStart + 1')
+    changes: one(
+      'replication/controller/elections/leaders.js',
+      'producerIdStart + PRODUCER_ID_BLOCK_SIZE',
+      'producerIdStart + 1'
+    )
   },
   {
     name: 'end a reassignment before its new replicas are in sync',
     expected: ['isr-alive', 'complete-leader'],
     changes: one(
-      'replication/controller/election.js',
+      'replication/controller/partitions/election.js',
       'const isr = target.isr.filter(stays);\n    const replicas = target.replicas.filter(stays);',
       'const replicas = target.replicas.filter(stays);\n    const isr = replicas;'
     )
@@ -357,14 +361,14 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a broker with a full disk stays the leader',
     expected: ['available'],
-    changes: one('replication/controller/sick-replicas.js', 'if (fullLogDirs.length === 0)', 'if (true)'),
+    changes: one('replication/controller/health/sick-replicas.js', 'if (fullLogDirs.length === 0)', 'if (true)'),
     kinds: ['disk-full']
   },
   {
     name: 'a broker that cannot read its log stays the leader',
     expected: ['available'],
     changes: one(
-      'replication/controller/sick-replicas.js',
+      'replication/controller/health/sick-replicas.js',
       'demote(topic, id, partition, { isUnreadable: true, isRefused, leaderEpoch: leaderEpochs[at] ?? -1 });',
       ''
     ),
@@ -374,7 +378,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'a reassignment waits for a dead replica that stays',
     expected: ['available'],
     changes: one(
-      'replication/controller/election.js',
+      'replication/controller/partitions/election.js',
       'isShrinking ? replicas : addingReplicas.filter(stays)',
       'replicas'
     ),

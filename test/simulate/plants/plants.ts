@@ -66,7 +66,7 @@ const WITHOUT_ASSERTIONS: Plant['changes'] = [
   'replication/leader.js',
   'replication/follower.js',
   'replication/quorum/invariants.js',
-  'replication/controller/election.js',
+  'replication/controller/partitions/election.js',
   'broker/mirror/rounds/groups.js'
 ].map(file => ({ file, find: "import assert from 'node:assert/strict'", replace: 'const assert = () => {}' }))
 

@@ -52,7 +52,12 @@ test('records, transactions and positions come back during faults', async t => {
 })
 
 test('the scenes find planted bugs', longOnly, async t => {
-  const hasty = await withBug(t, 'replication/controller/undelete.js', 'risks.length > 0 && !step.acceptsLoss', 'false')
+  const hasty = await withBug(
+    t,
+    'replication/controller/undelete/undelete.js',
+    'risks.length > 0 && !step.acceptsLoss',
+    'false'
+  )
   t.equal((await hasty.leaderLosesItsCopy())[0], 'done')
   const unaware = await withBug(t, 'broker/handlers/groups/offsets.js', 'lacksTopic &&', 'false &&')
   t.equal(await unaware.lateCoordinator(), -1)
@@ -60,6 +65,11 @@ test('the scenes find planted bugs', longOnly, async t => {
   t.match((await untidy.missedPurge()).join(), /-stray/)
   const forgetful = await withBug(t, 'storage/catalog/directory/catalog-files.js', 'at(offsets.startOffset)', 'at(0)')
   await t.rejects(forgetful.underFaults(4), /deleted records stay deleted/)
-  const contrary = await withBug(t, 'replication/controller/kept-steps.js', 'step.commits === true', '!step.commits')
+  const contrary = await withBug(
+    t,
+    'replication/controller/undelete/kept-steps.js',
+    'step.commits === true',
+    '!step.commits'
+  )
   await t.rejects(contrary.underFaults(4), /a transaction ends as its producer was told/)
 })

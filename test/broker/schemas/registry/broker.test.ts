@@ -10,7 +10,7 @@ import { findCoordinator } from '../../../../protocol/messages/find-coordinator.
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
-import { ConfigOperation } from '../../../../replication/controller/configs.ts'
+import { ConfigOperation } from '../../../../replication/controller/configs/configs.ts'
 import { startConsole } from '../../../clients/console/console-process.ts'
 import { ADMIN, allow, send, startSecured } from '../../../clients/console/secured-console.ts'
 import { longOnly } from '../../../form.ts'

@@ -1,0 +1,146 @@
+// The records that begin and end the keeping of a deleted topic (../../metadata/kept-topics.ts).
+import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import type { MetadataImage } from '../../metadata/image.ts'
+import {
+  aclsOfTopic,
+  detailsResource,
+  endingsResource,
+  isKept,
+  KEPT_PARTITIONS_MAX,
+  KEPT_RESOURCE,
+  type KeptDetails,
+  type KeptLayout,
+  type KeptTopic,
+  OF_TOPICS,
+  pieceName,
+  uncleanName
+} from '../../metadata/kept-topics.ts'
+import type { Topic } from '../../metadata/partition.ts'
+import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout } from '../../metadata/programs.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { recordFor } from '../decision.ts'
+
+const PROTECTION = 'moldau.deletion.protection'
+/** The value of a ConfigRecord has at most 32,767 bytes. */
+const PIECE_LENGTH = 30_000
+/** The entries of one request must fit into one batch. */
+const REQUEST_LENGTH_MAX = 4_000_000
+
+export interface Keeping extends Pick<KeptTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy'> {
+  readonly topicsMax: number
+}
+
+export function protectionRefusal(image: MetadataImage, name: string): string | null {
+  if (image.configs(ResourceType.TOPIC, name).get(PROTECTION)?.trim().toLowerCase() !== 'true') return null
+  return `${PROTECTION} forbids the deletion; to allow it: moldau topic alter ${name} --unset ${PROTECTION}`
+}
+
+/** A setting that the next active controller ignores would protect nothing. */
+export function protectionSettingRefusal(
+  image: MetadataImage,
+  changes: ReadonlyMap<string, string | null>,
+  voters: readonly BrokerId[]
+): string | null {
+  const refusal = changes.get(PROTECTION) ? keepingRefusal(image, voters) : null
+  return refusal && `${PROTECTION}: ${refusal}`
+}
+
+/** Why this cluster can neither keep nor undelete a topic now, or null. */
+export function keepingRefusal(image: MetadataImage, voters: readonly BrokerId[]): string | null {
+  const old = nodeWithout(KEEPS_TOPICS, image, voters)
+  return kafkaNodeRefusal(image, voters) ?? (old && `${old} runs an older release; upgrade it, or unregister it`)
+}
+
+/** For the batch that removes these topics. With a `keeping` of null, none of them is kept. */
+export function keepingRecords(
+  image: MetadataImage,
+  topics: readonly Topic[],
+  keeping: Keeping | null,
+  voters: readonly BrokerId[]
+): MetadataRecord[] {
+  if (keeping === null || keepingRefusal(image, voters) !== null)
+    return topics.flatMap(each => droppingRecords(image, each.topicId))
+  const { topicsMax, ...deletion } = keeping
+  let count = 0
+  let length = 0
+  return topics.flatMap(topic => {
+    const { name, topicId, partitions } = topic
+    if (count >= topicsMax || INTERNAL_TOPICS.has(name) || partitions.length > KEPT_PARTITIONS_MAX)
+      return droppingRecords(image, topicId)
+    const kept: KeptTopic = {
+      topicId,
+      name,
+      partitionCount: partitions.length,
+      leaderEpoch: partitions[0]?.leaderEpoch ?? 0,
+      ...deletion
+    }
+    const summary = asciiJson(kept)
+    const details = asciiJson(detailsOf(image, topic))
+    if (length + summary.length + details.length > REQUEST_LENGTH_MAX) return droppingRecords(image, topicId)
+    count++
+    length += summary.length + details.length
+    const pieces = Array.from({ length: Math.ceil(details.length / PIECE_LENGTH) }, (_, at) =>
+      keptRecord(
+        image,
+        detailsResource(topicId),
+        pieceName(at),
+        details.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH)
+      )
+    )
+    return [...pieces, keptRecord(image, OF_TOPICS, topicId, summary)]
+  })
+}
+
+/** Each character takes one byte, and the text can be cut anywhere. */
+function asciiJson(value: unknown): string {
+  return JSON.stringify(value).replace(/[^ -~]/g, each => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+function detailsOf(image: MetadataImage, topic: Topic): KeptDetails {
+  const layouts: KeptLayout[] = []
+  const positions = new Map<string, number>()
+  const partitions = topic.partitions.map(each => {
+    const { replicas, directories, addingReplicas, removingReplicas, isr, elr } = each
+    const complete = replicas.filter(id => isr.includes(id) || elr.includes(id))
+    const layout = { replicas, directories, addingReplicas, removingReplicas, complete }
+    const key = JSON.stringify(layout)
+    if (!positions.has(key)) positions.set(key, layouts.push(layout) - 1)
+    return [positions.get(key)!, each.leaderEpoch, each.partitionEpoch, each.uncleanEpoch] as const
+  })
+  const settings = [...image.configs(ResourceType.TOPIC, topic.name)]
+  return { settings, acls: aclsOfTopic(image, topic.name), layouts, partitions }
+}
+
+/** Removes all entries of a topic. Unless the same batch creates it, the brokers then delete its files. */
+export function droppingRecords(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
+  const removals = [detailsResource(topicId), endingsResource(topicId)].flatMap(each => removalsOf(image, each))
+  return isKept(image, topicId) ? [keptRecord(image, OF_TOPICS, topicId, null), ...removals] : removals
+}
+
+/** For the registration of a node of Kafka, whose snapshots would lack the entries. */
+export function droppedKeptEntries(image: MetadataImage): MetadataRecord[] {
+  return [...image.configResources()]
+    .filter(each => each.resourceType === KEPT_RESOURCE)
+    .flatMap(each => removalsOf(image, each.resourceName))
+}
+
+/** For the registration of a broker that may have lost acknowledged records. */
+export function uncleanReturnRecords(image: MetadataImage, brokerId: BrokerId): MetadataRecord[] {
+  return Array.from(image.configs(KEPT_RESOURCE, OF_TOPICS).keys(), detailsResource)
+    .filter(resource => !image.configs(KEPT_RESOURCE, resource).has(uncleanName(brokerId)))
+    .map(resource => keptRecord(image, resource, uncleanName(brokerId), 'true'))
+}
+
+function removalsOf(image: MetadataImage, resource: string): MetadataRecord[] {
+  return Array.from(image.configs(KEPT_RESOURCE, resource).keys(), name => keptRecord(image, resource, name, null))
+}
+
+export function keptRecord(
+  image: MetadataImage,
+  resourceName: string,
+  name: string,
+  value: string | null
+): MetadataRecord {
+  return recordFor(image)('ConfigRecord', { resourceType: KEPT_RESOURCE, resourceName, name, value })
+}

@@ -1,0 +1,37 @@
+// What the steps of mirrors share: their outcome, and the records that change entries and follow settings.
+import type { MetadataImage } from '../../metadata/image.ts'
+import { MIRROR_RESOURCE, type MirroredTopic } from '../../metadata/mirror-state.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { ConfigOperation, decideIncrementalAlterConfigs } from '../configs/configs.ts'
+import { type Decision, type Outcome, type Rules, recordFor } from '../decision.ts'
+
+/** The response has a line for each refusal. */
+export type Taken = Decision<string[]>
+
+export const accept = (records: readonly MetadataRecord[]): Taken => ({ records, response: [] })
+export const refuse = (reason: string): Taken => ({ records: [], response: [reason] })
+
+export function entryRecord(image: MetadataImage, resourceName: string, name: string, entry: unknown): MetadataRecord {
+  const value = entry === null ? null : JSON.stringify(entry)
+  return recordFor(image)('ConfigRecord', { resourceType: MIRROR_RESOURCE, resourceName, name, value })
+}
+
+type Settings = MirroredTopic['settings']
+
+/** Applies what has changed at the source between `before` and `after`, except to the keys for which `stays` holds. */
+export function followSettings(
+  image: MetadataImage,
+  resource: { readonly resourceType: number; readonly resourceName: string },
+  { before, after, stays }: { readonly before: Settings; readonly after: Settings; stays(key: string): boolean },
+  rules: Rules
+): Decision<Outcome> {
+  const configs = Object.keys({ ...before, ...after })
+    .filter(key => before[key] !== after[key] && !stays(key))
+    .map(key => ({
+      name: key,
+      value: after[key] ?? null,
+      configOperation: key in after ? ConfigOperation.SET : ConfigOperation.DELETE
+    }))
+  const { records, response } = decideIncrementalAlterConfigs(image, [{ ...resource, configs }], false, rules)
+  return { records, response: response[0]! }
+}

@@ -1,0 +1,203 @@
+// Creates a kept topic again, with its id and its settings. Each partition begins a new leader epoch, so a broker that has
+// missed both the deletion and the undelete sees an ordinary election.
+import type { CopiesReport, KeptCopy } from '../../../protocol/cluster/kept-topics.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
+import { ResourceType } from '../../../protocol/constants.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
+import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
+import type { MetadataImage } from '../../metadata/image.ts'
+import {
+  detailsResource,
+  endingName,
+  endingOf,
+  endingsResource,
+  KEPT_RESOURCE,
+  type KeptDetails,
+  keptDetailsOf,
+  keptTopicOf,
+  outcomeOf,
+  uncleanName
+} from '../../metadata/kept-topics.ts'
+import {
+  directoryOf,
+  isDirectoryOnline,
+  NO_LEADER,
+  type Partition,
+  RECOVERED,
+  RECOVERING,
+  recordFieldsOf
+} from '../../metadata/partition.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { isUnassigned } from '../../metadata/replica-directory.ts'
+import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
+import { droppingRecords, keepingRefusal, keptRecord } from '../deletions/kept-entries.ts'
+import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
+import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
+import { newPartition } from '../partitions/election.ts'
+import { newNameRefusal } from '../topics/topics.ts'
+import { electAmongKept, type KeptReplica, mayHaveMore } from './kept-election.ts'
+
+export interface Undelete {
+  readonly topicId: Uuid
+  /** Of the KeptTopic for which the reports were made. */
+  readonly leaderEpoch: LeaderEpoch
+  readonly name: string
+  readonly acceptsLoss: boolean
+  readonly reports: readonly CopiesReport[]
+}
+
+export interface KeptOutcome {
+  readonly refusal: string | null
+  readonly notes: readonly string[]
+}
+
+/** A broker's report, by partition. */
+interface Answer {
+  readonly copies: ReadonlyMap<number, readonly KeptCopy[]>
+  readonly damaged: ReadonlySet<number>
+}
+type Answers = ReadonlyMap<BrokerId, Answer>
+
+interface Remark {
+  readonly index: number
+  readonly text: string
+  readonly isRisk: boolean
+}
+
+const NAMED_MAX = 10
+const UNDECIDED = 'a transaction that was open at the deletion has not ended yet'
+const WITHOUT_FILES = 'empty, with no files on the disk; that is normal if nothing was ever written to it'
+
+export function refusedStep(refusal: string): Decision<KeptOutcome> {
+  return { records: [], response: { refusal, notes: [] } }
+}
+
+export function decideUndelete(image: MetadataImage, step: Undelete, rules: Rules): Decision<KeptOutcome> {
+  const { topicId, name } = step
+  // A broker repeats a step whose answer was lost.
+  if (image.topicsById.get(topicId)?.name === name) return { records: [], response: { refusal: null, notes: [] } }
+  if (keptTopicOf(image, topicId)?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is not kept any more')
+  if (image.topicsByName.has(name))
+    return refusedStep(
+      `a topic ${name} exists; choose another name with --as, or delete that one and add --id ${topicId}`
+    )
+  const details = keptDetailsOf(image, topicId)
+  const refusal =
+    keepingRefusal(image, rules.voters) ??
+    newNameRefusal(image, name) ??
+    tieredTopicRefusal(image, name, new Map(details.settings), rules.voters)
+  if (refusal !== null) return refusedStep(refusal)
+  const ofStore = cancelledStoreDeletion(image, topicId)
+  if (ofStore === null) return refusedStep('its records are being deleted from the object store')
+
+  const answers = answersIn(image, step.reports)
+  const partitions = details.partitions.map((_, index) => undeletePartition(image, topicId, details, index, answers))
+  const remarks = partitions.flatMap(each => each.remarks)
+  const risks = linesOf(remarks.filter(each => each.isRisk))
+  if (risks.length > 0 && !step.acceptsLoss)
+    return refusedStep(`${risks.join('; ')}; try again later, or give up those records with --accept-loss`)
+  const make = recordFor(image)
+  const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
+  const records = [
+    ...droppingRecords(image, topicId),
+    ...ofStore,
+    make('TopicRecord', { name, topicId }),
+    ...details.settings.map(([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),
+    ...partitions.flatMap(each => each.records)
+  ]
+  return { records, response: { refusal: null, notes: linesOf(remarks) } }
+}
+
+function answersIn({ brokers }: MetadataImage, reports: readonly CopiesReport[]): Answers {
+  const current = reports.filter(
+    ({ brokerId, brokerEpoch }) => isActive(brokers.get(brokerId)) && brokers.get(brokerId)?.brokerEpoch === brokerEpoch
+  )
+  return new Map(
+    current.map(each => [
+      each.brokerId,
+      { copies: groupedBy(each.copies, copy => copy.partition), damaged: new Set(each.damaged) }
+    ])
+  )
+}
+
+function undeletePartition(
+  image: MetadataImage,
+  topicId: Uuid,
+  details: KeptDetails,
+  index: number,
+  answers: Answers
+): { records: MetadataRecord[]; remarks: Remark[] } {
+  const [position, leaderEpoch, partitionEpoch, uncleanEpoch] = details.partitions[index]!
+  const { complete, ...layout } = details.layouts[position]!
+  const before = { ...newPartition(layout.replicas, complete, layout.directories), ...layout }
+  const replicas = layout.replicas.map(id => replicaOf(image, topicId, before, id, index, answers.get(id)))
+  const { isr, isClean, risk } = electAmongKept(replicas)
+  const [leader] = isr
+  const isUnclean = !isClean && leader !== undefined && (risk !== null || leader.copy !== null)
+  const isInDoubt = leader !== undefined && replicas.some(replica => mayHaveMore(replica, leader))
+  const partition: Partition = {
+    ...before,
+    directories: replicas.map(each => directoryFor(image, before, each)),
+    isr: isr.map(each => each.brokerId),
+    leader: leader?.brokerId ?? NO_LEADER,
+    leaderRecoveryState: isUnclean ? RECOVERING : RECOVERED,
+    leaderEpoch: leaderEpoch + 1,
+    partitionEpoch: partitionEpoch + 1,
+    uncleanEpoch: isUnclean || isInDoubt ? leaderEpoch + 1 : uncleanEpoch
+  }
+  const records = [recordFor(image)('PartitionRecord', recordFieldsOf(topicId, index, partition))]
+  const remarks: Remark[] = []
+  if (risk !== null) remarks.push({ index, text: risk, isRisk: true })
+  else if (!leader?.copy) remarks.push({ index, text: WITHOUT_FILES, isRisk: false })
+  else if (!isClean) remarks.push({ index, text: 'a crash may have cost its last records', isRisk: false })
+  for (const open of leader?.copy?.transactions ?? []) {
+    // Every leader aborts those that a mirror has copied.
+    if (open.producerId >= MIRRORED_PRODUCER_IDS) continue
+    const commits = endingOf(image, topicId, index, open) ?? outcomeOf(image, topicId, open.producerId)
+    if (commits === null) remarks.push({ index, text: UNDECIDED, isRisk: true })
+    records.push(keptRecord(image, endingsResource(topicId), endingName(index, open), String(commits ?? false)))
+  }
+  return { records, remarks }
+}
+
+function replicaOf(
+  image: MetadataImage,
+  topicId: Uuid,
+  before: Partition,
+  brokerId: BrokerId,
+  index: number,
+  answer: Answer | undefined
+): KeptReplica {
+  const copies = answer?.copies.get(index)
+  const assigned = directoryOf(before, brokerId)
+  const copy = copies?.find(each => each.directoryId === assigned) ?? copies?.[0] ?? null
+  const isInPlace = copy
+    ? copy.directoryId === assigned || isUnassigned(assigned)
+    : hasDirectory(image, before, brokerId)
+  return {
+    brokerId,
+    wasComplete: before.isr.includes(brokerId) && isInPlace,
+    isUnclean: image.configs(KEPT_RESOURCE, detailsResource(topicId)).has(uncleanName(brokerId)),
+    hasAnswered: answer !== undefined,
+    isDamaged: answer?.damaged.has(index) === true,
+    copy
+  }
+}
+
+function hasDirectory(image: MetadataImage, before: Partition, brokerId: BrokerId): boolean {
+  return isDirectoryOnline(before, brokerId, image.brokers.get(brokerId)?.logDirs ?? [])
+}
+
+/** A registration with a new disk has corrected only the topics that existed then. */
+function directoryFor(image: MetadataImage, before: Partition, { brokerId, copy }: KeptReplica): Uuid {
+  if (copy !== null) return copy.directoryId
+  return hasDirectory(image, before, brokerId) ? directoryOf(before, brokerId) : defaultDirectory(image, brokerId)
+}
+
+function linesOf(remarks: readonly Remark[]): string[] {
+  return [...groupedBy(remarks, each => each.text)].slice(0, NAMED_MAX).map(([text, same]) => {
+    const indexes = [...new Set(same.map(each => each.index))]
+    const more = indexes.length > NAMED_MAX ? ` and ${indexes.length - NAMED_MAX} more` : ''
+    return `partition ${indexes.slice(0, NAMED_MAX).join(', ')}${more}: ${text}`
+  })
+}
