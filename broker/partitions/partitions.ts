@@ -4,7 +4,7 @@
 import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailedAssertion, MoldauError } from '../../protocol/failure.ts'
-import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import {
@@ -34,6 +34,7 @@ import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { eligibleBrokers } from './partition/roles.ts'
 import { type Preparation, Preparations } from './preparations.ts'
+import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { RoleChanges, type RoleListener } from './role-changes.ts'
 import { allPartitions, updateAllAtOnce, updateFewAtOnce } from './updates.ts'
 
@@ -73,10 +74,8 @@ export class Partitions {
   readonly #kept: KeptReplicas
   readonly #roles: RoleChanges
   readonly #preparations: Preparations
+  readonly #lifecycle: ReplicaLifecycle
   #work: Promise<void> = Promise.resolve()
-  #removals: Promise<unknown> = Promise.resolve()
-  /** Open or refused partitions that the metadata took from this broker before it had caught up. */
-  readonly #removedEarly: [topicId: Uuid, index: number][] = []
   #stopped = false
   readonly #fetchers: ReplicaFetchers | null = null
   readonly #isrUpdates: IsrUpdates | null = null
@@ -134,6 +133,7 @@ export class Partitions {
       isrUpdates: this.#isrUpdates,
       isStopped: () => this.#stopped
     })
+    this.#lifecycle = this.#newLifecycle()
     options.metadata.onChange((image, delta) => {
       // The topic settings are applied first, because the handling of in-sync sets depends on min.insync.replicas.
       this.#open.configureTopics(delta)
@@ -142,6 +142,22 @@ export class Partitions {
     })
     options.config.onChange(() => this.#open.configureAll())
     options.catalog.onFailure(() => this.#directoryFailed())
+  }
+
+  #newLifecycle(): ReplicaLifecycle {
+    return new ReplicaLifecycle({
+      ...this.#options,
+      open: this.#open,
+      damaged: this.#damaged,
+      outdated: this.#outdated,
+      kept: this.#kept,
+      roles: this.#roles,
+      directories: this.directories,
+      moves: this.moves,
+      hasEntered: () => this.#hasEntered,
+      assignRole: (partition, topic, registered) => this.#assignRole(partition, topic, registered),
+      onDirectoriesRemoved: () => this.#placeUnblocked()
+    })
   }
 
   /** Tells the listener which partitions of a coordinator's topic this broker leads or follows: now, and after each
@@ -212,7 +228,7 @@ export class Partitions {
 
   async #placeAgain({ topicId, topicPartition }: Partition): Promise<void> {
     const topic = this.#options.metadata.image.topicsById.get(topicId)
-    if (topic && !this.#stopped) await this.#place(topic, topicPartition.partition)
+    if (topic && !this.#stopped) await this.#lifecycle.update(topic, topicPartition.partition)
   }
 
   /** The open partitions. */
@@ -235,11 +251,8 @@ export class Partitions {
     this.#enqueue(() => this.#kept.caughtUp())
     await this.keptLogsClosed()
     const undecided = await this.directories.caughtUp()
-    for (const [topicId, index] of this.#removedEarly.splice(0)) {
-      const topic = this.#options.metadata.image.topicsById.get(topicId)
-      if (topic) undecided.push([topic, index])
-    }
-    this.#enqueue(() => this.#placeAll(undecided))
+    const removed = this.#lifecycle.takePostponedRemovals()
+    this.#enqueue(() => this.#placeAll([...undecided, ...removed]))
     await this.#applied()
     await this.directories.setAsideStrays(topic => this.#kept.awaitsDeletion(topic, null))
     await this.#kept.erasePurged()
@@ -299,7 +312,7 @@ export class Partitions {
     const updateEach = this.directories.isCaughtUp ? updateAllAtOnce : updateFewAtOnce
     return updateEach(this.#options.clock, targets, ([topic, index]) => {
       this.directories.review(topic, index)
-      return this.#open.mayWait(topic, index) ? undefined : this.#place(topic, index)
+      return this.#open.mayWait(topic, index) ? undefined : this.#lifecycle.update(topic, index)
     })
   }
 
@@ -329,7 +342,7 @@ export class Partitions {
 
   async #applied(): Promise<void> {
     await this.#work
-    await this.#removals
+    await this.#lifecycle.removals
   }
 
   /** Looks up a partition by topic name or by topic id. Either `name` or `topicId` is null. */
@@ -420,7 +433,7 @@ export class Partitions {
     if (this.#stopped) return
     if (delta.deletedTopics.size > 0 || haveKeptTopicsChanged(delta)) await this.#followDeletions(delta)
     if (havePurgesChanged(delta) && this.#kept.isCaughtUp)
-      this.#awaitRemovals([this.#removals.then(() => this.#kept.erasePurged())])
+      this.#lifecycle.trackRemovals([this.#lifecycle.removals.then(() => this.#kept.erasePurged())])
     await this.#placeAll(
       (function* () {
         for (const [topicId, indexes] of delta.partitions) {
@@ -440,7 +453,7 @@ export class Partitions {
 
   async #followDeletions(delta: MetadataDelta): Promise<void> {
     await this.#kept.keepUnopened()
-    for (const topic of delta.deletedTopics.values()) await this.#deleteTopic(topic)
+    for (const topic of delta.deletedTopics.values()) await this.#lifecycle.deleteTopic(topic)
     this.#kept.eraseUnneeded()
     const { image } = this.#options.metadata
     const ended = [
@@ -450,36 +463,7 @@ export class Partitions {
     this.#roles.deleted(ended.filter(each => !existsOrIsKept(image, each.topicId)))
   }
 
-  /** Returns no promise if nothing has to be waited for, because the loss of a broker changes every partition. */
-  #place(topic: Topic, index: number): Promise<void> | undefined {
-    const open = this.get(topic.topicId, index)
-    const registered = topic.partitions[index]
-    const stays = open && registered?.replicas.includes(this.#options.nodeId) && this.directories.isCaughtUp
-    const isKept = this.#kept.closing(topic.topicId) || this.#kept.forbidsOpening(topic)
-    if (!stays || isKept || this.#isReplaceable(open, topic, index)) return this.#openOrRemove(topic, index)
-    return this.#giveRole(open, topic, registered!)
-  }
-
-  async #openOrRemove(topic: Topic, index: number): Promise<void> {
-    const { nodeId } = this.#options
-    const closing = this.#kept.closing(topic.topicId)
-    if (closing) await closing
-    if (this.#kept.forbidsOpening(topic)) return
-    const registered = topic.partitions[index]
-    if (registered === undefined) return
-    if (!registered.replicas.includes(nodeId)) return await this.#remove(topic, index)
-    if (!this.directories.isCaughtUp && !(await this.directories.mayOpen(topic, index))) return
-    const open = this.get(topic.topicId, index) ?? (await this.#open.open(topic, index))
-    const isToBegin = this.#hasEntered && this.#isReplaceable(open, topic, index)
-    const partition = isToBegin ? await this.#openAnew(topic, index) : open
-    if (partition !== null) await this.#giveRole(partition, topic, registered)
-  }
-
-  #isReplaceable(open: Partition | null, topic: Topic, index: number): boolean {
-    return this.#damaged.isReplaceable(topic, index) || (open !== null && this.#outdated.isReplaceable(open, topic))
-  }
-
-  #giveRole(partition: Partition, topic: Topic, registered: Topic['partitions'][number]): Promise<void> | undefined {
+  #assignRole(partition: Partition, topic: Topic, registered: Topic['partitions'][number]): Promise<void> | undefined {
     if (this.#stopped) return
     const { nodeId, replication } = this.#options
     const index = partition.topicPartition.partition
@@ -499,95 +483,6 @@ export class Partitions {
 
   #mayLeadAlone(): boolean {
     return this.#isRegistered && !this.#options.replication
-  }
-
-  /** Called when a reassignment has removed this broker's replica. */
-  async #remove(topic: Topic, index: number): Promise<void> {
-    const partition = this.get(topic.topicId, index)
-    const registered = topic.partitions[index]
-    if (this.#damaged.isBlocked(topic.name, index)) this.#discard([{ topic: topic.name, partition: index }])
-    if (registered === undefined || (partition === undefined && !this.#damaged.isRefused(topic.name, index))) return
-    // Later metadata may have given the replica back, and the files may be from that time.
-    if (!this.directories.isCaughtUp) return void this.#removedEarly.push([topic.topicId, index])
-    // The topic id of a refused log has not been checked, so its files are kept.
-    if (partition === undefined)
-      return await this.#options.catalog.remove({ topic: topic.name, partition: index }, 'stray')
-    this.#roles.resign(partition, registered.leaderEpoch, registered.leader)
-    this.#open.drop(topic.topicId, index)
-    this.#roles.dropped(topic.name, index)
-    await this.#released(partition)
-    this.#discard([partition.topicPartition])
-  }
-
-  /** Resolves when the log of a dropped partition is no longer being truncated or moved. */
-  async #released(partition: Partition): Promise<void> {
-    await partition.settled
-    await this.moves.forget(partition)
-  }
-
-  /** Starts deleting the files and returns at once, so that leader changes are not delayed. Creating a new topic with
-   *  the same name waits for the deletion. */
-  #discard(removed: readonly TopicPartition[]): void {
-    this.#awaitRemovals(removed.map(each => this.#options.catalog.remove(each)))
-  }
-
-  /** Frees the names of a kept topic's logs that could not be opened. One that is undeleted again stays refused, because an
-   *  empty log in its place could be elected. */
-  #setAsideUnusable({ name, topicId, partitions }: Topic): Promise<void>[] {
-    const { catalog, metadata } = this.#options
-    if (!this.#kept.isCaughtUp || metadata.image.topicsById.get(topicId)?.name === name) return []
-    return [...partitions.keys()]
-      .filter(index => this.#damaged.isRefused(name, index) || this.#damaged.isBlocked(name, index))
-      .map(partition => catalog.remove({ topic: name, partition }, 'stray'))
-  }
-
-  #awaitRemovals(removals: readonly Promise<void>[]): void {
-    const { logger } = this.#options
-    this.#removals = Promise.all([this.#removals, ...removals]).then(
-      () => this.#placeUnblocked(),
-      error => logger.error({ err: error }, 'metadata-change-failed')
-    )
-  }
-
-  /** Keeps the files of a damaged or outdated log under another name, and opens an empty log, which is then fetched from the
-   *  leader. */
-  async #openAnew(topic: Topic, index: number): Promise<Partition | null> {
-    const open = this.get(topic.topicId, index)
-    const isOutdated = open?.following?.status === 'outdated'
-    if (open) {
-      this.#roles.resign(open, open.leaderEpoch, open.leaderId)
-      this.#open.drop(topic.topicId, index)
-      await this.#released(open)
-    }
-    if (isOutdated) await this.#outdated.setAside(open)
-    else await this.#damaged.setAside(topic, index)
-    return await this.#open.open(topic, index)
-  }
-
-  async #deleteTopic(topic: Topic): Promise<void> {
-    const { topicId, name } = topic
-    const { length } = topic.partitions
-    const partitions = this.#open.of(topicId) ?? new Map<number, Partition>()
-    this.#open.dropTopic(topicId)
-    this.directories.forgetTopic(topicId, length)
-    for (const [index, partition] of partitions) {
-      this.#roles.resign(partition, partition.leaderEpoch, -1)
-      this.#roles.dropped(name, index)
-    }
-    for (const partition of partitions.values()) await this.#released(partition)
-    const keeping = this.#kept.keep(topic, [...partitions.values()])
-    if (keeping !== null) {
-      void keeping.then(() => this.#placeUnblocked())
-      return this.#awaitRemovals(this.#setAsideUnusable(topic))
-    }
-    // A directory name contains the topic's name but not its id, so after a restart the directory may belong to a newer
-    // topic of the same name. Therefore delete only the files of open partitions, whose topic id has been checked. Also
-    // delete damaged logs, because they would block the newer topic.
-    const indexes = Array.from({ length }, (_, index) => index)
-    const ours = indexes.filter(
-      index => partitions.has(index) || this.#damaged.isRefused(name, index) || this.#damaged.isBlocked(name, index)
-    )
-    this.#discard(ours.map(partition => ({ topic: name, partition })))
   }
 
   async #eligibleChanged(): Promise<void> {
