@@ -8,7 +8,6 @@ import type { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'
 import type { Partition } from './partition.ts'
 
-/** Below the store's type, because own-features.ts takes every type above that for a mirror. */
 export const KEPT_RESOURCE = 99
 /** This resource has a KeptTopic under each topic id, in the order of the deletions. */
 export const OF_TOPICS = 'topics'

@@ -6,6 +6,7 @@ import { ResourceType } from '../../protocol/constants.ts'
 import { type OwnFeature, ownFeatureText } from '../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from './image.ts'
+import { MIRROR_RESOURCE } from './mirror-state.ts'
 import { kafkaNodeRefusal, runsKafka } from './programs.ts'
 import { type MetadataRecord, recordAt } from './records.ts'
 import { isRestoring, STORE_RESOURCE } from './store-state.ts'
@@ -24,7 +25,7 @@ export function ownFeaturesInUse(image: MetadataImage): OwnFeature[] {
   const found: OwnFeature[] = []
   let hasMirror = false
   for (const { resourceType, resourceName: name } of image.configResources()) {
-    hasMirror ||= resourceType > STORE_RESOURCE
+    hasMirror ||= resourceType === MIRROR_RESOURCE
     const kind = KINDS[resourceType]
     if (kind === undefined) continue
     const settings = image.configs(resourceType, name)

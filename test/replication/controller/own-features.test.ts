@@ -6,6 +6,7 @@ import { controllerFeatures, decideRegisterController } from '../../../replicati
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
 import { decideStoreChanges } from '../../../replication/controller/object-store/store-state.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
+import { MIRROR_RESOURCE, OF_MIRRORS } from '../../../replication/metadata/mirror-state.ts'
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { storeEntry } from '../../../replication/metadata/store-state.ts'
@@ -103,4 +104,12 @@ test('the entries of a tiered topic stay when a node of Kafka starts again', asy
   put(on, TOPIC, 'a', 'remote.storage.enable', 'true')
   t.equal(startKafkaController(on), ErrorCode.NONE)
   t.equal(storeEntry(on.image, 'cluster', 'owner'), '{}')
+})
+
+test('only entries of the resource type of mirrors count as a mirror', async t => {
+  const on = withTopic([1, 2], [1])
+  put(on, MIRROR_RESOURCE + 1, 'other', 'name', '{}')
+  t.strictSame(ownFeaturesInUse(on.image), [])
+  put(on, MIRROR_RESOURCE, OF_MIRRORS, 'name', '{}')
+  t.match(ownFeaturesInUse(on.image)[0]?.text, /has a mirror/)
 })
