@@ -281,7 +281,7 @@ export const PARTS: readonly Part[] = [
     name: 'plants',
     sets: ['full'],
     about: 'the simulator finds each bug that is planted for it',
-    command: 'node build/test/simulate/plants/plants.js --control 0 --seeds 100',
+    command: 'node build/test/simulate/plants/main.js',
     counts: 'as one'
   }
 ]

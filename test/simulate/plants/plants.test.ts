@@ -1,5 +1,5 @@
 // Tests that the simulator finds bugs. For each of three bugs from planted.ts, the test makes a copy of the program
-// that contains the bug. The simulator must find the bug within five seeds. `node build/test/simulate/plants/plants.js` does
+// that contains the bug. The simulator must find the bug within five seeds. `node build/test/simulate/plants/main.js` does
 // this for all bugs in planted.ts.
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
@@ -7,6 +7,7 @@ import { variant } from '../../form.ts'
 import { directoryInProject } from '../../harness/directories.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, controlsOf, placeOf, plant, type SearchOptions, search, verdictOf } from './plants.ts'
+import { runsToTry, storedRuns } from './stored-runs.ts'
 
 const QUICK = [
   'truncate to the high watermark',
@@ -56,17 +57,25 @@ test('a planted bug counts as found only if an expected invariant is violated', 
   t.end()
 })
 
-test('each set of faults that is tried with a planted bug is also tried without the bug', t => {
-  const all = { name: 'all', expected: [], changes: [] }
-  const few = { ...all, name: 'few', kinds: ['kill'] } satisfies Plant
-  const controls = (...caught: [Plant, number | null][]) =>
-    controlsOf(caught, 50).map(([plant, seeds]) => [plant.kinds ?? 'all', seeds])
-  t.strictSame(controls([all, 3], [few, 7], [few, 2], [all, null]), [
-    ['all', 50],
-    [['kill'], 7]
-  ])
-  t.strictSame(controls([all, 60], [few, null]), [['all', 60]])
-  t.end()
+test('each run that is tried with a planted bug is also tried once without a bug', async t => {
+  const named = (name: string): Plant => ({ name, expected: [], changes: [] })
+  const plants: Plant[] = [named('first'), named('same'), named('seed'), { ...named('faults'), kinds: ['kill'] }]
+  const run = { seed: 1, seconds: 10 }
+  const controls = controlsOf(plants, { first: run, same: run, seed: { ...run, seed: 2 }, faults: run })
+  t.strictSame(
+    controls.map(({ name }) => name),
+    ['same', 'seed', 'faults']
+  )
+})
+
+test('seeds.json has a run for exactly the bugs that the simulator must find', async t => {
+  const names = ALL_PLANTS.filter(({ foundBy }) => foundBy === undefined).map(({ name }) => name)
+  t.strictSame(Object.keys(storedRuns()).sort(), names.sort())
+})
+
+test('the stored run comes first, and the search does not repeat it', async t => {
+  const [first, second, ...others] = runsToTry(undefined, 3)
+  t.strictSame(runsToTry(second, 3), [second, first, ...others])
 })
 
 test('the code that each planted bug replaces is present in the compiled program', t => {
