@@ -14,7 +14,6 @@ import { benchRented } from './bench/rented/command.ts'
 import { reportOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows/index.ts'
 import type { RunOptions } from './bench/run.ts'
-import { KAFKA_PROGRAM } from './bench/subjects/launch.ts'
 import {
   DEFAULT_DIRECTORY,
   FLOOR_MODES,
@@ -25,6 +24,7 @@ import {
   type Subject
 } from './bench/subjects/subject.ts'
 import { downloadProgram } from './kafka/downloads.ts'
+import { findKafka, KAFKA_PREREQUISITES } from './kafka/launcher.ts'
 
 if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
   await (process.argv[2] === 'cluster' ? benchCluster : benchGoals)(process.argv.slice(3))
@@ -42,7 +42,7 @@ const { values, positionals } = parseArgs({
     build: { type: 'string' },
     against: { type: 'string' },
     'against-pid': { type: 'string' },
-    kafka: { type: 'string', default: KAFKA_PROGRAM },
+    kafka: { type: 'string' },
     floor: { type: 'boolean', default: false },
     seconds: { type: 'string' },
     rounds: { type: 'string' },
@@ -73,7 +73,7 @@ npm run bench -- goals [options]        measure moldau's goals beside Apache Kaf
   --against-pid N,N     the process ids of the broker at --against HOST:PORT
   --build DIR           the build of moldau to measure (default: the build that contains this script)
   --bootstrap HOST:PORT --pid N,N   measure a running broker instead; it keeps its own durability settings
-  --kafka PROGRAM       the program that starts Apache Kafka (default: MOLDAU_KAFKA or ../shared/peers/kafka/kafka)
+  --kafka PROGRAM       the program that starts Apache Kafka (default: scripts/kafka/kafka.sh)
   --floor               also measure processes that only move the bytes, to show the limit of the machine
   --seconds N --rounds N   seconds per round, and rounds (3, 3)
   --warm N              warm up for N seconds before each row, and Apache Kafka for 3 to 9 times as long (default:
@@ -103,7 +103,7 @@ function pidsOf(text: string | undefined): number[] {
   return text === undefined ? [] : text.split(',').map(Number)
 }
 
-const place = { set: values.set, kafka: values.kafka, directory: resolve(values.directory) }
+const place = { set: values.set, kafka: values.kafka ?? findKafka(), directory: resolve(values.directory) }
 
 function first(): Subject {
   if (values.bootstrap !== undefined) return runningAt(values.bootstrap, pidsOf(values.pid))
@@ -117,7 +117,7 @@ function second(): Subject[] {
     const kafka = kafkaOf(place)
     if (kafka !== null) return [kafka]
     console.error(
-      `bench: ${values.kafka} not found, so Apache Kafka is skipped (set MOLDAU_KAFKA to the program that starts it)`
+      `bench: Apache Kafka is skipped. ${values.kafka === undefined ? KAFKA_PREREQUISITES : `${values.kafka} was not found`}`
     )
     return []
   }
@@ -149,7 +149,7 @@ if (isMirrorChosen) await downloadProgram('connect')
 // A network namespace would not reach a broker that already runs.
 const hasRunningBroker = values.bootstrap !== undefined || /:\d+$/.test(values.against ?? '')
 if (!values['system-network'] && !hasRunningBroker) {
-  await restartWithReno(values.against === 'kafka' ? values.kafka : undefined)
+  await restartWithReno(values.against === 'kafka' ? place.kafka : undefined)
 }
 
 if (positionals[0] === 'profile') {

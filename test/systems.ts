@@ -3,18 +3,19 @@
 import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { sep } from 'node:path'
+import { missingTool } from './missing-tools.ts'
 
 export const isWindows = process.platform === 'win32'
 export const isLinux = process.platform === 'linux'
 
 /** Skips a test on Windows. `what` names what the test uses and Windows lacks. */
 export function needsUnix(what: string): { skip: string | false } {
-  return { skip: isWindows && `needs Unix: ${what}` }
+  return { skip: isWindows && missingTool('unix', what) }
 }
 
 /** Skips a test on all systems but Linux. */
 export function needsLinux(what: string): { skip: string | false } {
-  return { skip: !isLinux && `needs Linux: ${what}` }
+  return { skip: !isLinux && missingTool('linux', what) }
 }
 
 /** Whether other users are kept from reading. On Windows that is so if a file inherits no rights, which icacls marks

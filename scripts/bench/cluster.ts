@@ -1,6 +1,6 @@
 // `npm run bench -- cluster`: the options and the subjects of the rows with three brokers (rows/cluster.ts).
 import { parseArgs } from 'node:util'
-import { findTools } from '../kafka/tools.ts'
+import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
 import { failWith, listOf, progress, rowsOf, runRows, WARM_OPTIONS, warmOptionsOf } from './command.ts'
 import { restartWithReno } from './congestion-control.ts'
 import { joined, type RowResult, reportOf } from './report.ts'
@@ -56,8 +56,7 @@ const MOLDAU_SESSIONS = ['broker.session.timeout.ms=6000', 'broker.heartbeat.int
 function others(against: string | undefined): Subject[] {
   if (against === undefined) return []
   if (against !== 'kafka') failWith(`cluster --against takes kafka, not ${against}`)
-  const program =
-    findTools() ?? failWith('Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it')
+  const program = findKafka() ?? failWith(KAFKA_PREREQUISITES)
   return [kafkaClusterOf('kafka', program, []), kafkaClusterOf('kafka with our sessions', program, MOLDAU_SESSIONS)]
 }
 
@@ -74,7 +73,7 @@ export async function benchCluster(args: string[]): Promise<void> {
   const rows = rowsOf(all, values.only)
   const warmOptions = warmOptionsOf(values)
   const subjects = [moldauClusterOf('moldau', values.set ?? []), ...others(values.against)]
-  if (!values['system-network']) await restartWithReno(values.against && findTools())
+  if (!values['system-network']) await restartWithReno(values.against && findKafka())
   const results: RowResult[] = []
   // The subjects do not take turns, because an idle cluster would use a part of the cores that the other one needs.
   for (const subject of subjects) {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { findTools } from '../kafka/tools.ts'
+import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
 import { countFrom, readOptions } from '../soak/options.ts'
 import { CLIENT_NAMES, clientOf, MENDED, UNCHANGED } from './application/clients.ts'
 import { type Event, SERIES } from './application/events.ts'
@@ -68,7 +68,7 @@ function eventsOf(word: string, usualCount: string): Event[][] {
 function clusterMakerOf(name: string, kafka: string | undefined, settings: readonly string[]): () => Subject {
   if (name === 'moldau') return () => moldauClusterOf(name, settings)
   if (name === 'kafka') {
-    const program = kafka ?? failWith('Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it')
+    const program = kafka ?? failWith(KAFKA_PREREQUISITES)
     return () => kafkaClusterOf(name, program, settings)
   }
   const program = resolve(name, 'bin/moldau.cjs')
@@ -121,7 +121,7 @@ export async function measureFailover(args: string[]): Promise<number> {
   const clusters = readOptions(() => countFrom('clusters', values.clusters))
   const pauseMs = readOptions(() => countFrom('pause', values.pause))
   const plan = values.events.split(',').flatMap(word => eventsOf(word, values.count))
-  const kafka = findTools()
+  const kafka = findKafka()
   const settings = [...SETTINGS, ...(values.set ?? [])]
   const subjects = new Map(values.subjects.split(',').map(name => [name, clusterMakerOf(name, kafka, settings)]))
   const names = values.clients?.split(',') ?? [UNCHANGED, MENDED]

@@ -3,7 +3,7 @@
 // subject, and the other rows one broker, so that most of the warm-up is needed only once.
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { findTools } from '../kafka/tools.ts'
+import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
 import { failWith, listOf, progress, rowsOf, WARM_OPTIONS, warmOptionsOf } from './command.ts'
 import { congestionControl, restartWithReno } from './congestion-control.ts'
 import { comparisonTableOf, KAFKA, LIMITS, limitsTableOf, MOLDAU, OTHER_BUILD, PAGE_CACHE } from './goals-report.ts'
@@ -134,9 +134,7 @@ export async function benchGoals(args: string[]): Promise<void> {
     directory: DEFAULT_DIRECTORY,
     progress
   }
-  const kafka = values['without-kafka']
-    ? undefined
-    : (findTools() ?? failWith('Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it'))
+  const kafka = values['without-kafka'] ? undefined : (findKafka() ?? failWith(KAFKA_PREREQUISITES))
   if (!values['system-network']) await restartWithReno(kafka)
   const { set = [] } = values
   const peers = { kafka, otherBuild: values.against }

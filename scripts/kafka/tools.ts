@@ -1,12 +1,10 @@
-// Calls Kafka's command-line tools by the names of their scripts. They are started by a program that can run any class
-// of Kafka: `PROGRAM CLASS ARGUMENT...`. KAFKA_OPTS contains further flags for the JVM. All calls
-// share one JVM (ToolServer.java). If a tool exceeds its time limit, this JVM is ended, and the
-// next call starts another one.
+// Calls Kafka's command-line tools by the names of their scripts, through the launcher (launcher.ts). All calls share one
+// JVM (ToolServer.java). If a tool exceeds its timeout, this JVM is terminated, and the next call starts another one.
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
-import { end, launch, type Outcome, onLines, run, which } from './process.ts'
+import { end, launch, type Outcome, onLines, run } from './process.ts'
 
 const mainClasses = {
   'kafka-acls': 'org.apache.kafka.tools.AclCommand',
@@ -47,15 +45,6 @@ const ownPrograms = ['ToolServer', 'VerifiableConsumers'] as const
 
 export type ToolName = keyof typeof mainClasses
 
-/** Finds the program that starts Kafka's tools. MOLDAU_KAFKA_TOOLS names the program; otherwise a file beside the
- *  repository is used, if it exists. The program reads the version of Kafka from KAFKA_VERSION. Kafka 4.4 is the
- *  version that moldau is compared with. */
-export function findTools(): string | undefined {
-  process.env.KAFKA_VERSION ??= '4.4.0'
-  const named = process.env.MOLDAU_KAFKA_TOOLS
-  return which(named ?? resolve('../shared/peers/kafka/kafka'))
-}
-
 function shortLived(flags = ''): Record<string, string> {
   return { KAFKA_OPTS: `${SHORT_LIVED_JVM} ${flags} ${process.env.KAFKA_OPTS ?? ''}` }
 }
@@ -80,7 +69,8 @@ export class Tools {
   /** The launcher may download Kafka when it is first called. Calling it here keeps the download from counting towards
    *  the timeout of a check. */
   async install(): Promise<void> {
-    await run(this.program, [mainClasses['kafka-topics'], '--version'], { limitMs: 600_000 })
+    const { code, stderr } = await run(this.program, ['install'], { limitMs: 600_000 })
+    if (code !== 0) throw new Error(`Apache Kafka could not be installed:\n${stderr}`)
   }
 
   /** Calls a tool in the shared JVM. The calls run one after the other. */

@@ -5,8 +5,9 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { devNull, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { findKafka, KAFKA_PREREQUISITES } from '../../scripts/kafka/launcher.ts'
 import { endAll } from '../../scripts/kafka/process.ts'
-import { findTools, Tools } from '../../scripts/kafka/tools.ts'
+import { Tools } from '../../scripts/kafka/tools.ts'
 import { buildMissing } from './frame/cache.ts'
 import type { Suite } from './frame/suite.ts'
 import { type Options, parseOptions, USAGE } from './options.ts'
@@ -80,8 +81,8 @@ async function main(options: Options): Promise<number> {
   const names = SUITES.map(suite => suite.name)
   if (options.only?.some(name => !names.includes(name))) throw new Error(`--only: the suites are ${names.join(', ')}`)
   const chosen = SUITES.filter(suite => options.only?.includes(suite.name) ?? true)
-  const program = findTools()
-  if (options.kafka === true && program === undefined) throw new Error('--kafka: MOLDAU_KAFKA_TOOLS names no program')
+  const program = findKafka()
+  if (options.kafka === true && program === undefined) throw new Error(`--kafka: ${KAFKA_PREREQUISITES}`)
   if (options.build === true) {
     const builds = chosen.flatMap(suite => buildsOf(suite, options.fast === true))
     await Promise.all([buildMissing(builds), program === undefined ? undefined : new Tools(program).install()])

@@ -7,7 +7,7 @@ export const USAGE = `npm run interop -- [options]
   --nodes COUNT       so many nodes in the cluster, for every suite
   --check TEXT        those checks only whose name contains TEXT
   --bootstrap ADDR    a broker that runs already (MOLDAU_INTEROP_DATA names its data directory)
-  --kafka             Apache Kafka by MOLDAU_KAFKA_TOOLS, to prove the suites themselves
+  --kafka             run against Apache Kafka, to validate the suites themselves
   --keep              keep the temporary folder
   --build             first build or download what the chosen suites need, where it is missing`
 

@@ -2,8 +2,9 @@
 // and they share the virtual machine of Kafka's tools.
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { findKafka } from '../../scripts/kafka/launcher.ts'
 import { endAll } from '../../scripts/kafka/process.ts'
-import { findTools, Tools } from '../../scripts/kafka/tools.ts'
+import { Tools } from '../../scripts/kafka/tools.ts'
 import { cpuSeconds, followDaemons } from '../runner/cpu.ts'
 import { Checks, type Suite } from './frame/suite.ts'
 import { type BrokerKind, startBroker } from './frame/target.ts'
@@ -19,7 +20,7 @@ const LOG_LINES = 20
 
 const options = parseOptions()
 const folder = process.env.MOLDAU_INTEROP_FOLDER!
-const program = findTools()
+const program = findKafka()
 const tools = program === undefined ? undefined : new Tools(program)
 
 function brokerKind(): BrokerKind {

@@ -14,6 +14,7 @@ import { NodeFiles } from '../../storage/files/files-node.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
 import { eventually, until } from '../harness/waiting.ts'
+import { missingTool } from '../missing-tools.ts'
 import { needsLinux } from '../systems.ts'
 import { createTopic, send, untilAnswered } from './load.ts'
 
@@ -125,7 +126,7 @@ test('with moldau.sendfile=false, a response keeps no file open', { skip }, asyn
 })
 
 test('a large fetch over loopback switches its socket to the congestion control Reno', {
-  skip: skip || (spawnSync('ss', ['-V']).status !== 0 && 'the program ss is not installed')
+  skip: skip || (spawnSync('ss', ['-V']).status !== 0 && missingTool('ss'))
 }, async t => {
   const { broker, connection } = await filled(t, true)
   await connection.send(fetch, 12, request)

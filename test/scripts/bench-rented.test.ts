@@ -7,6 +7,7 @@ import { emptyResult, tableOf } from '../../scripts/bench/rented/results.ts'
 import { FLEET } from '../../scripts/bench/rented/rows.ts'
 import { which } from '../../scripts/kafka/process.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
+import { missingTool } from '../missing-tools.ts'
 
 test('a subject is compared with its floor, and with Apache Kafka on the same disk', async t => {
   const row = { ...FLEET, largeBytes: 2 ** 20 }
@@ -23,7 +24,7 @@ test('a subject is compared with its floor, and with Apache Kafka on the same di
   ])
 })
 
-const skip = (process.platform !== 'linux' || which('cc') === undefined) && 'needs Linux and a C compiler'
+const skip = (process.platform !== 'linux' || which('cc') === undefined) && missingTool('cc', 'on Linux')
 
 test('the disk counts each kind of write and sync of Node.js, but no sync of an unwritten file', { skip }, async t => {
   const directory = temporaryDirectory()

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { findTools } from '../../kafka/tools.ts'
+import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { elapsed, failWith, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
 import { OWN_PROGRAM } from '../subjects/cluster.ts'
@@ -67,8 +67,8 @@ function scenesOf(only: string | undefined): readonly Scene[] {
 /** Returns why the subject is skipped, if it is. */
 function launchOf(name: string, settings: readonly string[]): Launch | string {
   if (name === 'kafka') {
-    const program = findTools()
-    if (program === undefined) return 'Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it'
+    const program = findKafka()
+    if (program === undefined) return KAFKA_PREREQUISITES
     return { kind: 'kafka', program, settings: [], flags: [] }
   }
   const program = name === 'moldau' ? OWN_PROGRAM : resolve(name, 'bin/moldau.cjs')
@@ -97,7 +97,7 @@ export async function benchHalfBroken(args: string[]): Promise<number> {
   const scenes = scenesOf(values.only)
   const subjects = values.subjects.split(',').map(name => [name, launchOf(name, values.set ?? [])] as const)
   const hasKafka = subjects.some(([name]) => name === 'kafka')
-  if (!isInOwnNamespace()) await restartInNamespace(MACHINES_SET_UP, hasKafka ? findTools() : undefined)
+  if (!isInOwnNamespace()) await restartInNamespace(MACHINES_SET_UP, hasKafka ? findKafka() : undefined)
   const results: Result[] = []
   for (const scene of scenes) {
     for (const [subject, launch] of subjects) {

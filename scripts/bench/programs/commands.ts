@@ -1,11 +1,11 @@
 // The commands that start the programs of this folder, which are written in other languages.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
 import { kafkaJars } from '../../kafka/java-program.ts'
+import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
-import { freshDirectory, KAFKA_PROGRAM } from '../subjects/launch.ts'
+import { freshDirectory } from '../subjects/launch.ts'
 import { CannotRun } from '../workload.ts'
 
 const SOURCES = resolve(import.meta.dirname, '../../../../scripts/bench/programs')
@@ -33,8 +33,9 @@ export async function goProgram(folder: string): Promise<Command> {
 }
 
 export async function javaProgram(file: string, flags: readonly string[] = []): Promise<Command> {
-  if (!existsSync(KAFKA_PROGRAM)) throw new CannotRun("Kafka's Java client is missing (MOLDAU_KAFKA)")
-  const jars = await kafkaJars({ program: resolve(KAFKA_PROGRAM) })
+  const program = findKafka()
+  if (program === undefined) throw new CannotRun(KAFKA_PREREQUISITES)
+  const jars = await kafkaJars({ program })
   return ['java', '-Xmx512m', '-XX:+UseSerialGC', ...flags, '-cp', jars.join(delimiter), join(SOURCES, file)]
 }
 

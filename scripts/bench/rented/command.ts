@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
-import { findTools } from '../../kafka/tools.ts'
 import { elapsed, failWith, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
 import { OWN_PROGRAM } from '../subjects/cluster.ts'
@@ -101,11 +101,7 @@ function runsOf(plan: Plan): Run[] {
   const others = plan.subjects.filter(name => !subjects.includes(name))
   const runs = others.map(name => ({ launch: moldauOf(name), plan: { ...plan, subjects: [name] } }))
   if (subjects.length === 0) return runs
-  const program =
-    findTools() ??
-    failWith(
-      'Apache Kafka was not found: MOLDAU_KAFKA_TOOLS names the program that starts it; or use --subjects moldau'
-    )
+  const program = findKafka() ?? failWith(`${KAFKA_PREREQUISITES}; or use --subjects moldau`)
   const launch: Launch = { kind: 'kafka', program, settings: [], flags: [] }
   return [...runs, { launch, plan: { ...plan, subjects, warmSeconds: plan.warmSeconds * JVM_FACTOR } }]
 }

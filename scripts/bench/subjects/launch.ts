@@ -18,7 +18,6 @@ export interface Launch {
   readonly flags: readonly string[]
 }
 
-export const KAFKA_PROGRAM: string = process.env.MOLDAU_KAFKA ?? '../shared/peers/kafka/kafka'
 export const SAME_FOR_BOTH = ['group.initial.rebalance.delay.ms=0']
 const lastResorts = new Set<() => void>()
 process.on('exit', () => {

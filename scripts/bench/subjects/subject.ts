@@ -32,7 +32,7 @@ export interface Subject {
 
 export interface SubjectOptions {
   readonly set: readonly string[]
-  readonly kafka: string
+  readonly kafka: string | undefined
   /** The directory for the data of the brokers. */
   readonly directory: string
   /** Further options of node for the broker's process. */
@@ -102,8 +102,8 @@ export function moldauOf(name: string, build: string, options: SubjectOptions): 
 
 /** Apache Kafka. Null if the program that starts it does not exist. */
 export function kafkaOf(options: SubjectOptions): Subject | null {
+  if (options.kafka === undefined || !existsSync(options.kafka)) return null
   const program = resolve(options.kafka)
-  if (!existsSync(program)) return null
   let running: Promise<{ home: KafkaHome; directory: string; place: Place }> | undefined
   const start = async () => {
     const directory = freshDirectory(options.directory)

@@ -7,6 +7,7 @@ import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { needsUnix } from '../../systems.ts'
 import { type Result, run } from './command-process.ts'
 
@@ -145,7 +146,7 @@ test('the completion script for bash offers commands and options', needsUnix('ba
   t.equal(await complete('moldau', 'topic', 'create', 'orders', '--if'), '--if-not-exists')
 })
 
-const withoutZsh = spawnSync('zsh', ['--version']).status !== 0 && 'zsh is not installed'
+const withoutZsh = spawnSync('zsh', ['--version']).status !== 0 && missingTool('zsh')
 
 test('the completion script for zsh offers the subcommands of the typed command', { skip: withoutZsh }, async t => {
   const { out } = await runnerFor('localhost:1')('completion', 'zsh')

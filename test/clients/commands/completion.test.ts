@@ -10,6 +10,7 @@ import { addCommands } from '../../../clients/commands/index.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { listen } from '../../harness/ports.ts'
 import { outputOf } from '../../harness/processes.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { needsUnix } from '../../systems.ts'
 import { brokerWith, run } from './command-process.ts'
 
@@ -50,7 +51,7 @@ const CALLS = {
 }
 
 for (const [shell, call] of Object.entries(CALLS)) {
-  const skip = needsUnix(shell).skip || (spawnSync(shell, ['--version']).status !== 0 && `${shell} is not installed`)
+  const skip = needsUnix(shell).skip || (spawnSync(shell, ['--version']).status !== 0 && missingTool(shell))
   test(`${shell} passes the typed words on, and offers a name without running it`, { skip }, async t => {
     const { out } = await run({ bootstrap: '127.0.0.1:1' }, ['completion', shell])
     const cwd = temporaryDirectory({

@@ -4,13 +4,14 @@ import { existsSync } from 'node:fs'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import tap, { type Test } from 'tap'
 import { longOnly } from '../../form.ts'
+import { missingTool } from '../../missing-tools.ts'
 
 const PROGRAM = process.env.CHROMIUM ?? '/usr/bin/chromium'
 /** Without a graphics card, Chromium would spend processor time on emulating one. */
 const FLAGS = ['--no-sandbox', '--disable-gpu', '--disable-software-rasterizer']
 
 /** Pass this as the `skip` option of a test that needs Chromium. */
-export const WITHOUT_CHROMIUM = existsSync(PROGRAM) ? false : `${PROGRAM} is not installed`
+export const WITHOUT_CHROMIUM = existsSync(PROGRAM) ? false : missingTool('chromium', PROGRAM)
 
 /** The tests of a file share one browser, because its start is expensive. */
 let launched: Promise<Browser> | undefined

@@ -2,6 +2,7 @@
 // kubelet.ts runs these pods with container/entry in Linux namespaces, which needs root.
 import { fileURLToPath } from 'node:url'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { CLONE } from './release.ts'
 import { checkValues } from './values.ts'
@@ -15,7 +16,7 @@ export const chart: Suite = {
   settings: {},
   async run({ kind, scratch, fast }, checks) {
     if (kind !== 'moldau') return
-    if (which('helm') === undefined) return checks.skip('all', 'helm: not installed')
+    if (which('helm') === undefined) return checks.skip('all', missingTool('helm'))
     await checkValues(scratch, checks)
     if (checks.wants('the scenes')) await play(scratch, fast, checks)
   }
@@ -23,8 +24,8 @@ export const chart: Suite = {
 
 async function play(scratch: string, fast: boolean, checks: Checks): Promise<void> {
   const missing = PROGRAMS.filter(each => which(each) === undefined)
-  if (missing.length > 0) return checks.skip('the scenes', `${missing.join(', ')}: not installed`)
-  if (process.getuid?.() !== 0) return checks.skip('the scenes', 'namespaces need root')
+  if (missing.length > 0) return checks.skip('the scenes', missingTool(missing))
+  if (process.getuid?.() !== 0) return checks.skip('the scenes', missingTool('root'))
   const program = [
     process.execPath,
     fileURLToPath(new URL('play.js', import.meta.url)),
@@ -41,7 +42,7 @@ async function play(scratch: string, fast: boolean, checks: Checks): Promise<voi
       else console.log(line)
     }
   })
-  if (code === CANNOT_MOUNT) return checks.skip('the scenes', 'this machine forbids mounts')
+  if (code === CANNOT_MOUNT) return checks.skip('the scenes', missingTool('mounts'))
   if (counts === '') return checks.fail('the scenes run to their end', stderr)
   for (const key of ['passed', 'failed', 'skipped'] as const) checks[key] += JSON.parse(counts)[key]
 }

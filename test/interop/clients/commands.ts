@@ -158,7 +158,7 @@ export const commands: Suite = {
     await checks.check('consume in a group; group list, describe, seek and delete', () => groups(shell))
     await checks.check('config set, get and delete for a topic, a broker and a group', () => settings(shell))
     const ofSchemas = 'schema register, check, config, diff, export and import; produce and consume with a schema'
-    if (target.kind !== 'moldau') checks.skip(ofSchemas, 'only moldau has a schema registry')
+    if (target.kind !== 'moldau') checks.notApplicable(ofSchemas, 'only moldau has a schema registry')
     else await checks.check(ofSchemas, () => schemas(shell, target.scratch))
     await checks.check('cluster, doctor and features', () => state(shell))
   }

@@ -2,6 +2,7 @@
 // of offset, shares partitions in a group, and lists the metadata.
 import assert from 'node:assert/strict'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { until } from '../frame/suite.ts'
 
@@ -9,7 +10,7 @@ export const kcat: Suite = {
   name: 'kcat',
   settings: { 'group.initial.rebalance.delay.ms': '0', 'num.partitions': '3' },
   async run(target, checks) {
-    if (which('kcat') === undefined) return checks.skip('all', 'kcat is not installed')
+    if (which('kcat') === undefined) return checks.skip('all', missingTool('kcat'))
     await checkProduce(target, checks)
     await checkOffsets(target, checks)
     await checkMetadata(target, checks)

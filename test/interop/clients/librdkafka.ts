@@ -6,6 +6,7 @@ import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts
 import { kafkaJars } from '../../../scripts/kafka/java-program.ts'
 import { type Outcome, run } from '../../../scripts/kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
+import { missingTool, notBuilt } from '../../missing-tools.ts'
 import { librdkafkaTests } from '../frame/cache.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { serveToolScripts } from '../frame/tool-scripts.ts'
@@ -145,10 +146,10 @@ function entryOf([number = '', name = '', ...flags]: string[]): Entry {
 
 async function runAll(target: Target, checks: Checks, pass: Pass): Promise<void> {
   if (!existsSync(join(librdkafkaTests, 'test-runner'))) {
-    return checks.skip('all', `librdkafka's tests are not built in ${librdkafkaTests}: npm run interop -- --build`)
+    return checks.skip('all', notBuilt('librdkafka'))
   }
   const entries = entriesOf(pass, target).filter(entry => checks.wants(entry.title))
-  if (entries.length === 0) return checks.skip('all', 'the options select no test of this suite')
+  if (entries.length === 0) return checks.notApplicable('all', 'the options select no test of this suite')
   const environment = { ...(await prepare(target)), ...PASSES[pass] }
   const { tools } = target
   const close = tools && (await serveToolScripts(tools, join(kafkaPath(target), 'bin'), ['kafka-topics', 'kafka-acls']))
@@ -212,10 +213,13 @@ async function runOne(
   checks: Checks
 ): Promise<void> {
   if (entry.flags.includes('no-broker')) {
-    return checks.skip(entry.title, 'it times librdkafka against its own mock, and never connects to the broker')
+    return checks.notApplicable(
+      entry.title,
+      'it times librdkafka against its own mock, and never connects to the broker'
+    )
   }
   if (entry.flags.includes('java') && (target.tools === undefined || !hasRapidJson())) {
-    return checks.skip(entry.title, "it needs Kafka's Java client, and tests that were built with RapidJSON")
+    return checks.skip(entry.title, missingTool('rapidjson', 'at the build of the tests, which also need Kafka'))
   }
   // The test runner cuts the path of its report after 127 characters.
   const file = join(target.scratch, `${entry.number} ${entry.subtest ?? 'all'}`.replace(/\W+/g, '-'))
@@ -230,7 +234,7 @@ async function runOne(
   })
   writeFileSync(`${file}.out`, outcome.stdout + outcome.stderr)
   if (outcome.stderr.includes(ABORT_IN_LIBRARY)) {
-    return checks.skip(entry.title, 'librdkafka has aborted after a race between its own threads')
+    return checks.notApplicable(entry.title, 'librdkafka has aborted after a race between its own threads')
   }
   const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)
   if (why === undefined) checks.pass(entry.title, performance.now() - begin)

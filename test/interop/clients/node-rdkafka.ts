@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { run } from '../../../scripts/kafka/process.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import { nodeRdkafkaFolder } from '../frame/cache.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 
@@ -13,7 +14,7 @@ export const nodeRdkafka: Suite = {
   settings: { 'num.partitions': '1', 'group.initial.rebalance.delay.ms': '0', 'auto.create.topics.enable': 'true' },
   async run(target, checks) {
     if (!existsSync(join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'))) {
-      return checks.skip('all', `node-rdkafka is not built in ${nodeRdkafkaFolder}: npm run interop -- --build`)
+      return checks.skip('all', notBuilt('node-rdkafka'))
     }
     await createTopics(target)
     const allowed = allowList()

@@ -3,6 +3,7 @@
 // For every check, they print `pass NAME` or `fail NAME: why`.
 import { resolve } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 
 export const python: Suite = {
@@ -16,9 +17,9 @@ export const python: Suite = {
 
 async function checkProgram(name: string, module: string, file: string, target: Target, checks: Checks): Promise<void> {
   const interpreter = which('/usr/bin/python3')
-  if (interpreter === undefined) return checks.skip(name, 'python3 is not installed')
+  if (interpreter === undefined) return checks.skip(name, missingTool('python3'))
   const probe = await run(interpreter, ['-c', `import ${module}`])
-  if (probe.code !== 0) return checks.skip(name, `the Python module ${module} is not installed`)
+  if (probe.code !== 0) return checks.skip(name, missingTool(`python-${module}`))
   const program = resolve('test/interop/programs', file)
   let ended = false
   const onLine = (line: string): void => {

@@ -8,6 +8,7 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { type Checks, type Suite, type Target, until } from '../frame/suite.ts'
 import { callOf, javaSettings, lines, noTools, produce } from '../java/tools.ts'
 
@@ -18,7 +19,8 @@ export const replicas: Suite = {
   async run(target, checks) {
     const { tools } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (target.kind !== 'moldau') return checks.skip('all', 'the checks need the racks and the counters of moldau')
+    if (target.kind !== 'moldau')
+      return checks.notApplicable('all', 'the checks need the racks and the counters of moldau')
     await checks.check('reassign-partitions: --throttle holds a move back, and --verify removes it', () =>
       checkThrottle(target, tools)
     )
@@ -55,7 +57,7 @@ async function checkNearest(target: Target, tools: Tools, checks: Checks): Promi
     assert.deepEqual(lines(await call('kafka-console-consumer', args)).slice(-2), ['first', 'last'])
     assert.deepEqual(await servingBrokers(target, topic), [2])
   })
-  if (which('kcat') === undefined) return checks.skip('kcat', 'kcat is not installed')
+  if (which('kcat') === undefined) return checks.skip('kcat', missingTool('kcat'))
   await checks.check('kcat reads only committed records, from the follower in its rack', async () => {
     const { stdout } = await run('kcat', [
       '-b',

@@ -14,6 +14,7 @@ import { checkCopies, checkPartition, groupLag, readPartition } from '../../../s
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
 import { CLI, LATE_SYNCS } from '../../harness/processes.ts'
 import { eventually } from '../../harness/waiting.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { NEWEST_RELEASE, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
@@ -38,10 +39,10 @@ function upgradeFrom(release: Release, name: string): Suite {
     settings: {},
     async run(target, checks) {
       const { kind, scratch } = target
-      if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
-      if (target.fast && release !== NEWEST_RELEASE) return checks.skip('all', 'only without --fast')
+      if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own brokers')
+      if (target.fast && release !== NEWEST_RELEASE) return checks.notApplicable('all', 'only without --fast')
       if (!existsSync(programOf(RELEASES[release]))) {
-        return checks.skip('all', `release ${release} is not built; run with --build in a clone with its history`)
+        return checks.skip('all', missingTool('releases', '--build compiles them in a clone with its history'))
       }
       // On slow disks, upgraded followers ask for continued fetch sessions, which releases up to 0.3.0 do not know.
       const stage = await setUp(scratch, release, target.fast ? [] : LATE_SYNCS)

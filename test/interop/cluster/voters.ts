@@ -19,7 +19,7 @@ export const voters: Suite = {
   settings: {},
   async run({ tools, kind, scratch, fast }, checks) {
     if (tools === undefined) return checks.skip('all', noTools)
-    if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own nodes')
+    if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own nodes')
     for (const part of fast ? [checkTools] : [checkTools, checkDirectories]) {
       const nodes = await RoleNodes.in(join(scratch, part.name))
       await part(nodes, tools, checks).finally(() => nodes.killAll())

@@ -5,13 +5,14 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { classPathOf } from '../../../scripts/kafka/downloads.ts'
 import { freePort } from '../../harness/ports.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import { createTopics } from '../frame/cluster-requests.ts'
 import { JavaServer, type Properties, writeProperties } from '../frame/java-server.ts'
 import type { Suite, Target } from '../frame/suite.ts'
 import { kafkajsClient } from '../frame/transaction-clients.ts'
 import { transactionSettings } from '../transactions/transactions.ts'
 
-export const NO_CONNECT = 'Kafka Connect is missing: npm run interop -- --build'
+export const NO_CONNECT = notBuilt('connect')
 /** Settings with which a worker starts quickly, and commits often. */
 export const QUICK_WORKER: Properties = {
   'plugin.discovery': 'service_load',

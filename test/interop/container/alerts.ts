@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import type { Suite } from '../frame/suite.ts'
 
 /** The values of each series in promtool's notation, one for each minute. */
@@ -201,7 +202,7 @@ export const alerts: Suite = {
   settings: {},
   async run({ kind, scratch }, checks) {
     if (kind !== 'moldau') return
-    if (which('promtool') === undefined) return checks.skip('all', 'promtool: not installed')
+    if (which('promtool') === undefined) return checks.skip('all', missingTool('promtool'))
     await checks.check('every rule fires in some scene', async () => {
       const names = [...readFileSync(RULES, 'utf8').matchAll(/- alert: (\w+)/g)].map(match => match[1])
       assert.deepEqual(new Set(SCENES.flatMap(each => each.fires)), new Set(names))

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { cache, FOR_DOWNLOADS, repository } from '../frame/cache.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { installed } from '../mended/tools.ts'
@@ -18,16 +19,16 @@ export const container: Suite = {
     if (kind !== 'moldau') return
     await checkDeploymentFiles(repository, scratch, checks)
     const missing = TOOLS.filter(each => which(each) === undefined)
-    if (missing.length > 0) return checks.skip('the image', `${missing.join(', ')}: not installed`)
-    if (process.getuid?.() !== 0) return checks.skip('the image', 'namespaces need root')
+    if (missing.length > 0) return checks.skip('the image', missingTool(missing))
+    if (process.getuid?.() !== 0) return checks.skip('the image', missingTool('root'))
     const { code, stderr } = await run('unshare', [...NAMESPACES, '--net', 'true'])
-    if (code !== 0) return checks.skip('the image', `this machine does not allow namespaces: ${stderr.trim()}`)
+    if (code !== 0) return checks.skip('the image', missingTool('namespaces', stderr.trim()))
     const nodePackage = `node-linux-${process.arch}`
     const node = join(await installed('node', `${nodePackage}@24`), nodePackage, 'bin/node')
     await runScript('image.sh', NAMESPACES, [scratch, join(cache, 'debian-bookworm.tar'), node], checks)
     for (const name of ['entry.sh', 'compose.sh'].filter(each => checks.wants(each))) {
       if (existsSync(join(scratch, 'moldau.tar'))) await runScript(name, [...NAMESPACES, '--net'], [scratch], checks)
-      else checks.skip(name, 'there is no image')
+      else checks.skip(name, missingTool('containers', 'there is no image'))
     }
   }
 }
@@ -38,7 +39,7 @@ async function runScript(name: string, namespaces: string[], args: string[], che
     const [, verdict, text = ''] = /^(ok|not ok|skip) (.*)$/.exec(line) ?? []
     if (verdict === 'ok') checks.pass(text)
     else if (verdict === 'not ok') checks.fail(text.replace(/:.*/, ''), text)
-    else if (verdict === 'skip') checks.skip(name, text)
+    else if (verdict === 'skip') checks.skip(name, missingTool('containers', text))
   }
   const words = [...namespaces, 'bash', join(repository, 'test/interop/container', name), repository, ...args]
   const { code, stderr } = await run('unshare', words, { env: FOR_DOWNLOADS, limitMs: 1_200_000, onLine })

@@ -3,12 +3,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import type { Checks } from '../frame/suite.ts'
 
 /** `clone` is the root of the repository, and `scratch` an empty folder. */
 export async function checkDeploymentFiles(clone: string, scratch: string, checks: Checks): Promise<void> {
   const check = async (name: string, program: string, ...args: string[]): Promise<void> => {
-    if (which(program) === undefined) return checks.skip(name, `${program}: not installed`)
+    if (which(program) === undefined) return checks.skip(name, missingTool(program))
     await checks.check(name, async () => {
       const { code, stdout, stderr } = await run(program, args)
       if (code !== 0) throw new Error(stdout + stderr)

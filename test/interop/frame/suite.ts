@@ -98,7 +98,12 @@ export class Checks {
     console.log(`not ok  ${this.suite} > ${name}\n${why.replace(/^/gm, '        ').slice(0, 6000)}`)
   }
 
-  /** Reports that a check cannot run here, and why. */
+  /** Reports a check that says nothing about this target, on any machine. */
+  notApplicable(name: string, why: string): void {
+    console.log(`n/a     ${this.suite} > ${name}: ${why}`)
+  }
+
+  /** Reports that this machine cannot run a check. That fails the full run, see ../../missing-tools.ts. */
   skip(name: string, why: string): void {
     this.skipped++
     console.log(`skip    ${this.suite} > ${name}: ${why}`)

@@ -148,8 +148,11 @@ async function startMoldau(
   }
 }
 
-/** A broker of a suite runs too briefly to gain from the optimizing compiler. */
-export const KAFKA_ENV = { KAFKA_HEAP: '1g', JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' }
+/** A broker of a suite runs too briefly to gain from the optimizing compiler, and its classes need no verification. */
+export const KAFKA_ENV = {
+  KAFKA_HEAP: '1g',
+  JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote'
+}
 
 async function startKafka(
   program: string,

@@ -4,8 +4,10 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { end, launch, onLines, run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import type { Target } from '../frame/suite.ts'
+import { noTools } from '../java/tools.ts'
 
 export interface Group {
   readonly name: string
@@ -43,11 +45,11 @@ export const groupIdOf = ({ tag }: Target, group: string): string => `${tag}-${g
 
 /** Why the client cannot run on this machine; null if it can. */
 export async function missing({ client }: Group, { tools }: Target): Promise<string | null> {
-  if (client === 'java') return tools === undefined ? 'MOLDAU_KAFKA_TOOLS does not name a program' : null
+  if (client === 'java') return tools === undefined ? noTools : null
   if (client === 'kafkajs') return null
   const python = which('/usr/bin/python3')
   const isThere = python !== undefined && (await run(python, ['-c', 'import confluent_kafka'])).code === 0
-  return isThere ? null : 'the Python module confluent_kafka is not installed'
+  return isThere ? null : missingTool('python-confluent_kafka')
 }
 
 export async function startMembers(options: MemberOptions): Promise<Stop> {

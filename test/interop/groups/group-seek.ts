@@ -37,7 +37,7 @@ const PAUSE_MS = 100
 const GROUP_RECORDS = '__consumer_offsets'
 
 export async function checkSeeks(target: Target, checks: Checks): Promise<void> {
-  if (target.kind === 'kafka') return checks.skip('seeks', 'only moldau moves a group that runs')
+  if (target.kind === 'kafka') return checks.notApplicable('seeks', 'only moldau moves a group that runs')
   const wanted: Group[] = []
   for (const group of groups.filter(each => checks.wants(nameOf(each)))) {
     const why = await missing(group, target)

@@ -62,7 +62,7 @@ async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: C
   const { out } = await run({ bootstrap }, ['config', 'get', 'group:any', '--all'])
   if (out.includes('deadletterqueue'))
     await checks.check(`${kind}: ${COMMANDS}`, () => Stage.use(bootstrap, `commands-${tag}`, commands))
-  else checks.skip(`${kind}: ${COMMANDS}`, 'dead letters need Apache Kafka 4.4')
+  else checks.notApplicable(`${kind}: ${COMMANDS}`, 'dead letters need Apache Kafka 4.4')
   const restart = async (nodeId: number): Promise<void> => {
     await nodes[nodeId - 1]?.stop()
     await nodes[nodeId - 1]?.start()

@@ -12,6 +12,7 @@ import { classPathOf } from '../../../scripts/kafka/downloads.ts'
 import { kafkaJars, launchJava } from '../../../scripts/kafka/java-program.ts'
 import { end, onLines } from '../../../scripts/kafka/process.ts'
 import { compileJava, type Tools } from '../../../scripts/kafka/tools.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import { createTopics, sendToEach } from '../frame/cluster-requests.ts'
 import { send } from '../frame/kafkajs-client.ts'
 import { type Suite, type Target, until } from '../frame/suite.ts'
@@ -57,7 +58,7 @@ export const streams: Suite = {
     const { tools } = target
     if (tools === undefined) return checks.skip('all', noTools)
     const jars = classPathOf('streams')
-    if (jars === undefined) return checks.skip('all', 'Kafka Streams is missing: npm run interop -- --build')
+    if (jars === undefined) return checks.skip('all', notBuilt('streams'))
     const program = { classPath: [...(await kafkaJars(tools)), ...jars], classes: join(target.scratch, 'classes') }
     await compileJava(['WordCount'], program.classPath, program.classes)
     const expected: Output = {}

@@ -8,6 +8,7 @@ import { VERSION } from '../../../broker/version.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { freePorts } from '../../harness/ports.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { FOR_DOWNLOADS, repository } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Suite } from '../frame/suite.ts'
@@ -112,10 +113,12 @@ export const installers: Suite = {
   async run({ kind, scratch }, checks) {
     if (kind !== 'moldau') return
     for (const [name, way] of Object.entries(WAYS)) {
-      if (way.fromGit && !existsSync(join(repository, '.git'))) checks.skip(name, 'this is not a git clone')
+      if (way.fromGit && !existsSync(join(repository, '.git')))
+        checks.skip(name, missingTool('git', 'this is not a clone'))
       else await checks.check(name, () => installAndUse(way, scratch), LIMIT)
     }
-    if (process.platform !== 'linux' || process.arch !== 'x64') return checks.skip('Bun and Deno', 'needs Linux on x64')
+    if (process.platform !== 'linux' || process.arch !== 'x64')
+      return checks.skip('Bun and Deno', missingTool('linux-x64'))
     for (const [name, [source, program, ...args]] of Object.entries(RUNTIMES)) {
       const runKit = async (): Promise<void> => {
         const inProject = newProject()

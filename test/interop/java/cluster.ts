@@ -266,7 +266,7 @@ async function checkFailover(target: Target, topic: string, tools: Tools, checks
 
 async function checkFiles(target: Target, tools: Tools, checks: Checks): Promise<void> {
   const folders = target.nodes.map(each => join(each.dataDirectory, '__cluster_metadata-0'))
-  if (folders.length === 0) return checks.skip('dump-log', 'the data directories are not known')
+  if (folders.length === 0) return checks.notApplicable('dump-log', 'the data directories are not known')
   const dump = (files: string[], ...flags: string[]) =>
     tools.ok('kafka-dump-log', ['--files', files.join(','), ...flags])
   await checks.check('dump-log: the metadata log of each node', async () => {

@@ -14,7 +14,7 @@ export const javaFiles: Suite = {
   async run(target, checks) {
     const { tools, dataDirectory } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (dataDirectory === undefined) return checks.skip('all', 'the data directory of the broker is not known')
+    if (dataDirectory === undefined) return checks.notApplicable('all', 'the data directory of the broker is not known')
     const call = callOf(target, tools)
     const topic = `${target.tag}-files`
     await call('kafka-topics', `--create --topic ${topic} --partitions 1 --config segment.bytes=1048576`)

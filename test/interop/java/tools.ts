@@ -3,12 +3,14 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { KAFKA_PREREQUISITES } from '../../../scripts/kafka/launcher.ts'
 import type { ToolName, Tools } from '../../../scripts/kafka/tools.ts'
+import { missingTool } from '../../missing-tools.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { until } from '../frame/suite.ts'
 
 export const javaSettings = { 'group.initial.rebalance.delay.ms': '0', 'num.partitions': '1' }
-export const noTools = 'the Java tools are not on this machine (MOLDAU_KAFKA_TOOLS names the program that starts them)'
+export const noTools = missingTool('kafka', KAFKA_PREREQUISITES)
 
 export const javaTools: Suite = {
   name: 'java-tools',

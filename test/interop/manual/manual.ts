@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool, notBuilt } from '../../missing-tools.ts'
 import type { Suite } from '../frame/suite.ts'
 import { checkInstallation } from './project.ts'
 import { SCENES } from './scenes.ts'
@@ -22,14 +23,14 @@ export const manual: Suite = {
     if (kind !== 'moldau') return
     await checkInstallation(scratch, checks)
     const missing = ['unshare', 'ip', 'bash', 'curl'].filter(each => which(each) === undefined)
-    if (missing.length > 0) return checks.skip('pages', `${missing.join(', ')}: not installed`)
+    if (missing.length > 0) return checks.skip('pages', missingTool(missing))
     const hosts = join(scratch, 'hosts')
     writeFileSync(hosts, `${HOSTS.join('\n')}\n`)
     const inside = (...words: string[]) => run('unshare', [...UNSHARE, ...INSIDE, hosts, ...words], LONG)
-    if ((await inside('true')).code !== 0) return checks.skip('pages', 'this machine forbids namespaces')
+    if ((await inside('true')).code !== 0) return checks.skip('pages', missingTool('namespaces'))
     for (const [page, { needs }] of Object.entries(SCENES)) {
       if (needs !== undefined && !existsSync(needs)) {
-        checks.skip(page, 'its client is not installed; --build installs it')
+        checks.skip(page, notBuilt('guide-clients'))
         continue
       }
       const play = async (): Promise<void> => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { FOR_DOWNLOADS } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Checks } from '../frame/suite.ts'
@@ -44,7 +45,7 @@ export async function checkInstallation(scratch: string, checks: Checks): Promis
   )
   const name = 'a project installs the last commit from a git URL'
   if (existsSync(join(CLONE, '.git'))) await checks.check(name, () => install('from-git', fromGit), LONG)
-  else checks.skip(name, 'this is not a git clone')
+  else checks.skip(name, missingTool('git', 'this is not a clone'))
 }
 
 /** The links of the README and the manual that lead to no file of the package. */

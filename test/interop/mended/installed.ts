@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { notBuilt } from '../../missing-tools.ts'
 import { testRunners } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
@@ -66,7 +67,7 @@ export const installedPackage: Suite = {
         '--typeRoots',
         join(testRunners, 'node_modules/@types')
       ]
-      if (!existsSync(TSC)) checks.skip(name, 'the test runners are missing; add --build')
+      if (!existsSync(TSC)) checks.skip(name, notBuilt('test-runners'))
       else
         await check(name, () =>
           node(TSC, ...flags, '--module', module, '--moduleResolution', resolution, 'typed.ts', 'typed.mts')

@@ -7,6 +7,7 @@ import { build } from 'esbuild'
 import { run } from '../../../scripts/kafka/process.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { freePorts } from '../../harness/ports.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { repository } from '../frame/cache.ts'
 import type { Suite } from '../frame/suite.ts'
 import { DIFFERENCES } from './differences.ts'
@@ -151,7 +152,7 @@ export const kafkajsOwnTests: Suite = {
   async run({ scratch, fast }, checks) {
     const clone = process.env.MOLDAU_KAFKAJS_CLONE ?? ''
     if (fast) return
-    if (!existsSync(clone)) return checks.skip('all', 'MOLDAU_KAFKAJS_CLONE does not name a clone of kafkajs')
+    if (!existsSync(clone)) return checks.skip('all', missingTool('kafkajs-clone', 'set MOLDAU_KAFKAJS_CLONE'))
     const folder = join(scratch, 'kafkajs')
     const ports = await freePorts(12)
     await prepare(clone, folder, ports)

@@ -5,6 +5,7 @@ import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts
 import { classPathOf, type JavaProgram } from '../../../scripts/kafka/downloads.ts'
 import { kafkaJars } from '../../../scripts/kafka/java-program.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
 import { transactionSettings } from '../transactions/transactions.ts'
@@ -50,7 +51,7 @@ export const mirror: Suite = {
       if (!checks.wants(variant.title)) continue
       const classPath = variant.old === undefined ? await kafkaJars(tools) : classPathOf(variant.old)
       if (classPath === undefined) {
-        checks.skip(variant.title, 'it is missing: npm run interop -- --build')
+        checks.skip(variant.title, notBuilt('old-kafka'))
         continue
       }
       const name = `${target.tag}-${index}`

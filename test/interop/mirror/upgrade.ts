@@ -14,6 +14,7 @@ import { run } from '../../../scripts/kafka/process.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { CLI } from '../../harness/processes.ts'
 import { eventually } from '../../harness/waiting.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import { programOf, RELEASES } from '../frame/cache.ts'
 import { createTopics } from '../frame/cluster-requests.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
@@ -32,8 +33,8 @@ export const mirrorUpgrade: Suite = {
   name: 'mirror-upgrade',
   settings: {},
   async run({ kind, scratch }, checks) {
-    if (kind !== 'moldau') return checks.skip('all', 'it needs clusters of moldau')
-    if (!existsSync(RELEASED)) return checks.skip('all', 'it needs release 0.3.0, which --build makes')
+    if (kind !== 'moldau') return checks.notApplicable('all', 'it needs clusters of moldau')
+    if (!existsSync(RELEASED)) return checks.skip('all', notBuilt('releases'))
     const set = Object.entries(SETTINGS).map(each => each.join('='))
     const nodes = await layOutAnywhere({ directory: scratch, brokers: 3, set })
     const source = await startBroker({ settings: SETTINGS })

@@ -36,7 +36,7 @@ export const moveIn: Suite = {
   async run(target, checks) {
     const { tools, kind } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
+    if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own brokers')
     for (const [name, layout] of Object.entries(LAYOUTS).slice(0, target.fast ? 1 : undefined)) {
       const scratch = join(target.scratch, name.replace(/\W+/g, '-'))
       await checks.check(name, () => moveInAndBack({ ...target, scratch }, tools, layout), { limitMs: 400_000 })

@@ -31,7 +31,7 @@ export const move: Suite = {
   async run(target, checks) {
     const { tools, kind, scratch } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own broker')
+    if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own broker')
     const home = join(scratch, 'home')
     // With a store, the metadata log has entries of a kind that Kafka does not know.
     const store = join(scratch, 'store')

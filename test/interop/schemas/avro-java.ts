@@ -6,6 +6,7 @@ import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
 import { type Schema, SchemaError } from '../../../protocol/schema-formats/base/format.ts'
 import { classPathOf } from '../../../scripts/kafka/downloads.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool, notBuilt } from '../../missing-tools.ts'
 import { type Pair, pairOf } from '../../protocol/schema-formats/avro/generate.ts'
 import type { Suite } from '../frame/suite.ts'
 
@@ -33,9 +34,9 @@ export const avroJava: Suite = {
   name: 'avro-java',
   settings: {},
   async run(_, checks) {
-    if (which('java') === undefined) return checks.skip('all', 'java is not installed')
+    if (which('java') === undefined) return checks.skip('all', missingTool('java'))
     const jars = classPathOf('avro')
-    if (jars === undefined) return checks.skip('all', "Avro's library is missing: npm run interop -- --build")
+    if (jars === undefined) return checks.skip('all', notBuilt('avro'))
     const pairs = Array.from({ length: PAIRS }, (_, seed) => pairOf(seed))
     const cases = (await javaAnswers(pairs, jars))
       .map((java, seed) => ({ seed, java, pair: pairs[seed] as Pair, ours: ourAnswer(pairs[seed] as Pair) }))

@@ -9,6 +9,7 @@ import { dirname, join, resolve } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import { schemaClients } from '../frame/cache.ts'
 import { createTopic, kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
@@ -145,8 +146,7 @@ async function carry(bootstrap: string, topic: string, { value, headers }: Encod
 
 async function exchange(bootstrap: string, url: string, checks: Checks): Promise<void> {
   const clients = CLIENTS.filter(each => existsSync(each.needs))
-  for (const { name } of CLIENTS.filter(each => !clients.includes(each)))
-    checks.skip(name, 'it is not installed; run with --build')
+  for (const { name } of CLIENTS.filter(each => !clients.includes(each))) checks.skip(name, notBuilt('schema-clients'))
   const records: (Task & Encoded)[] = []
   for (const client of clients) {
     const tasks = (client.name === 'python' ? [false, true] : [false]).flatMap(inHeader =>

@@ -12,6 +12,7 @@ import {
 } from '@bufbuild/protobuf/wkt'
 import { camelCase } from '../../../protocol/schema-formats/protobuf/model.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { generated } from '../../protocol/schema-formats/protobuf/generate.ts'
 import { IMPORTS, parse, SAMPLES } from '../../protocol/schema-formats/protobuf/samples.ts'
 import type { Suite } from '../frame/suite.ts'
@@ -20,7 +21,7 @@ export const protoc: Suite = {
   name: 'protoc',
   settings: {},
   async run({ scratch, fast }, checks) {
-    if (which('protoc') === undefined) return checks.skip('descriptors', 'protoc is not installed')
+    if (which('protoc') === undefined) return checks.skip('descriptors', missingTool('protoc'))
     const count = fast ? 100 : 3000
     const texts = Array.from({ length: count }, (_, seed) => generated(seed).text)
     await checks.check('the descriptors of written files', () => compare(scratch, Object.values(SAMPLES)))

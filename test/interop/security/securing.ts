@@ -19,7 +19,7 @@ export const securing: Suite = {
   name: 'securing',
   settings: {},
   async run({ kind, scratch }, checks) {
-    if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
+    if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own brokers')
     const stage = await Stage.create(scratch)
     await stage.makeCertificates()
     const open = new Application(0, stage.kafka(), stage.notes)

@@ -6,7 +6,9 @@ import type { ISocketFactory } from 'kafkajs'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import { identityProvider } from '../../broker/security/login-fixture.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { type Checks, type Suite, until } from '../frame/suite.ts'
+import { noTools } from '../java/tools.ts'
 import { ADMIN, ALICE, type Client, clients, kafkajsOf, type Login, PYTHON, VALUE } from './clients.ts'
 import { ALLOWED_URLS, type Cluster, SESSION_MS, withCluster, writeStores } from './cluster.ts'
 import { admitAlice, tool, toolChecks } from './tools.ts'
@@ -18,10 +20,10 @@ export const security: Suite = {
   name: 'security',
   settings: {},
   async run({ kind, tools, scratch: folder, fast }, checks) {
-    if (kind === 'given') return checks.skip('all', 'the suite starts its own brokers')
-    if (tools === undefined) return checks.skip('all', 'MOLDAU_KAFKA_TOOLS does not name a program')
+    if (kind === 'given') return checks.notApplicable('all', 'the suite starts its own brokers')
+    if (tools === undefined) return checks.skip('all', noTools)
     const missing = ['keytool', 'openssl'].find(program => which(program) === undefined)
-    if (missing !== undefined) return checks.skip('all', `${missing} is not installed`)
+    if (missing !== undefined) return checks.skip('all', missingTool(missing))
     const teardowns: (() => unknown)[] = []
     const provider = await identityProvider({ teardown: close => void teardowns.push(close) }, systemClock)
     const keysUrl = provider.settings['sasl.oauthbearer.jwks.endpoint.url'] ?? ''
@@ -79,12 +81,12 @@ async function checkClient(cluster: Cluster, client: Client, logins: Login[], ch
   const { name, pythonModule } = client
   if (pythonModule !== undefined) {
     const isInstalled = which(PYTHON) !== undefined && (await run(PYTHON, ['-c', `import ${pythonModule}`])).code === 0
-    if (!isInstalled) return checks.skip(titleOf(cluster, name), `the Python module ${pythonModule} is not installed`)
+    if (!isInstalled) return checks.skip(titleOf(cluster, name), missingTool(`python-${pythonModule}`))
   }
   for (const login of logins) {
     const title = titleOf(cluster, `${name}, ${login.mechanism}`)
     if (cluster.isKafka && name === 'librdkafka' && login.mechanism.startsWith('SCRAM')) {
-      checks.skip(title, 'Apache Kafka 4.4 refuses the SCRAM login of librdkafka 2.0')
+      checks.notApplicable(title, 'Apache Kafka 4.4 refuses the SCRAM login of librdkafka 2.0')
       continue
     }
     const topic = topicOf(client, login)

@@ -5,6 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFi
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { cache, FOR_DOWNLOADS, repository } from '../frame/cache.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 
@@ -19,8 +20,8 @@ export const wine: Suite = {
   settings: {},
   async run({ kind, scratch }, checks) {
     if (kind !== 'moldau') return
-    if (process.platform !== 'linux' || process.arch !== 'x64') return checks.skip('all', 'needs Linux on x64')
-    if (which('wine') === undefined) return checks.skip('all', 'wine: not installed (Debian: wine and wine64)')
+    if (process.platform !== 'linux' || process.arch !== 'x64') return checks.skip('all', missingTool('linux-x64'))
+    if (which('wine') === undefined) return checks.skip('all', missingTool('wine', 'Debian: wine and wine64'))
     // The overrides keep Wine from offering to download Mono and Gecko. LANG is the encoding of file names.
     const env = {
       WINEPREFIX: join(cache, 'wine'),

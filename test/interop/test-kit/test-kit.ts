@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
+import { notBuilt } from '../../missing-tools.ts'
 import { repository, TEST_RUNNERS, testRunners } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Suite } from '../frame/suite.ts'
@@ -42,7 +43,7 @@ export const testKit: Suite = {
   name: 'test-kit',
   settings: {},
   async run({ scratch }, checks) {
-    if (!existsSync(join(testRunners, JEST))) return checks.skip('all', 'the test runners are missing; add --build')
+    if (!existsSync(join(testRunners, JEST))) return checks.skip('all', notBuilt('test-runners'))
     await makeProject(scratch)
     const node = (args: string[], env?: Record<string, string>) => succeed(scratch, process.execPath, args, env)
     // Without --forceExit, jest ends only if the kit has left nothing running.

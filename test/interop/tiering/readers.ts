@@ -2,6 +2,7 @@
 // them survives OFFSET_OUT_OF_RANGE unnoticed: kafkajs would jump to the end, and the others would exit.
 import type { ChildProcess } from 'node:child_process'
 import { end, launch, onLines, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import type { Checks, Target } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
@@ -24,7 +25,7 @@ export async function startReaders(target: Target, topic: string, checks: Checks
     const rules = '--isolation-level read_committed --consumer-property auto.offset.reset=none'
     readers.push(readerOf('Java', tools.launch('kafka-console-consumer', `${range} ${format} ${rules}`.split(' '))))
   }
-  if (which('kcat') === undefined) checks.skip('librdkafka', 'kcat is not installed')
+  if (which('kcat') === undefined) checks.skip('librdkafka', missingTool('kcat'))
   else {
     const rules = '-X auto.offset.reset=error -X reconnect.backoff.max.ms=500 -X client.rack=RACK3'
     const args = `-b ${bootstrap} -C -t ${topic} -p 0 -o 0 -u -E -f %k\\n ${rules}`

@@ -7,6 +7,7 @@ import aws4 from 'aws4'
 import { end, launch, which } from '../../../scripts/kafka/process.ts'
 import { TEST_KEYS } from '../../harness/mock-s3.ts'
 import { freePorts } from '../../harness/ports.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { until } from '../frame/suite.ts'
 
 export type ServerKind = 'minio' | 'seaweedfs'
@@ -22,7 +23,7 @@ const PROGRAMS = {
 /** The reason to skip the checks with this server; null if it is installed. */
 export function missingServer(kind: ServerKind): string | null {
   const { program, condaPackage } = PROGRAMS[kind]
-  return which(program) === undefined ? `${program} is not installed (conda-forge: ${condaPackage})` : null
+  return which(program) === undefined ? missingTool(program, `conda-forge: ${condaPackage}`) : null
 }
 
 export class S3Server {

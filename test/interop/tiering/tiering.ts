@@ -54,7 +54,7 @@ export const tiering: Suite = {
   nodes: 0,
   settings: {},
   async run(target, checks) {
-    if (target.kind !== 'moldau') return checks.skip('all', 'the checks need the setting moldau.remote.store')
+    if (target.kind !== 'moldau') return checks.notApplicable('all', 'the checks need the setting moldau.remote.store')
     // The two run side by side, because SeaweedFS mostly waits for its own start.
     const runWith = async (kind: ServerKind, sizes: readonly number[]): Promise<void> => {
       const missing = missingServer(kind)

@@ -25,7 +25,8 @@ export const javaTransactions: Suite = {
   async run(target, checks) {
     const { tools, nodes } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (nodes[0] === undefined || nodes.length > 1) return checks.skip('all', 'this suite needs one broker of its own')
+    if (nodes[0] === undefined || nodes.length > 1)
+      return checks.notApplicable('all', 'this suite needs one broker of its own')
     const stage = new Stage(target.bootstrap, target.tag)
     const producers = await write(stage)
     await checkTool(target, tools, producers, checks)

@@ -6,6 +6,7 @@ import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { TRANSACTION_VERSION } from '../../../replication/controller/features/features.ts'
 import { which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { createTopics, sendToEach, setLevel } from '../frame/cluster-requests.ts'
 import { type Checks, type Suite, until } from '../frame/suite.ts'
 import {
@@ -36,12 +37,12 @@ export const transactions: Suite = {
     if (tools === undefined) checks.skip('Java', noTools)
     else clients.push(await javaClient(bootstrap, tools))
     const readers: CommittedReader[] = [...clients]
-    if (which('kcat') === undefined) checks.skip('librdkafka', 'kcat is not installed')
+    if (which('kcat') === undefined) checks.skip('librdkafka', missingTool('kcat'))
     else readers.push(kcatReader(bootstrap))
     try {
       for (const client of clients) await checkClient({ bootstrap, client, level: 2, tag }, checks)
       await checkAbortedReads(target, clients, readers, checks)
-      if (kind === 'given') return checks.skip('level 0', 'the features of a given broker are not changed')
+      if (kind === 'given') return checks.notApplicable('level 0', 'the features of a given broker are not changed')
       await setLevel(bootstrap, TRANSACTION_VERSION, 0)
       for (const client of clients) await checkClient({ bootstrap, client, level: 0, tag }, checks)
     } finally {

@@ -9,6 +9,7 @@ import {
   engineInWasm,
   engineOfNode
 } from '../../../protocol/records/zstd-engines.ts'
+import { missingTool } from '../../missing-tools.ts'
 
 const MIB = 1024 * 1024
 const wasm = engineInWasm()
@@ -39,7 +40,7 @@ function outcome(engine: Decompress, bytes: Buffer, maxBytes: number): string {
 
 t.test(
   "the system's library is used where it is installed",
-  { skip: !existsSync('/usr/lib/x86_64-linux-gnu/libzstd.so.1') && "no libzstd in Debian's place" },
+  { skip: !existsSync('/usr/lib/x86_64-linux-gnu/libzstd.so.1') && missingTool('libzstd') },
   async t => t.type(all.system, 'function')
 )
 

@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { countedBlockBytes, fragmentBytes } from '../../../storage/files/block-size.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
+import { missingTool } from '../../missing-tools.ts'
 
 const MB = 1 << 20
 const FUSE = 0x65735546
@@ -22,7 +23,7 @@ test('the unit of blocks comes from Node, or else from the system', async t => {
   t.strictSame([withAnswer(FUSE, MB, null), withAnswer(ZFS, MB, null)], [4096, MB])
 })
 
-const skip = fragmentBytes('/') === null && 'needs 64-bit Linux and ffi-rs'
+const skip = fragmentBytes('/') === null && missingTool('ffi-rs', 'on 64-bit Linux')
 
 test('a disk that reports a large block size keeps its size', { skip }, async t => {
   const directory = temporaryDirectory()

@@ -9,6 +9,7 @@ import { RealTurnsClock, SimulatedClock } from '../../harness/clock.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMockS3 } from '../../harness/mock-s3.ts'
 import { seededRandom } from '../../harness/random.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { checkContract, listed } from './contract.ts'
 import { opened } from './open.ts'
 
@@ -90,7 +91,7 @@ test('a key cannot leave the directory, and no temporary file stays', async t =>
 test('calls on a hanging mount end in time and leave threads for others', {
   skip:
     (process.platform === 'win32' && 'needs a named pipe in a directory') ||
-    (spawnSync('mkfifo').error !== undefined && 'mkfifo is not installed')
+    (spawnSync('mkfifo').error !== undefined && missingTool('mkfifo'))
 }, async t => {
   const home = temporaryDirectory({ hangs: {}, works: {} })
   const pipe = join(home, 'hangs', 'pipe')

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { run, which } from '../../../../scripts/kafka/process.ts'
+import { missingTool } from '../../../missing-tools.ts'
 
 const DISK_BYTES = 2 ** 31
 /** Node.js has no ioctl. The numbers are EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH. */
@@ -16,7 +17,7 @@ async function succeed(command: string, ...words: string[]): Promise<void> {
 
 export function whyNoDisks(): string | null {
   const isPossible = process.platform === 'linux' && process.getuid?.() === 0 && which('mkfs.ext4') && which('python3')
-  return isPossible ? null : 'needs root on Linux, mkfs.ext4 and python3'
+  return isPossible ? null : missingTool('mounts', 'root on Linux, mkfs.ext4 and python3')
 }
 
 export class Disks {

@@ -68,7 +68,7 @@ export const mixed: Suite = {
   settings: {},
   async run({ tools, kind, scratch, fast }, checks) {
     if (tools === undefined) return checks.skip('all', noTools)
-    if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own nodes')
+    if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own nodes')
     for (const [name, variant] of Object.entries(VARIANTS).slice(0, fast ? 1 : undefined)) {
       const obstacle = variant.hasDisks && checks.wants(name) ? whyNoDisks() : null
       const cluster = new MixedCluster(tools, join(scratch, name.replace(/\W+/g, '-')), variant)
