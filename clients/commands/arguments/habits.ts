@@ -105,7 +105,7 @@ export const ACTION_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>>
     '--describe': ['describe'],
     '--delete': ['delete'],
     // Without --execute, Kafka's script only shows the offsets, and `seek` would move them.
-    '--reset-offsets': `${write('group seek GROUP --to PLACE')}, which moves at once unless you add --dry-run`,
+    '--reset-offsets': `${write('group seek GROUP --to PLACE')}, which moves immediately unless you add --dry-run`,
     '--delete-offsets': ['delete-offsets']
   }),
   acl: table({
@@ -139,6 +139,9 @@ const MIRROR_HABITS = table({
   '--replicas': ['--replication-factor', VALUE]
 })
 
+/** Both spellings of this flag are released, so every command that has one accepts the other. */
+const ACCEPT_LOSS = table({ '--accept-loss': ['--accept-losses'] })
+
 /** By command. They apply only where the command has no flag of that name. */
 export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> = {
   consume: table({
@@ -154,7 +157,7 @@ export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> =
     '-G': ['--group', VALUE],
     '-f, -K, -D, --property, --formatter, --formatter-property': FORMAT,
     '--use-schema-registry': ['--decode'],
-    '--timeout-ms': '--exit ends after the last record',
+    '--timeout-ms': '--exit exits after the last record',
     '--include, --whitelist, --regex, -r': 'name each topic; there are no patterns'
   }),
   produce: table({
@@ -194,6 +197,10 @@ export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> =
     '-r, --regex': 'name each topic; there are no patterns'
   }),
   // Without these, --version would print the version of moldau and exit with 0.
+  'topic undelete': table({ '--accept-losses': ['--accept-loss'] }),
+  'mirror resume': ACCEPT_LOSS,
+  'store claim': ACCEPT_LOSS,
+  restore: ACCEPT_LOSS,
   'schema check': table({ '--version, --schema-version': ['--against', VALUE], '--level': ['--compatibility', VALUE] }),
   'schema diff': table({ '--version': write('schema diff SUBJECT OLD NEW') }),
   'schema register': table({ '--version': 'the registry chooses the version' }),
