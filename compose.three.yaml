@@ -2,7 +2,7 @@
 # Clients on this machine use localhost:19092,localhost:29092,localhost:39092; other containers use moldau-1:9092.
 # Each serves the console: at the ports 8080, 28080 and 38080 of localhost.
 # Each serves the schema registry: at the ports 8081, 28081 and 38081 of localhost, and at http://moldau-1:8081 and so on.
-# The brokers have no logins, so their ports are published only on the loopback address.
+# The brokers have no authentication, so their ports are published only on the loopback address.
 # Each service builds an image of its own name, because builds of the same name at the same time can fail.
 x-broker: &broker
   build: .
@@ -23,7 +23,7 @@ x-settings: &settings
   # Whoever reaches port 8080 has the same access as at port 9092.
   MOLDAU_CONSOLE: "on"
   MOLDAU_SCHEMA_REGISTRY_LISTENER: ":8081"
-  # An object store for tiered topics and for the back-up (docs/reference/object-store.md):
+  # An object store for tiered topics and for the backup (docs/reference/object-store.md):
   # MOLDAU_REMOTE_STORE: s3://BUCKET/PREFIX?endpoint=http://HOST:9000
   # AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID}
   # AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY}

@@ -3,12 +3,12 @@
 # The number of brokers. Without separate controllers: 1, or 3 and more.
 replicas: 3
 
-# How many of the first brokers vote: 1, 3 or 5. It is fixed at the first install. Empty: 3, or 1 for a single broker.
+# The number of brokers that are also quorum voters: 1, 3 or 5. It is fixed at the first install. Empty: 3, or 1 for a single broker.
 # Set it only if the chart is rendered without access to the cluster, as by `helm template` or Argo CD.
 firstVoters: null
 
 controllers:
-  # 3 or 5 for controllers in pods of their own. It is fixed at the first install.
+  # 3 or 5 for dedicated controller pods. It is fixed at the first install.
   replicas: 0
   volumeSize: 2Gi
   resources:
@@ -52,25 +52,25 @@ acls: []
 #  - { user: shop, consumer: true, topics: [orders], groups: [billing] }
 
 security:
-  # TLS on every port, SCRAM logins, and ACLs.
+  # TLS on every port, SCRAM authentication, and ACLs.
   enabled: false
-  # A Secret with tls.crt, tls.key and ca.crt. Empty: the chart makes an authority and a certificate.
+  # A Secret with tls.crt, tls.key and ca.crt. Empty: the chart creates a certificate authority (CA) and a certificate.
   tlsSecret: ""
   # An issuer of cert-manager, such as { name: own-authority, kind: ClusterIssuer }, instead of tlsSecret.
   issuerRef: {}
   # A Secret with one key for each user, including moldau-node and admin. Empty: the chart generates the passwords.
   passwordSecret: ""
 
-# Access from outside of Kubernetes, through one Service for each broker and one for the first connection.
+# Access from outside of Kubernetes, through one Service for each broker and one bootstrap Service.
 external:
   enabled: false
   # NodePort or LoadBalancer.
   type: NodePort
   # The name under which clients reach a broker; {id} stands for its number. Empty with NodePort: the node's address.
   host: ""
-  # The name of the Service for the first connection, if clients use one. The certificate includes it.
+  # The name of the bootstrap Service, if clients use one. The certificate includes it.
   bootstrapHost: ""
-  # With NodePort: the port for the first connection. Broker 0 has the next one, and so on.
+  # With NodePort: the bootstrap port. Broker 0 has the next one, and so on.
   nodePort: 31090
   # For each Service. {host} stands for its name, and {id} for the broker's number or `bootstrap`.
   annotations: {}
@@ -78,7 +78,7 @@ external:
   # Without security.enabled, everyone who reaches these ports can read and delete everything.
   allowWithoutLogins: false
 
-# The schema registry, at port 8081 of the Service for clients. It has their logins and their TLS.
+# The schema registry, at port 8081 of the Service for clients. It uses the same authentication and TLS as the clients.
 schemaRegistry:
   enabled: true
 
@@ -88,7 +88,7 @@ store:
   url: ""
   # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Empty: the identity of the service account.
   credentialsSecret: ""
-  # A Secret with ca.crt, if the certificate of the S3 server is not from a public authority.
+  # A Secret with ca.crt, if the certificate of the S3 server is not from a public CA.
   authoritySecret: ""
 
 serviceAccount:
@@ -107,16 +107,16 @@ prometheusRule:
 # preferred: pods use different nodes and zones where possible. required: a pod waits rather than share a node.
 spread: preferred
 
-# These two create objects outside of the namespace. Switch them off if you lack the right for that.
+# These two create objects outside of the namespace. Disable them if you lack the permission to do so.
 # Reads the zone of a pod's node for broker.rack, with a ClusterRole that may get nodes.
 readNodeZone: true
-# Refuses `kubectl scale`, which would not move the replicas first, with a ValidatingAdmissionPolicy (Kubernetes 1.30).
+# Rejects `kubectl scale`, which would not move the replicas first, with a ValidatingAdmissionPolicy (Kubernetes 1.30).
 refuseManualScaling: true
 
-# Bytes per second that each broker copies before the number of brokers goes down, or 'off'.
+# The rate limit for moving replicas before a scale-down, in bytes per second per broker, or 'off'.
 drainThrottle: 50MB
 
-# A pod that is told to stop waits up to this long, less one minute, until its partitions can do without it.
+# A terminating pod waits up to this long, less one minute, until its partitions stay available without it.
 terminationGracePeriodSeconds: 600
 
 fullnameOverride: ""
@@ -135,7 +135,7 @@ podSecurityContext:
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
-# For the container of each node, for example for the files and secrets that `settings` name.
+# For the container of each node, for example for the files and secrets that `settings` refers to.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -73,7 +73,7 @@ const program = new CommandWithUsage('moldau')
 program
   .command('start')
   .description('Start a broker. Without FILE: on localhost:9092, with data in ./moldau-data.')
-  .argument('[FILE]', "settings with Kafka's names (server.properties)")
+  .argument('[FILE]', "a settings file in Kafka's format (server.properties)")
   .option(
     '--set <key=value>',
     'a setting; overrides FILE and the environment (KAFKA_*); may be repeated',
@@ -82,7 +82,7 @@ program
   )
   .option(
     '--topic <NAME:PARTITIONS>',
-    'create this topic at the start, for example orders:3; may be repeated',
+    'create this topic at startup, for example orders:3; may be repeated',
     eachText,
     []
   )
@@ -96,7 +96,7 @@ program
       .default([])
       .hideHelp()
   )
-  .addOption(new Option('--with-parent', 'stop when the parent process ends (needs an IPC channel)').hideHelp())
+  .addOption(new Option('--with-parent', 'stop when the parent process exits (needs an IPC channel)').hideHelp())
   .action(async (file: string | undefined, options: StartOptions) => {
     if (options.withParent) (await import('./launch/processes/process-control.ts')).acceptControlMessages()
     const { startMachine, startUnderParent } = await import('./launch/machine/start.ts')
@@ -154,7 +154,7 @@ program
   .option('-N, --no-initial-controllers', 'this node joins a cluster that already has voters')
   .option(
     '-S, --add-scram <USER>',
-    "a first user: 'SCRAM-SHA-512=[name=admin,password=...]'; may be repeated",
+    "an initial user: 'SCRAM-SHA-512=[name=admin,password=...]'; may be repeated",
     eachText,
     []
   )
@@ -199,7 +199,7 @@ const config = program
   .description('List all settings, or get, set or delete those of a running cluster.')
   .argument('[WORD]', 'only settings whose names contain this word')
   .option('--json', 'as JSON')
-  .option('--markdown', 'as the page docs/reference/settings.md')
+  .option('--markdown', 'print Markdown, as in docs/reference/settings.md')
   .action(async (word: string | undefined, options: { json?: boolean; markdown?: boolean }) => {
     const { settingsAsJson, settingsAsMarkdown, settingsAsText } = await import('../broker/config/listing.ts')
     const list = options.json ? settingsAsJson : options.markdown ? settingsAsMarkdown : settingsAsText
@@ -222,8 +222,8 @@ program
   .option('--brokers <N>', 'number of brokers', '3')
   .option('--machines <N>', 'number of machines that the brokers share; by default each broker has its own')
   .option('--with <LIST>', 'a comma-separated list of voters, directories, throttles, racks and tiering, or all')
-  .option('--mirror', 'two clusters, of which the second mirrors the first and is promoted')
-  .option('--backup', 'a cluster with a backup, and restores, take-overs, old disks and clones')
+  .option('--mirror', 'simulate two clusters: the second mirrors the first and is then promoted')
+  .option('--backup', 'simulate a cluster with a backup, including restores, takeovers, outdated disks and clones')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',

@@ -52,7 +52,7 @@ export interface RunningBroker extends Inspection {
   readonly schemaRegistry: string
   readonly clusterId: string
   readonly dataDirectory: string
-  /** A kafkajs client for the broker, without log output, and with the login and certificates that the brokers use. `config`
+  /** A kafkajs client for the broker, without log output, and with the credentials and certificates that the brokers use. `config`
    *  overrides any of this. stop() disconnects its producers, consumers and admins. */
   kafka(config?: Partial<KafkaConfig>): Kafka
   /** Makes the next requests of clients fail or wait. */

@@ -24,8 +24,8 @@ export function isNamedBy(entry: string, range: Damaged): boolean {
 
 export function waysPast(brokerId: BrokerId, range: Damaged): string {
   return (
-    'If another replica has these records, start its broker: the repair is automatic. ' +
-    `Otherwise a reader can go on at offset ${range.lastOffset + 1}, or give the records up for all readers: ` +
-    `moldau config set broker:${brokerId} moldau.log.give.up.damaged=${damageName(range)}`
+    'If another replica has these records, start its broker: the repair is automatic. Otherwise a reader can ' +
+    `continue at offset ${range.lastOffset + 1}, or discard the records for all readers: moldau config set ` +
+    `broker:${brokerId} moldau.log.give.up.damaged=${damageName(range)}`
   )
 }

@@ -64,8 +64,8 @@ const { values, positionals } = parseArgs({
 const HELP = `npm run bench -- [options]             measure a single broker
 npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
-npm run bench -- half-broken [options]  measure three brokers of which one is half broken; see half-broken --help
-npm run bench -- rented [options]       measure three brokers with the disks and links of rented machines; see rented --help
+npm run bench -- half-broken [options]  measure three brokers of which one has partly failed; see half-broken --help
+npm run bench -- rented [options]       measure three brokers with simulated cloud latency; see rented --help
 npm run bench -- goals [options]        measure moldau's goals beside Apache Kafka's defaults; see goals --help
 
   --only NAME,NAME      run only these rows or groups; "table" selects the rows with goals
@@ -90,7 +90,7 @@ npm run bench -- goals [options]        measure moldau's goals beside Apache Kaf
   --json, --markdown    print JSON or Markdown instead of a table
 
 CPU, memory and disk figures are for the broker's processes, as the operating system reports them. A ratio is the first
-broker's figure divided by the second's: the first broker is better if a rate is above 1 or a cost is below 1. "load" is
+broker's figure divided by the second's: the first broker is better if a throughput is above 1 or a cost is below 1. "load" is
 the CPU use of the load generator: if it is near 1, the generator is the bottleneck, not the broker.
 `
 

@@ -42,9 +42,9 @@ const { values } = readOptions(() => parseArgs(OPTIONS))
 if (values.help) {
   console.log(`npm run soak -- [--sim] [--seed N] [--runs N] [--hours H] [--brokers N] [--faults KIND,KIND] [--every SECONDS] [--rest N]
                 [--clients KIND,KIND] [--with FEATURE,FEATURE] [--machines N] [--mirror | --backup]
-                [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C ends with the sum.
-                Without --seed it goes on behind the last seed of FILE; in the sum a run counts once, and only if it kept every
-                promise, had these options, and worked under load
+                [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C prints the totals.
+                Without --seed it resumes after the last seed in FILE. The totals count a run once, and only if it violated no
+                invariant, had these options, and worked under load
 npm run soak -- --real [--faults N] [--seed N] [--brokers 1]  real processes under faults; soak/real.ts has its options`)
   process.exit(0)
 }

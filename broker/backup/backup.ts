@@ -154,19 +154,19 @@ export class Backup {
     this.#taker.want(mode)
     await this.#rounds.cuts.now()
     const takenMs = this.#taker.current?.currentMs ?? -1
-    if (takenMs < sinceMs) throw notNow('another broker has begun to take the cuts; try again')
+    if (takenMs < sinceMs) throw notNow('another broker has started to take the backup snapshots; try again')
     await this.#rounds.metadata.now()
     return { takenMs }
   }
 
   get #cutRefusal(): string | null {
     const { tiering, config, metadata } = this.parts
-    if (!tiering.access.isNamed) return 'no store is named; see moldau.remote.store'
+    if (!tiering.access.isNamed) return 'no object store is configured; see moldau.remote.store'
     if (!this.#isStarted) return 'the broker is starting or stopping'
     if (config.get(BACKUP_INTERVAL) < 0) return `backups are turned off: ${BACKUP_INTERVAL}=-1`
     if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
     const old = nodeWithout(KNOWS_CUTS, metadata.image, [])
-    return old && `${old} cannot take part in a cut; upgrade it, or unregister it if it is gone`
+    return old && `${old} cannot take part in a snapshot; upgrade it, or unregister it if it is gone`
   }
 
   /** Without cuts, each partition and each coordinator is saved alone, so that one partition without a leader does not

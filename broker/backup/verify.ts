@@ -41,7 +41,7 @@ type Place = PartitionId & { readonly kind: Kind }
 
 export async function verifyStore(o: BackupParts, readsAll: boolean, job: Job): Promise<VerifyReport> {
   const { access, state } = o.tiering
-  if (!access.isNamed) throw new MoldauError('ERR_CONFIG', 'this cluster has no store; see moldau.remote.store')
+  if (!access.isNamed) throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
   await state.catchUp()
   return await new Verification(o, await access.open(), readsAll, job).run()
 }
@@ -131,7 +131,8 @@ class Verification {
     const ageMs = clock.nowMs() - (backedUpMs ?? 0)
     if (isRestoring(metadata.image))
       this.#note('backup', 'a restore is unfinished, and nothing is backed up until it is repeated')
-    else if (intervalMs > 0 && backedUpMs === null) this.#note('backup', 'the store has no backup of the metadata')
+    else if (intervalMs > 0 && backedUpMs === null)
+      this.#note('backup', 'the object store has no backup of the metadata')
     else if (intervalMs > 0 && ageMs > lateAfterMs(intervalMs))
       this.#note('backup', `the backup of the metadata is ${Math.round(ageMs / 1000)} s old`)
     return backedUpMs

@@ -51,7 +51,7 @@ function entriesOf(line: string, origin: string): readonly string[] {
     if (!isField) continue
     const asTopic = SETTING.test(entry) ? '' : `, or '${entry}:' for a topic of that name`
     const advice = `separate the fields of a topic with colons, as in orders:3:1:compact:retention.ms=7d${asTopic}`
-    throw new MoldauError('ERR_CONFIG', `${origin}: '${entry}' after '${before}' is not taken as a topic; ${advice}`)
+    throw new MoldauError('ERR_CONFIG', `${origin}: '${entry}' after '${before}' is not accepted as a topic; ${advice}`)
   }
   return entries
 }

@@ -120,7 +120,7 @@ export function refuseUnhonoured(config: Config, given: ReadonlyMap<string, Give
     return refusal === null ? [] : [withOrigin(each.origin, `${shownKey(each.key)} has no effect (${refusal})`)]
   })
   if (refusals.length === 0) return
-  failSetting(`${refusals.join('; ')}; the broker would be more open than asked for, so correct or remove this`)
+  failSetting(`${refusals.join('; ')}; the broker would be less secure than configured, so correct or remove this`)
 }
 
 /** Whether a key that the table of settings accepts is not used. */

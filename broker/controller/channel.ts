@@ -278,7 +278,8 @@ export class Channel implements ControllerChannel {
         // to the next voter, so a second increment would skip one.
         if (asked === this.#leaderId) this.#misses++
         const restMs = deadlineMs - clock.monotonicMs()
-        if (restMs <= 0) throw new MoldauError('ERR_TIMEOUT', `no active controller answered ${limits.name} in time`)
+        if (restMs <= 0)
+          throw new MoldauError('ERR_TIMEOUT', `no active controller responded to ${limits.name} in time`)
         await change.within(Math.min(restMs, this.#isKnown ? RETRY_MS : restMs))
       } finally {
         change.cancel()

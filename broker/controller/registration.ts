@@ -169,7 +169,7 @@ export class Registration {
       }
       if (response !== null && FINAL.has(response.errorCode)) {
         const why = errorMessage(response.errorCode)
-        throw new MoldauError('ERR_WRONG_DIRECTORY', `the controller refuses to register this broker: ${why}`)
+        throw new MoldauError('ERR_WRONG_DIRECTORY', `the controller rejects the registration of this broker: ${why}`)
       }
       const isDuplicate = response?.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION
       if (isDuplicate && (await this.#dropPrevious(previousBrokerEpoch))) continue

@@ -9,7 +9,7 @@ export function rightsAsMarkdown(): string {
     apisByRights.set(text, [...(apisByRights.get(text) ?? []), api.name])
   }
   const lines = [...apisByRights].map(([text, apis]) => `| ${apis.join(', ')} | ${text} |`)
-  return ['| API | permissions |', '|---|---|', ...lines].join('\n')
+  return ['| API | Permissions |', '|---|---|', ...lines].join('\n')
 }
 
 /** Operations are spelled as in kafka-acls, for example DescribeConfigs. */

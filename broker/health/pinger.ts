@@ -97,7 +97,7 @@ export class Pinger {
     const sentMs = clock.monotonicMs()
     const answer = await link.send(ping, 0, { brokerId: nodeId, nextInMs }, this.#timeoutMs)
     if (answer.brokerId !== brokerId) {
-      this.trouble = `broker ${answer.brokerId} answers at its address`
+      this.trouble = `broker ${answer.brokerId} responds at its address`
       link.close()
       this.#link = null
       return

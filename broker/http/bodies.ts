@@ -56,7 +56,7 @@ export class Bodies {
   resize(body: Body, bytes: number): boolean {
     if (body.isEnded) return false
     if (bytes > SMALL_BODY_BYTES && !this.#makeRoom(body, bytes - body.bytes)) {
-      this.#limit.reached('an HTTP request was refused, because too many uploads and downloads are in progress')
+      this.#limit.reached('an HTTP request was rejected, because too many uploads and downloads are in progress')
       return false
     }
     this.#set(body, bytes)

@@ -54,7 +54,7 @@ export class HttpConnections {
     const peer = peerOf(socket)
     this.#close(peer)
     if (!this.#limit.fits(HTTP_CONNECTION_BYTES)) {
-      this.#limit.reached('an HTTP connection was closed to make room for a new one (moldau.http.max.connections)')
+      this.#limit.reached('an HTTP connection was closed to admit a new one (moldau.http.max.connections)')
       this.#close(this.#leastNeeded())
     }
     const connection = { socket, address: socket.remoteAddress ?? '', responses: new Set<ServerResponse>() }

@@ -134,7 +134,7 @@ function routes(
   app.get('/readyz', async (_, response) => {
     const readiness = parent ? await parent.ask('readiness', 2 * ANSWER_MS.readiness) : broker.readiness
     if (readiness === 'ready') return { status: 'ready' }
-    return response.code(503).send({ status: 'not ready', why: readiness ?? 'the parent process does not answer' })
+    return response.code(503).send({ status: 'not ready', why: readiness ?? 'the parent process does not respond' })
   })
   const metrics = new Metrics(measured)
   const readAll = async () => (await parent?.ask('metrics', 2 * ANSWER_MS.metrics)) ?? (await metrics.read())

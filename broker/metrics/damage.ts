@@ -13,12 +13,16 @@ export function damageLines({ repairs: { counts, damage, scrub }, catalog }: Dam
       'Directories of truncated records that may have been acknowledged.',
       setAside
     ),
-    ...gauge('moldau_damaged_ranges', 'Ranges of records on this broker that are damaged now.', damage.length),
-    ...counter('moldau_damage_found_total', 'Damaged ranges that reads and the scrub have found.', counts.found),
-    ...counter('moldau_damage_repaired_total', 'Damaged ranges that were replaced by good copies.', counts.repaired),
-    ...counter('moldau_damage_given_up_total', 'Damaged ranges whose records were given up.', counts.givenUp),
+    ...gauge('moldau_damaged_ranges', 'Offset ranges on this broker that are currently corrupt.', damage.length),
+    ...counter('moldau_damage_found_total', 'Corrupt ranges that reads and the scrub have found.', counts.found),
+    ...counter('moldau_damage_repaired_total', 'Corrupt ranges that were replaced by intact copies.', counts.repaired),
+    ...counter('moldau_damage_given_up_total', 'Corrupt ranges whose records were discarded.', counts.givenUp),
     ...counter('moldau_scrub_bytes_total', 'Bytes that the scrub has checked.', scrub.checkedBytes),
-    ...gauge('moldau_scrub_progress_ratio', 'The checked part of the current round, from 0 to 1.', scrub.progress),
-    ...gauge('moldau_scrub_last_round_timestamp_seconds', 'When the last round ended; 0 if none has.', endedSeconds)
+    ...gauge('moldau_scrub_progress_ratio', 'Progress of the current scrub pass, from 0 to 1.', scrub.progress),
+    ...gauge(
+      'moldau_scrub_last_round_timestamp_seconds',
+      'When the last scrub pass finished; 0 if none has.',
+      endedSeconds
+    )
   ]
 }

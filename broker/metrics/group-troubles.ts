@@ -9,7 +9,7 @@ interface Group {
 
 export function* troublePieces(groups: readonly Group[]): Generator<string> {
   yield* metricOf(
-    { name: 'moldau_group_trouble', type: 'gauge', help: '1 for each trouble that the group has.' },
+    { name: 'moldau_group_trouble', type: 'gauge', help: '1 for each problem detected in the group.' },
     groups.flatMap(({ id, troubles }) => [...new Set(troubles.map(each => each.kind))].map(kind => ({ id, kind }))),
     ({ id, kind }) => `{consumergroup="${escaped(id)}",trouble="${kind}"} 1\n`
   )
@@ -22,12 +22,20 @@ export function* troublePieces(groups: readonly Group[]): Generator<string> {
     )
   )
   yield* metricOf(
-    { name: 'moldau_group_trouble_offset', type: 'gauge', help: 'The first record that a trouble concerns.' },
+    {
+      name: 'moldau_group_trouble_offset',
+      type: 'gauge',
+      help: 'Offset of the first record affected by a group problem.'
+    },
     partitions,
     ({ labels, offset }) => `{${labels}} ${offset}\n`
   )
   yield* metricOf(
-    { name: 'moldau_group_trouble_records', type: 'gauge', help: 'Records that wait, or were deleted or skipped.' },
+    {
+      name: 'moldau_group_trouble_records',
+      type: 'gauge',
+      help: 'Records that are pending, deleted or skipped because of a group problem.'
+    },
     partitions,
     ({ labels, records, skipped }) => `{${labels}} ${records + skipped}\n`
   )

@@ -9,13 +9,9 @@ export function* healthPieces({ health }: HealthSources): Generator<string> {
   const { syncTimes, disks, links, ownDegradation } = health
   const syncs = 'moldau_sync_duration_seconds'
   const lines = [
-    ...headOf(syncs, 'histogram', 'Durations of syncs, with their wait for a thread.'),
+    ...headOf(syncs, 'histogram', 'Duration of fsyncs, including the wait for a thread.'),
     ...histogramLines(syncs, '', SYNC_BUCKETS_MS, syncTimes?.counts ?? [], syncTimes?.totalMs ?? 0),
-    ...gauge(
-      'moldau_oldest_pending_sync_seconds',
-      'Age of the oldest sync that has not ended.',
-      health.oldestSyncMs / 1000
-    ),
+    ...gauge('moldau_oldest_pending_sync_seconds', 'Age of the oldest pending fsync.', health.oldestSyncMs / 1000),
     ...gauge('moldau_degraded', '1 while the controller keeps this broker from leading.', ownDegradation ? 1 : 0)
   ]
   yield `${lines.join('\n')}\n`
@@ -23,13 +19,17 @@ export function* healthPieces({ health }: HealthSources): Generator<string> {
     {
       name: 'moldau_disk_probe_seconds',
       type: 'gauge',
-      help: 'Median time of the last small writes with a sync, by log directory.'
+      help: 'Median time of the last small writes with an fsync, by log directory.'
     },
     disks,
     each => `{directory="${escaped(each.directory)}"} ${each.medianMs / 1000}\n`
   )
   yield* metricOf(
-    { name: 'moldau_link_round_trip_seconds', type: 'gauge', help: 'Median time of the last pings of another broker.' },
+    {
+      name: 'moldau_link_round_trip_seconds',
+      type: 'gauge',
+      help: 'Median round-trip time of recent pings to another broker.'
+    },
     links,
     each => `{peer="${each.brokerId}"} ${each.medianMs / 1000}\n`
   )
@@ -37,7 +37,7 @@ export function* healthPieces({ health }: HealthSources): Generator<string> {
     {
       name: 'moldau_link_unanswered_seconds',
       type: 'gauge',
-      help: 'For how long another broker has not answered pings.'
+      help: 'How long another broker has not responded to pings.'
     },
     links,
     each => `{peer="${each.brokerId}"} ${each.waitMs / 1000}\n`

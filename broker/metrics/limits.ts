@@ -17,6 +17,6 @@ export function limitLines({ limits, nodeId, metadata, transactions }: LimitSour
   return [
     ...lines('moldau_limit_used_bytes', 'gauge', 'Estimated memory that counts towards a limit.', of => of.usedBytes),
     ...lines('moldau_limit_max_bytes', 'gauge', 'The value of each limit.', of => of.maxBytes),
-    ...lines('moldau_limit_reached_total', 'counter', 'Refusals and evictions by each limit.', of => of.reachedCount)
+    ...lines('moldau_limit_reached_total', 'counter', 'Rejections and evictions by each limit.', of => of.reachedCount)
   ]
 }

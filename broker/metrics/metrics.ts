@@ -271,7 +271,7 @@ function diskLines({ catalog }: Figured): string[] {
     ...gauge('moldau_disk_free_bytes', 'Free space on the fullest disk of the log directories.', usage.freeBytes),
     ...gauge(
       'moldau_disk_reserve_bytes',
-      'Client writes are refused when free space is below this.',
+      'Client writes are rejected when free space is below this.',
       usage.reserveBytes
     )
   ]
@@ -280,16 +280,16 @@ function diskLines({ catalog }: Figured): string[] {
 function turnLines(turns: LoopTurns): string[] {
   const name = 'moldau_loop_turn_cpu_seconds'
   return [
-    ...headOf(name, 'histogram', 'Processor time of one turn (iteration) of the event loop.'),
+    ...headOf(name, 'histogram', 'CPU time of one turn (iteration) of the event loop.'),
     ...histogramLines(name, '', TURN_BUCKETS_MS, turns.counts, turns.totalMs),
     ...gauge(
       'moldau_loop_turn_cpu_seconds_max',
-      'Processor time of the longest turn since the start.',
+      'CPU time of the longest turn since the start.',
       turns.longestMs / 1000
     ),
     ...counter(
       'moldau_loop_long_turns_cpu_seconds_total',
-      'Processor time of all turns longer than 10 ms.',
+      'CPU time of all turns longer than 10 ms.',
       turns.longMs / 1000
     )
   ]
@@ -314,7 +314,7 @@ function processLines(): string[] {
   const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage()
   const { userCPUTime, systemCPUTime, fsRead, fsWrite } = process.resourceUsage()
   return [
-    ...counter('process_cpu_seconds_total', 'Processor time, user and system.', (userCPUTime + systemCPUTime) / 1e6),
+    ...counter('process_cpu_seconds_total', 'CPU time, user and system.', (userCPUTime + systemCPUTime) / 1e6),
     ...gauge('process_resident_memory_bytes', 'Resident memory.', rss),
     ...gauge('process_start_time_seconds', 'Start time in seconds since 1970.', performance.timeOrigin / 1000),
     ...gauge('moldau_heap_used_bytes', 'Used JavaScript heap.', heapUsed),

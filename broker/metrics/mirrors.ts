@@ -16,13 +16,13 @@ const METRICS: readonly Metric[] = [
   [
     'moldau_mirror_lag_records',
     'gauge',
-    'Offsets that the source had when it was last heard, and that are not here.',
+    'Offsets not yet copied, as of the last contact with the source cluster.',
     report => byTopic(report, (lag, each) => lag + Math.max(0, each.sourceEndOffset - each.endOffset))
   ],
   [
     'moldau_mirror_lag_seconds',
     'gauge',
-    'The longest time since a partition had all that the source had.',
+    'The longest time since a mirrored partition was last caught up.',
     report => byTopic(report, (seconds, each) => Math.max(seconds, each.lagMs / 1000))
   ],
   [
@@ -41,19 +41,19 @@ const METRICS: readonly Metric[] = [
   [
     'moldau_mirror_round_age_seconds',
     'gauge',
-    "Time since the source's topics, or the offsets of its groups, were last taken over.",
+    'Time since topics or group offsets were last refreshed from the source cluster.',
     report => roundsOf(report).flatMap(([labels, { ageMs }]): Sample[] => (ageMs < 0 ? [] : [[labels, ageMs / 1000]]))
   ],
   [
     'moldau_mirror_round_failing',
     'gauge',
-    '1 if the last attempt to take them over has failed.',
+    '1 if the last refresh from the source cluster failed.',
     report => roundsOf(report).map(([labels, { failure }]) => [labels, Number(failure !== null)])
   ],
   [
     'moldau_mirror_obstacles',
     'gauge',
-    'Things that the source has and the mirror cannot take, such as a topic whose name is in use.',
+    'Items in the source cluster that cannot be mirrored, such as a topic whose name is in use.',
     report => [['', roundsOf(report).reduce((sum, [, round]) => sum + round.obstacles.length, 0)]]
   ]
 ]

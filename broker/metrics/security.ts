@@ -8,16 +8,16 @@ export type SecuritySources = Pick<Services, 'security' | 'authorizer' | 'quotas
 
 /** The names are those of Kafka's socket-server-metrics (Selector.java, SocketServer.scala). */
 const LOGIN_METRICS = [
-  ['kafka_server_socket_server_metrics_successful_authentication_total', 'Successful logins.', 'succeeded'],
-  ['kafka_server_socket_server_metrics_failed_authentication_total', 'Failed logins.', 'failed'],
+  ['kafka_server_socket_server_metrics_successful_authentication_total', 'Successful authentications.', 'succeeded'],
+  ['kafka_server_socket_server_metrics_failed_authentication_total', 'Failed authentications.', 'failed'],
   [
     'kafka_server_socket_server_metrics_successful_reauthentication_total',
-    'Repeated logins on open connections.',
+    'Re-authentications on open connections.',
     'reauthenticated'
   ],
   [
     'kafka_server_socket_server_metrics_expired_connections_killed_count',
-    'Connections closed because their login had expired.',
+    'Connections closed because their SASL session had expired.',
     'expired'
   ]
 ] as const
@@ -67,7 +67,7 @@ function* refusedChangePieces({ refusedChanges }: Services['security']): Generat
     {
       name: 'moldau_security_change_refused',
       type: 'gauge',
-      help: '1 while a listener refuses its changed certificates or settings, and uses the previous ones.'
+      help: '1 while a listener rejects its changed certificates or settings, and uses the previous ones.'
     },
     [...refusedChanges],
     ([listener, { isWaiting }]) => `{listener="${listener}"} ${Number(isWaiting)}\n`
@@ -76,7 +76,7 @@ function* refusedChangePieces({ refusedChanges }: Services['security']): Generat
     {
       name: 'moldau_security_refusals_total',
       type: 'counter',
-      help: 'Refused changes of certificates or security settings, by file or by request.'
+      help: 'Rejected changes of certificates or security settings, by file or by request.'
     },
     [...refusedChanges],
     ([listener, { count }]) => `{listener="${listener}"} ${count}\n`

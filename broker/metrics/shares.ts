@@ -9,11 +9,15 @@ export type ShareSources = Pick<Services, 'shares'>
 export function* sharePieces({ shares: { sessions, partitions } }: ShareSources): Generator<string> {
   const lines = [
     ...gauge('moldau_share_sessions', 'Open share sessions.', sessions.size),
-    ...counter('moldau_share_sessions_refused_total', 'Share sessions refused at the limit.', sessions.refused)
+    ...counter('moldau_share_sessions_refused_total', 'Share sessions rejected at the limit.', sessions.refused)
   ]
   yield `${lines.join('\n')}\n`
   yield* metricOf(
-    { name: 'moldau_share_archived_records_total', type: 'counter', help: 'Records that share groups have given up.' },
+    {
+      name: 'moldau_share_archived_records_total',
+      type: 'counter',
+      help: 'Records that share groups have archived without processing them successfully.'
+    },
     Object.entries(partitions.archived),
     ([cause, count]) => `{cause="${cause}"} ${count}\n`
   )

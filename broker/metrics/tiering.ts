@@ -13,21 +13,27 @@ export type TieringSources = Pick<Services, 'tiering' | 'backup' | 'clock'> & {
 type Figures = NonNullable<ReturnType<TierFigures['of']>>
 
 const COUNTERS: Readonly<Record<RemoteCount, readonly [name: string, help: string]>> = {
-  copyBytes: ['kafka_server_brokertopicmetrics_remotecopybytes_total', 'Bytes uploaded to the store.'],
+  copyBytes: ['kafka_server_brokertopicmetrics_remotecopybytes_total', 'Bytes uploaded to the object store.'],
   copyRequests: ['kafka_server_brokertopicmetrics_remotecopyrequests_total', 'Attempts to upload a segment.'],
   copyErrors: ['kafka_server_brokertopicmetrics_remotecopyerrors_total', 'Failed uploads.'],
-  fetchBytes: ['kafka_server_brokertopicmetrics_remotefetchbytes_total', 'Bytes of records read from the store.'],
-  fetchRequests: ['kafka_server_brokertopicmetrics_remotefetchrequests_total', 'Reads of records from the store.'],
-  fetchErrors: ['kafka_server_brokertopicmetrics_remotefetcherrors_total', 'Failed reads from the store.'],
+  fetchBytes: [
+    'kafka_server_brokertopicmetrics_remotefetchbytes_total',
+    'Bytes of records read from the object store.'
+  ],
+  fetchRequests: [
+    'kafka_server_brokertopicmetrics_remotefetchrequests_total',
+    'Reads of records from the object store.'
+  ],
+  fetchErrors: ['kafka_server_brokertopicmetrics_remotefetcherrors_total', 'Failed reads from the object store.'],
   deleteRequests: ['kafka_server_brokertopicmetrics_remotedeleterequests_total', 'Deletions of remote segments.'],
   deleteErrors: ['kafka_server_brokertopicmetrics_remotedeleteerrors_total', 'Failed deletions of remote segments.'],
   buildAuxStateRequests: [
     'kafka_server_brokertopicmetrics_buildremotelogauxstaterequests_total',
-    'Attempts to begin a replica at the end of its remote log.'
+    'Attempts to initialize a replica at the end of its remote log.'
   ],
   buildAuxStateErrors: [
     'kafka_server_brokertopicmetrics_buildremotelogauxstateerrors_total',
-    'Failed attempts to begin a replica at the end of its remote log.'
+    'Failed attempts to initialize a replica at the end of its remote log.'
   ]
 }
 
@@ -55,10 +61,15 @@ const GAUGES: readonly (readonly [name: string, help: string, value: (of: Figure
     'Expired remote segments that are not deleted.',
     of => of.status?.deleteLagSegments ?? 0
   ],
-  ['kafka_server_brokertopicmetrics_remotelogsizebytes', 'Bytes of records in the store.', of => of.remoteBytes],
-  ['kafka_server_brokertopicmetrics_remotelogmetadatacount', 'Segments in the store.', of => of.remoteSegments],
-  ['moldau_upload_lag_bytes', 'Bytes that are not uploaded, with the active segments.', of => of.pendingBytes],
-  ['moldau_upload_lag_seconds', 'How long the oldest of these bytes have waited.', of => of.pendingMs / 1000, Math.max],
+  ['kafka_server_brokertopicmetrics_remotelogsizebytes', 'Bytes of records in the object store.', of => of.remoteBytes],
+  ['kafka_server_brokertopicmetrics_remotelogmetadatacount', 'Segments in the object store.', of => of.remoteSegments],
+  ['moldau_upload_lag_bytes', 'Bytes that are not uploaded, including the active segments.', of => of.pendingBytes],
+  [
+    'moldau_upload_lag_seconds',
+    'How long the oldest bytes have been waiting for upload.',
+    of => of.pendingMs / 1000,
+    Math.max
+  ],
   [
     'moldau_upload_failing_partitions',
     'Partitions whose last upload or deletion has failed.',
@@ -116,19 +127,19 @@ function storeLines({ tiering: { access, figures, reads }, catalog }: TieringSou
   return [
     ...gauge(
       'moldau_store_up',
-      "1 while the object store works and is this cluster's.",
+      '1 while the object store is available and owned by this cluster.',
       access.health?.failure ? 0 : 1
     ),
     ...gauge(
       'moldau_store_disk_full_seconds',
-      'How long the disks would last without uploads, at the present rate; at most a year.',
+      'Time until the disks would be full without uploads, at the current throughput; at most a year.',
       Math.round(fullInMs / 1000)
     ),
-    ...counter('moldau_store_retries_total', 'Repeated attempts of requests to S3.', access.requests.retries),
+    ...counter('moldau_store_retries_total', 'Retries of S3 requests.', access.requests.retries),
     ...gauge('moldau_store_cache_bytes', 'The used part of moldau.remote.cache.bytes.', reads.cacheBytes),
     ...gauge(
       'kafka_storage_remotestoragethreadpool_remotelogreadertaskqueuesize',
-      'Reads from the store that wait their turn.',
+      'Queued reads from the object store.',
       reads.queueSize
     )
   ]
@@ -138,7 +149,7 @@ function backupLines({ backup: { status }, clock }: TieringSources): string[] {
   if (status === null || status.intervalMs < 0) return []
   const ageMs = backupAgeOf(status, clock.nowMs())
   return [
-    ...gauge('moldau_backup_age_seconds', "Time since the last complete backup of this broker's part.", ageMs / 1000),
+    ...gauge('moldau_backup_age_seconds', "Time since the last complete backup of this broker's data.", ageMs / 1000),
     ...gauge('moldau_backup_interval_seconds', 'moldau.remote.backup.interval.ms.', status.intervalMs / 1000)
   ]
 }

@@ -46,7 +46,7 @@ export function* topicPieces(measures: Measures): Generator<string> {
     {
       name: 'moldau_schema_refused_records_total',
       type: 'counter',
-      help: 'Records of batches that a schema validation refused.'
+      help: 'Records of batches that a schema validation rejected.'
     },
     counted.filter(([, counts]) => counts === all || counts.schemaRefusedRecords > 0),
     ([labels, counts]) => `${labels}${counts.schemaRefusedRecords}\n`
@@ -65,12 +65,12 @@ export function* topicPieces(measures: Measures): Generator<string> {
     ),
     ...counter(
       'kafka_server_replicamanager_isrshrinks_total',
-      'How often leaders on this broker have removed a replica from an in-sync set.',
+      'How often leaders on this broker have removed a replica from the ISR.',
       isrShrinks
     ),
     ...counter(
       'kafka_server_replicamanager_isrexpands_total',
-      'How often leaders on this broker have added a replica to an in-sync set.',
+      'How often leaders on this broker have added a replica to the ISR.',
       isrExpands
     )
   ]

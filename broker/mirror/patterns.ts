@@ -26,6 +26,6 @@ function matcherOfItem(item: string): Matcher {
   // `orders.*` keeps its meaning as a regular expression, which includes that as a name with a star.
   const isGlob = PLAIN.test(item) && !item.includes('.*')
   const matcher = matcherOf(isGlob ? item.replaceAll('.', '\\.').replaceAll('*', '.*') : item, PATTERN_SIZE_MAX)
-  if (typeof matcher === 'string') throw new MoldauError('ERR_USAGE', `the pattern ${item} is refused: ${matcher}`)
+  if (typeof matcher === 'string') throw new MoldauError('ERR_USAGE', `the pattern ${item} is rejected: ${matcher}`)
   return matcher
 }

@@ -114,7 +114,7 @@ async function update(
   const hasLogin = usesSasl(mirror.security.split(' ')[0]!)
   const isMoved = settings.from !== undefined && JSON.stringify(settings.from) !== JSON.stringify(mirror.settings.from)
   if (isMoved && hasLogin && properties === null)
-    refuse(['the stored login is not sent to other addresses; give --config again'])
+    refuse(['the stored credentials are not sent to other addresses; give --config again'])
   const preview =
     isMoved || properties !== null || movedTopics
       ? await look(

@@ -15,7 +15,7 @@ export async function takeStep(o: MirrorParts, step: MirrorStep): Promise<readon
   })
   const [outcome] = mirrorOutcome
   if (outcome === undefined)
-    throw new MoldauError('ERR_REQUEST_FAILED', 'the active controller has no mirrors; upgrade it')
+    throw new MoldauError('ERR_REQUEST_FAILED', 'the active controller does not support mirrors; upgrade it')
   await whenShown(o, outcome.metadataEnd)
   return outcome.refusals
 }

@@ -28,7 +28,7 @@ export function answerIn({ errorCode, responseData }: ResponseOf<typeof envelope
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support this request version')
   }
   // Any other error is a problem between this broker and the controller, so its code is not passed to the client.
-  if (errorCode !== ErrorCode.NONE) throw new Error(`the controller refused an envelope: ${errorName(errorCode)}`)
+  if (errorCode !== ErrorCode.NONE) throw new Error(`the controller rejected an envelope: ${errorName(errorCode)}`)
   const size = Buffer.alloc(4)
   size.writeInt32BE(responseData?.length ?? 0)
   return responseData === null ? [size] : [size, responseData]

@@ -114,7 +114,7 @@ export class HostNames implements Names {
     // This is the first listener, so all others see the changed error.
     stream.on('error', error => {
       if (systemCode(error) !== 'ECONNREFUSED' || use.trust === 'confirmed') return
-      const why = this.troubleOf(host) ?? `the look-up of ${host} has not ended`
+      const why = this.troubleOf(host) ?? `the lookup of ${host} has not ended`
       Object.assign(error, { code: OLD_ADDRESS, message: `its last known address refuses connections, and ${why}` })
     })
     stream.once('close', () => {
@@ -127,10 +127,10 @@ export class HostNames implements Names {
   troubleOf(host: string): string | null {
     const name = this.#names.get(host)
     if (name === undefined) return null
-    if (name.failure !== null) return `the look-up of ${host} fails (${systemCode(name.failure) ?? 'no code'})`
+    if (name.failure !== null) return `the lookup of ${host} fails (${systemCode(name.failure) ?? 'no code'})`
     const delayMs = name.delayMs(this.#o.clock.monotonicMs())
     if (delayMs < SLOW_MS) return null
-    return `the look-up of ${host} takes ${delayMs > name.tookMs ? 'over ' : ''}${(delayMs / 1000).toFixed(1)} s`
+    return `the lookup of ${host} takes ${delayMs > name.tookMs ? 'over ' : ''}${(delayMs / 1000).toFixed(1)} s`
   }
 
   get troubles(): NameTrouble[] {

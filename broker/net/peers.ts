@@ -305,7 +305,7 @@ export class PeerLink {
     this.#spare = null
     this.#offers = null
     this.#isConnected = true
-    old?.abandon(new MoldauError('ERR_DISCONNECTED', 'another connection has answered first'))
+    old?.abandon(new MoldauError('ERR_DISCONNECTED', 'another connection has responded first'))
     this.#o.onDown?.('silent')
   }
 

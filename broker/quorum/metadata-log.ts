@@ -377,7 +377,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const result = log.appendAsLeader(batch, { leaderEpoch: this.leaderEpoch, origin: 'quorum', nowMs })
     if (result.kind !== 'appended') {
       const why = result.kind === 'refused' ? result.errorMessage : result.kind
-      throw new MoldauError('ERR_STORAGE', `the metadata log refused records: ${why}`)
+      throw new MoldauError('ERR_STORAGE', `the metadata log rejected records: ${why}`)
     }
     const endOffset = log.logEndOffset
     this.counts.appended(baseOffset, endOffset, clock.monotonicMs())

@@ -117,7 +117,10 @@ export class VoterRequests {
       if (awaitsCommit) await this.#until(() => isCommitted() || hasLost(), period.untilMs)
       if (!awaitsCommit || isCommitted()) return DONE
       if (hasLost()) throw notLeader()
-      return refused(ErrorCode.REQUEST_TIMED_OUT, 'the change is in the log, but a majority has not confirmed it yet')
+      return refused(
+        ErrorCode.REQUEST_TIMED_OUT,
+        'the change is in the log, but a majority has not acknowledged it yet'
+      )
     }
   }
 

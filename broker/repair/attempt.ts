@@ -16,9 +16,9 @@ import { askForWholeLog, overwrite, rewrite } from '../../storage/repair/replace
 const COPY_BYTES_MAX = 8 * 1024 * 1024
 
 const REASONS: Record<NoCopy['kind'], string> = {
-  damaged: 'is damaged there too',
+  damaged: 'is corrupt there too',
   absent: 'does not have these offsets',
-  unavailable: 'does not answer, or has not caught up',
+  unavailable: 'does not respond, or has not caught up',
   different: 'has other records'
 }
 

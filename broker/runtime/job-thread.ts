@@ -78,7 +78,7 @@ export class JobThread<Job, Result> {
     const leftMs = this.#activeMs + (isIdle ? idleMs : stuckMs) - clock.monotonicMs()
     if (leftMs > 0) this.#timer = clock.after(Math.min(Math.ceil(leftMs), idleMs, stuckMs), () => this.#watch())
     else if (isIdle) this.#thread.abandon()
-    else this.#fail(new Error(`no answer for ${stuckMs} ms`))
+    else this.#fail(new Error(`no response for ${stuckMs} ms`))
   }
 
   #fail(error: Error): void {

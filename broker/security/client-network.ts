@@ -74,7 +74,8 @@ export function credentialsOf(properties: Properties, files: FileReader, clock: 
   // sasl.username and sasl.password are librdkafka's names.
   const name = jaas.get('username') ?? properties.get('sasl.username')
   const password = jaas.get('password') ?? properties.get('sasl.password')
-  if (!name || !password) failSetting(`a login with ${mechanism} needs username and password in sasl.jaas.config`)
+  if (!name || !password)
+    failSetting(`authentication with ${mechanism} needs username and password in sasl.jaas.config`)
   const isToken = jaas.get('tokenauth')?.toLowerCase() === 'true'
   return {
     mechanism,
@@ -161,11 +162,11 @@ async function logIn({ mechanism, client }: Credentials, send: Send): Promise<nu
 function refusalIn({ code, message, cause }: MoldauError, { host, port }: Address): MoldauError | null {
   const refusal = (what: string, why: string) =>
     new MoldauError('ERR_AUTHENTICATION', `${what} ${host}:${port} failed: ${why}`, { cause })
-  if (code === 'ERR_AUTHENTICATION' || code === 'ERR_CONFIG') return refusal('the login at', message)
+  if (code === 'ERR_AUTHENTICATION' || code === 'ERR_CONFIG') return refusal('authentication at', message)
   const tlsCode = systemCode(cause) ?? ''
   if (!/^(ERR_SSL_|ERR_TLS_|EPROTO$|UNABLE_TO_|INVALID_(CA|PURPOSE))|CERT/.test(tlsCode)) return null
   const advice = /SELF_SIGNED|^UNABLE_TO_/.test(tlsCode)
-    ? "; ssl.truststore.location must contain the broker's authority"
+    ? "; ssl.truststore.location must contain the broker's CA certificate"
     : ''
   return refusal('the TLS handshake with', tlsReason(cause as Error) + advice)
 }

@@ -51,7 +51,10 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
       plainUsers = optionsAfter(module.options, 'user_')
       if (plainUsers.size === 0) {
         const advice = `add options user_NAME="PASSWORD" to ${namesFor(listener.name, JAAS, mechanism)[0]}`
-        parts.logger.warn({ warning: `listener ${listener.name}: nobody can log in with PLAIN; ${advice}` }, 'settings')
+        parts.logger.warn(
+          { warning: `listener ${listener.name}: nobody can authenticate with PLAIN; ${advice}` },
+          'settings'
+        )
       }
       server = () => plainServer(plainUsers)
     } else {

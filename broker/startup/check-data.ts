@@ -98,7 +98,8 @@ function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: 
   const { metadataVersion } = image
   if (config.logDirectories.length > 1 && metadataVersion > 0 && metadataVersion < LEVEL_WITH_DIRECTORIES) {
     obstacles.push(
-      "several directories in log.dirs need metadata.version 3.7-IV2 or later; raise it with 'moldau features upgrade'"
+      "multiple directories in log.dirs need metadata.version 3.7-IV2 or later; raise it with 'moldau features " +
+        "upgrade'"
     )
   }
 }
@@ -122,7 +123,7 @@ function checkTopics(image: MetadataImage, config: BrokerConfig, { obstacles, no
 async function checkDirectory(files: Files, { directory, names }: SurveyedDirectory, found: Findings): Promise<void> {
   const partitions = [...takeStock(names).partitions].filter(name => name !== METADATA_LOG)
   if (partitions.length > 0 && !names.includes(CLEAN_SHUTDOWN)) {
-    found.notes.push(`log directory ${directory}: its broker is running or was not stopped in order`)
+    found.notes.push(`log directory ${directory}: its broker is running or was not shut down gracefully`)
   }
   for (const name of partitions.sort()) {
     try {

@@ -60,7 +60,7 @@ export function firstSteps(
   const flag = typeof target === 'string' ? ` -b ${target}` : ` --config ${target.config}`
   const at = target === DEFAULT_ADDRESS ? '' : flag
   return (
-    `  try it  in another terminal${isClone ? ', in this folder' : ''}:\n` +
+    `  try it  in another terminal${isClone ? ', in this directory' : ''}:\n` +
     `          ${moldau} topic create orders --if-not-exists${at}\n` +
     `          echo hello | ${moldau} produce orders${at}\n` +
     `          ${moldau} consume orders --from 5m --exit${at}\n` +

@@ -22,7 +22,7 @@ export async function checkSecuredDirectory(config: BrokerConfig, files: Files):
   // A damaged file counts as a record of logins.
   const hadLogins = !/^logins=false\r?$/m.test(text)
   if (!hadLogins && hasAuthorizer(config)) return
-  refuse(config, hadLogins ? 'logins' : 'ACLs', /^settings=(.+)$/m.exec(text)?.[1])
+  refuse(config, hadLogins ? 'authentication' : 'ACLs', /^settings=(.+)$/m.exec(text)?.[1])
 }
 
 /** Called while the directory is locked. A failure does not end the start, because a broker must start on a full disk. */
@@ -47,7 +47,7 @@ export function checkRegisteredLogins(config: BrokerConfig, image: MetadataImage
   if (hasLogins(config) || config.get(ALLOW)) return
   const last = image.brokers.get(config.nodeId)
   if (last === undefined || !catalog.online.some(each => last.logDirs.includes(each.directoryId))) return
-  if (last.endPoints.some(each => PROTOCOLS[each.securityProtocol]?.startsWith('SASL_'))) refuse(config, 'logins')
+  if (last.endPoints.some(each => PROTOCOLS[each.securityProtocol]?.startsWith('SASL_'))) refuse(config, 'authentication')
 }
 
 /** The content of SECURITY_FILE for these settings. */

@@ -154,7 +154,7 @@ export class SegmentWriter {
     })
     this.abandonUpload()
     if (!isMade)
-      throw new MoldauError('ERR_NOT_LEADER', `the controller has refused ${this.#o.subject} of ${this.partition}`)
+      throw new MoldauError('ERR_NOT_LEADER', `the controller has rejected ${this.#o.subject} of ${this.partition}`)
   }
 
   /** A cut may then name what the entry does not, and ../backup/history/ does the deleting. */

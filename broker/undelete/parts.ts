@@ -43,7 +43,7 @@ export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcom
   const [outcome] = keptOutcome
   if (errorCode !== ErrorCode.NONE) throw new MoldauError('ERR_REQUEST_FAILED', errorMessage(errorCode))
   if (outcome === undefined)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller keeps no deleted topics')
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support soft delete')
   if (outcome.refusal !== null) throw new MoldauError('ERR_REQUEST_FAILED', outcome.refusal)
   await whenShown(o, outcome.metadataEnd)
   return outcome.notes

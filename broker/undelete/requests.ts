@@ -60,7 +60,7 @@ async function undelete(o: KeptParts, request: KeptRequest, checksReaders: boole
   const kept = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
   if (kept === undefined) {
     const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
-    throw new MoldauError('ERR_UNKNOWN_NAME', `no such deleted topic is kept; ${advice}`)
+    throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
   const { topicId, leaderEpoch } = kept
   if (checksReaders) checkReaders(o, kept, name)

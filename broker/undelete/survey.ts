@@ -38,7 +38,8 @@ export async function ownCopies(
   const damaged: number[] = []
   for (const member of o.catalog.online) {
     const { parts, directoryId } = member
-    if (parts.kept.withoutRoom.has(topicId)) throw new MoldauError('ERR_NO_SPACE', 'the disk had no room to keep it')
+    if (parts.kept.withoutRoom.has(topicId))
+      throw new MoldauError('ERR_NO_SPACE', 'the disk had no free space to keep it')
     await severalAtOnce(READ_AT_ONCE, parts.kept.partitionsOf(topicId), async partition => {
       const facts = await parts.kept.factsOf(topicId, partition)
       if (facts === null) {
@@ -51,7 +52,7 @@ export async function ownCopies(
       copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
     })
   }
-  if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is not kept any more')
+  if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is no longer retained')
   return { brokerId: o.nodeId, brokerEpoch, copies, damaged }
 }
 

@@ -2,20 +2,20 @@
 groups:
   - name: moldau
     rules:
-      # Every other rule reads metrics of living nodes. A job with another name is recognized by its earlier metrics.
+      # Every other rule reads metrics of running nodes. A job with another name is recognized by its earlier metrics.
       - alert: MoldauNodeDown
         expr: up{job=~".*moldau.*"} == 0 or (up == 0 and on (job, instance) last_over_time(moldau_heap_used_bytes[1d]))
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer. Start it, or check its HTTP listener and the credentials of Prometheus."
+          summary: "{{ $labels.instance }} does not respond. Start it, or check its HTTP listener and the credentials of Prometheus."
       # Service discovery removes dead targets, and `up` with them.
       - alert: MoldauAllNodesDown
         expr: (group by (job, namespace) (last_over_time(moldau_heap_used_bytes[1d]) or up{job=~".*moldau.*"}) unless group by (job, namespace) (moldau_heap_used_bytes)) or on () absent(moldau_heap_used_bytes)
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: No node of the cluster answers.
+          summary: No cluster node responds.
       - alert: MoldauBrokersFenced
         expr: kafka_controller_kafkacontroller_fencedbrokercount > 0
         for: 15m
@@ -38,23 +38,23 @@ groups:
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[1h]) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has elected leaders that may lack acknowledged records. Its log event unclean-election names the partitions."
+          summary: "{{ $labels.instance }} has elected leaders that may lack acknowledged records. Its log event unclean-election lists the partitions."
       - alert: MoldauRecordsSetAside
         expr: moldau_set_aside_directories > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has set aside records that the elected leader lacks, and that may have been acknowledged. moldau doctor names the directory."
+          summary: "{{ $labels.instance }} has quarantined records that the elected leader lacks, and that may have been acknowledged. moldau doctor shows the directory."
       - alert: MoldauDamagedRecords
         expr: moldau_damaged_ranges > 0
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has damaged records, and finds no good copy. moldau doctor names the offsets and the ways past them."
+          summary: "{{ $labels.instance }} has corrupt records, and finds no intact copy. moldau doctor lists the offsets and how to recover or skip them."
       - alert: MoldauDamageFound
         expr: increase(moldau_damage_found_total[1d]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has found damaged records. Check its disks and its memory; the log event log-damaged names the files."
+          summary: "{{ $labels.instance }} has found corrupt records. Check its disks and its memory; the log event log-damaged lists the files."
       - alert: MoldauScrubSlow
         expr: time() - (moldau_scrub_last_round_timestamp_seconds != 0) > 30 * 86400
         for: 15m
@@ -89,49 +89,49 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The disk of {{ $labels.instance }} is nearly full. Below its reserve it takes no records.
+          summary: The disk of {{ $labels.instance }} is nearly full. The broker rejects writes when free space falls below the reserve.
       - alert: MoldauStoreDown
         expr: moldau_store_disk_full_seconds and moldau_store_up == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot use the object store. Its disks will last for {{ $value | humanizeDuration }}. moldau doctor has the cause."
+          summary: "{{ $labels.instance }} cannot use the object store. Its disks will be full in {{ $value | humanizeDuration }}. moldau doctor gives the cause."
       - alert: MoldauUploadsFail
         expr: moldau_upload_failing_partitions{topic=""} > 0 and moldau_store_up == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} partitions on {{ $labels.instance }} cannot upload or delete their segments. moldau doctor has the cause."
+          summary: "{{ $value }} partitions on {{ $labels.instance }} cannot upload or delete their segments. moldau doctor gives the cause."
       - alert: MoldauDiskFillsWithoutUploads
         expr: moldau_store_disk_full_seconds < 6 * 3600 and (moldau_store_up == 0 or moldau_upload_failing_partitions{topic=""} > 0)
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Uploads fail on {{ $labels.instance }}, and its disk will be full in {{ $value | humanizeDuration }}. Repair the store, or enlarge the disk.
+          summary: Uploads fail on {{ $labels.instance }}, and its disk will be full in {{ $value | humanizeDuration }}. Repair the object store, or enlarge the disk.
       - alert: MoldauBackupLate
         expr: moldau_backup_age_seconds > 3 * moldau_backup_interval_seconds and moldau_store_up == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has completed no backup for {{ $value | humanizeDuration }}. moldau doctor has the cause."
+          summary: "{{ $labels.instance }} has completed no backup for {{ $value | humanizeDuration }}. moldau doctor gives the cause."
       - alert: MoldauMirrorStopped
         expr: sum by (job, namespace, mirror) (moldau_mirror_partitions{state="stopped"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions of mirror {{ $labels.mirror }} have stopped. moldau mirror status has the remedy."
+          summary: "{{ $value }} partitions of mirror {{ $labels.mirror }} have stopped. moldau mirror status shows the fix."
       - alert: MoldauMirrorBehind
         expr: max by (job, namespace, mirror) (moldau_mirror_lag_seconds) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source. moldau mirror status has the cause.
+          summary: Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source. moldau mirror status gives the cause.
       - alert: MoldauMirrorIncomplete
         expr: max by (job, namespace, mirror) (moldau_mirror_round_failing) > 0 or max by (job, namespace, mirror) (moldau_mirror_obstacles) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Topics or offsets of groups do not follow the source of mirror {{ $labels.mirror }}. moldau mirror status has the cause.
+          summary: Topics or group offsets are not being copied from the source of mirror {{ $labels.mirror }}. moldau mirror status gives the cause.
       - alert: MoldauBusy
         expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.1
         for: 10m
@@ -149,53 +149,53 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Group {{ $labels.consumergroup }} is stuck ({{ $labels.trouble }}). `moldau group describe` says what to change.
+          summary: Group {{ $labels.consumergroup }} is stuck ({{ $labels.trouble }}). `moldau group describe` shows the fix.
       - alert: MoldauGroupLostRecords
         expr: max by (job, namespace, consumergroup) (moldau_group_trouble{trouble="deleted-unread"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: Records were deleted before group {{ $labels.consumergroup }} read them. `moldau group describe` says how to save the rest.
+          summary: Records were deleted before group {{ $labels.consumergroup }} read them. `moldau group describe` shows how to read the remaining records.
       - alert: MoldauDeadLettersNotWritten
         expr: sum by (job, namespace, consumergroup, topic) (rate(moldau_share_dead_letter_failures_total[2m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log has the reason.
+          summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log gives the reason.
       - alert: MoldauQueueRecordsFail
         expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: Records of {{ $labels.topic }} have reached the limit of deliveries in group {{ $labels.consumergroup }}.
+          summary: Records of {{ $labels.topic }} have reached the delivery limit in group {{ $labels.consumergroup }}.
       - alert: MoldauShareSessionsRefused
         expr: rate(moldau_share_sessions_refused_total[5m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Workers get no records from {{ $labels.instance }}. Raise group.share.max.share.sessions.
+          summary: Share consumers receive no records from {{ $labels.instance }}. Raise group.share.max.share.sessions.
       - alert: MoldauHangingTransaction
         expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A transaction on {{ $labels.instance }} holds back consumers. Run moldau transaction list.
+          summary: A transaction on {{ $labels.instance }} blocks read_committed consumers. Run moldau transaction list.
       - alert: MoldauBrokerDegraded
         expr: max by (job, broker, cause) (moldau_degraded_broker) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: Broker {{ $labels.broker }} is degraded ({{ $labels.cause }}), and the other brokers do its work. Run moldau doctor.
+          summary: Broker {{ $labels.broker }} is degraded ({{ $labels.cause }}), and the other brokers have taken over its partitions. Run moldau doctor.
       - alert: MoldauDiskHangs
         expr: moldau_oldest_pending_sync_seconds > 10
         labels: { severity: critical }
         annotations:
-          summary: A sync on {{ $labels.instance }} has not ended for {{ $value | humanizeDuration }}. Check its disk.
+          summary: An fsync on {{ $labels.instance }} has been pending for {{ $value | humanizeDuration }}. Check its disk.
       - alert: MoldauSyncsSlow
         expr: moldau_disk_probe_seconds > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A sync in {{ $labels.directory }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}. Check the disk and its limits.
+          summary: An fsync in {{ $labels.directory }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}. Check the disk and its limits.
       - alert: MoldauLinkDown
         expr: moldau_link_unanswered_seconds > 30
         labels: { severity: warning }
@@ -206,16 +206,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The certificate {{ $labels.subject }} of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left. Replace it.
-      # Certificate and key may arrive in two files, so a refusal of a few seconds is normal.
+      # Certificate and key may arrive in two files, so a rejection of a few seconds is normal.
       - alert: MoldauSecurityChangeRefused
         expr: moldau_security_change_refused == 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Listener {{ $labels.listener }} on {{ $labels.instance }} refuses its new certificates or settings, and the next start would use them. The log event security-change-refused says why.
+          summary: Listener {{ $labels.listener }} on {{ $labels.instance }} rejects its new certificates or settings, and the next start would use them. The log event security-change-refused gives the reason.
       - alert: MoldauLoginsFail
         expr: rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 1 or rate(moldau_http_logins_total{result="failed"}[5m]) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: More than one login per second fails on {{ $labels.instance }}. Its log names the addresses.
+          summary: More than one authentication per second fails on {{ $labels.instance }}. Its log lists the addresses.

@@ -22,7 +22,7 @@ spec:
                 moldau cluster can-stop {{ seq (add .firstNodeId .replicas -1 | int) (int .firstNodeId) }} --wait 1m --config $config
                 {{- end }}
               elif getent hosts {{ $name }}-{{ int .Values.replicas }}.{{ $name }}-brokers.{{ include "moldau.domain" . }}.; then
-                echo 'The cluster does not answer, so the brokers that would go away cannot be drained.' >&2
+                echo 'The cluster does not respond, so the brokers that would be removed cannot be drained.' >&2
                 exit 1
               fi
           volumeMounts:

@@ -58,10 +58,7 @@ async function ask<Action extends keyof KeptAnswers>(
   }
   const [answer] = keptResponse
   if (answer === undefined)
-    throw new MoldauError(
-      'ERR_UNSUPPORTED_VERSION',
-      'the broker is Apache Kafka, or a moldau that keeps no deleted topics'
-    )
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without soft delete')
   if (answer.failure === null) return JSON.parse(answer.report.toString())
   throw new MoldauError(
     answer.failure === 'ERR_UNKNOWN_NAME' ? answer.failure : 'ERR_REQUEST_FAILED',

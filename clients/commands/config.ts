@@ -31,7 +31,7 @@ export function define(command: Command): void {
     .argument('<name=value...>', 'for example retention.ms=7d', collectSettings)
     .action(set)
   withConnection(command.command('delete'))
-    .description('Return settings to their defaults.')
+    .description('Reset settings to their defaults.')
     .argument('<OF>', OF, resource)
     .argument('<SETTING...>')
     .action(remove)

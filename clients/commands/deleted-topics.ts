@@ -24,20 +24,20 @@ interface UndeleteFlags extends ConnectionFlags {
 
 export function defineUndelete(command: Command): void {
   withConnection(command)
-    .description("Bring a deleted topic back, with its records, settings and groups' offsets.")
+    .description('Recover a soft-deleted topic, with its records, settings and group offsets.')
     .argument('<TOPIC>')
-    .option('--as <NAME>', 'give it another name')
-    .option('--id <ID>', "one of 'topic list --deleted' (default: the last deleted topic of that name)")
-    .option('--accept-loss', 'go on without records whose brokers or files are gone, and abort open transactions')
-    .option('--allow-new-readers', 'go on although ACLs let users read it who could not before')
+    .option('--as <NAME>', 'recover the topic under this name')
+    .option('--id <ID>', "an id from 'topic list --deleted' (default: the last deleted topic of that name)")
+    .option('--accept-loss', 'continue without records whose brokers or files are gone, and abort open transactions')
+    .option('--allow-new-readers', 'continue even if ACLs would give additional users read access to the topic')
     .action(undelete)
 }
 
 export function definePurge(command: Command): void {
   withConnection(command)
-    .description('Erase deleted topics for good, also from the object store.')
+    .description('Permanently erase soft-deleted topics, including their data in the object store.')
     .argument('<TOPIC...>')
-    .option('--id <ID>', "one of 'topic list --deleted' (default: all deleted topics of that name)")
+    .option('--id <ID>', "an id from 'topic list --deleted' (default: all deleted topics of that name)")
     .addOption(yesOption())
     .action(purge)
 }
@@ -45,7 +45,7 @@ export function definePurge(command: Command): void {
 export async function listDeleted(flags: ConnectionFlags & OutputFlags): Promise<void> {
   const topics = await withRemote(flags, deletedTopics)
   if (flags.output === 'json') return printJson(topics.map(({ name, ...rest }) => ({ topic: name, ...rest })))
-  if (topics.length === 0) return printLine('No deleted topics are kept.')
+  if (topics.length === 0) return printLine('There are no soft-deleted topics.')
   const nowMs = Date.now()
   const cells = topics.map(({ name, partitions, bytes, deletedMs, expiresMs, deletedBy, topicId }) => [
     name,
@@ -83,7 +83,7 @@ async function purge(
       lines: (await deletedTopics(remote))
         .filter(each => names.includes(each.name) && (flags.id ?? each.topicId) === each.topicId)
         .map(each => `${each.name}: ${plural(each.partitions, 'partition')}, ${bytesText(each.bytes)} in all replicas`),
-      question: `Erase the deleted ${names.join(', ')} from ${clusterText(remote, flags)} for good?`
+      question: `Erase the deleted ${names.join(', ')} from ${clusterText(remote, flags)} permanently?`
     }))
     const unknown: string[] = []
     for (const name of new Set(names)) {
@@ -94,7 +94,7 @@ async function purge(
     if (unknown.length > 0)
       throw new MoldauError(
         'ERR_UNKNOWN_NAME',
-        `no deleted topic ${unknown.join(', ')} is kept; for one that exists, use 'moldau topic delete --purge'`
+        `there is no soft-deleted topic ${unknown.join(', ')}; for one that exists, use 'moldau topic delete --purge'`
       )
   })
 }
@@ -104,11 +104,12 @@ export async function purgeJustDeleted(remote: Remote, name: string, topicId: Uu
   try {
     await purgeTopic(remote, { name, topicId })
     const hasEarlier = (await deletedTopics(remote)).some(each => each.name === name)
-    if (hasEarlier) note(`an earlier deleted topic ${name} is still kept; to erase it too: moldau topic purge ${name}`)
+    if (hasEarlier)
+      note(`an earlier deleted topic ${name} is still retained; to erase it too: moldau topic purge ${name}`)
   } catch (error) {
     // A cluster with such a broker has kept nothing.
     if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return
-    if (isFailure(error)) error.message += `; it is deleted, but may still be kept: moldau topic purge ${name}`
+    if (isFailure(error)) error.message += `; it is deleted, but may still be retained: moldau topic purge ${name}`
     throw error
   }
 }

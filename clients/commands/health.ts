@@ -86,7 +86,8 @@ async function checkListener(config: BrokerConfig): Promise<void> {
     if (found !== 'kafka' && found !== 'tls')
       throw new MoldauError('ERR_DISCONNECTED', `${addressText(address)}: ${listenerProblem(found)}`)
     if (config.hasOtherNodes && error.code === 'ERR_AUTHENTICATION') throw error
-    const why = error.code === 'ERR_CONFIG' ? 'its settings contain no login that this command can use' : error.message
+    const why =
+      error.code === 'ERR_CONFIG' ? 'its settings contain no credentials that this command can use' : error.message
     printLine(
       `${config.isBroker ? 'broker' : 'controller'} ${config.nodeId} accepts connections; other checks skipped: ${why}`
     )

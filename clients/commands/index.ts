@@ -33,7 +33,7 @@ export const COMMANDS: readonly Definition[] = [
   {
     name: 'secure',
     description:
-      'Switch on TLS, SASL authentication and ACLs: make certificates and an administrator, and change the settings.',
+      'Enable TLS, SASL authentication and ACLs: create certificates and an administrator, and update the settings.',
     load: () => import('./security/secure.ts')
   },
   {
@@ -53,7 +53,7 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'apply',
-    description: 'Give a cluster the topics, users and ACLs of a file.',
+    description: 'Apply the topics, users and ACLs declared in a file to a cluster.',
     load: () => import('./apply.ts')
   },
   {
@@ -73,7 +73,7 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'restore',
-    description: 'Bring back a lost cluster, or an earlier state of one topic, from the backup in the object store.',
+    description: 'Restore a lost cluster, or an earlier state of one topic, from the backup in the object store.',
     load: () => import('./store/restore.ts')
   },
   {
@@ -98,7 +98,7 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'move-in',
-    description: 'Migrate a running Kafka cluster to moldau node by node, or back: check it, and follow the steps.',
+    description: 'Migrate a running Kafka cluster to moldau node by node, or roll back.',
     load: () => import('./cluster/move-in.ts')
   },
   {

@@ -22,7 +22,7 @@ import { PROFILE_VARIABLE, Profiles } from './base/profiles.ts'
 import { collectWords } from './base/settings-text.ts'
 
 const HELP = `
-A command goes to the first of: --profile, -b and --config; $${PROFILE_VARIABLE};
+A command uses the first of: --profile, -b and --config; $${PROFILE_VARIABLE};
 $${BOOTSTRAP_VARIABLE}; the default profile; ${DEFAULT_BOOTSTRAP}.
 
 Examples:
@@ -56,7 +56,7 @@ export function define(command: Command): void {
     .command('use')
     .description('Choose the default profile.')
     .argument('[PROFILE]')
-    .option('--none', 'have no default profile')
+    .option('--none', 'clear the default profile')
     .action(use)
   command.command('delete').description('Delete a profile.').argument('<PROFILE>').action(remove)
 }

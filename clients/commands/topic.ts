@@ -39,7 +39,7 @@ export function define(command: Command): void {
   withOutput(withConnection(command.command('list')))
     .description('List the topics.')
     .option('--internal', 'also list the internal topics')
-    .option('--deleted', 'list the deleted topics that can be undeleted')
+    .option('--deleted', 'list the soft-deleted topics that can be undeleted')
     .action(list)
   withOutput(withConnection(command.command('describe')))
     .description('Show partitions, replicas, offsets and changed settings.')
@@ -59,13 +59,13 @@ export function define(command: Command): void {
     .argument('<TOPIC>')
     .option('-p, --partitions <N>', 'the new number of partitions; it can only grow', count)
     .option('-s, --set <name=value>', 'a setting; may be repeated', collectSettings, [])
-    .option('-u, --unset <name>', 'return a setting to its default; may be repeated', collectWords, [])
+    .option('-u, --unset <name>', 'reset a setting to its default; may be repeated', collectWords, [])
     .action(alter)
   withConnection(command.command('delete'))
     .description('Delete topics with all their records.')
     .argument('<TOPIC...>')
     .option('--if-exists', 'succeed if a topic does not exist')
-    .option('--purge', "erase them for good, so that 'topic undelete' cannot bring them back")
+    .option('--purge', "erase them permanently, so that 'topic undelete' cannot recover them")
     .addOption(yesOption())
     .action(remove)
   defineUndelete(command.command('undelete'))
@@ -263,7 +263,7 @@ async function remove(typed: readonly string[], flags: DeleteFlags): Promise<voi
     const mirrors = await mirrorsOfTopics(remote)
     const failures: Error[] = []
     for (const { name, error } of await deleteEach(remote, names)) {
-      const anew = mirrors.has(name) ? `; mirror ${mirrors.get(name)} copies it anew, unless you exclude it` : ''
+      const anew = mirrors.has(name) ? `; mirror ${mirrors.get(name)} copies it again, unless you exclude it` : ''
       if (error === null) printLine(`deleted ${name}${anew}`)
       else failures.push(error)
       const topicId = toPurge.find(each => each.name === name)?.topicId

@@ -165,7 +165,7 @@ async function passOn(
     return await thread.request(request, replay => caller && access && replayProblem(caller, replay, access))
   } catch (error) {
     if (!isFailure(error)) throw error
-    const prefix = error.code === 'ERR_CONFIG' ? 'the console cannot log in to the inter-broker listener: ' : ''
+    const prefix = error.code === 'ERR_CONFIG' ? 'the console cannot authenticate to the inter-broker listener: ' : ''
     throw new Refusal(503, prefix + error.message, error.code)
   }
 }

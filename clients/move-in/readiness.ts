@@ -27,7 +27,7 @@ export function troubles({ nodes, topics, reassignments }: Cluster): Remark[] {
     if (these.length > 0) found.push({ text, advice })
   }
   const stopped = nodes.filter(each => !each.isRunning)
-  const gone = 'start it; if it is gone for good, reassign its replicas and unregister it'
+  const gone = 'start it; if it is permanently gone, reassign its replicas and unregister it'
   add(stopped, `not running: ${nodesText(stopped)}`, gone)
   const behind = nodes.filter(each => each.isRunning && each.isBehind)
   add(behind, `behind with the metadata: ${nodesText(behind, 'voter')}`, 'wait')

@@ -74,9 +74,9 @@ function remarkOn(name: string, value: string): Remark | null {
   if (value === '' || value === settingOf('broker', key)?.defaultText) return null
   if (isRefusedClass(key, value)) return { text, advice: NO_PLUG_INS }
   if (/^ssl\.(key|trust)store\.type$/.test(key) && !STORE_TYPES.includes(value.toUpperCase()))
-    return { text, advice: `convert the store to one of ${STORE_TYPES.join(', ')}` }
+    return { text, advice: `convert the key or trust store to one of ${STORE_TYPES.join(', ')}` }
   if (key === 'remote.log.storage.system.enable' && value === 'true')
-    return { text, advice: 'tier no topic until the move is finished', isWarning: true }
+    return { text, advice: 'do not tier any topic until the migration is finished', isWarning: true }
   const isIgnoredClass = /class(\.name)?$|reporters$/.test(key) && !/^(org\.apache\.)?kafka\.[\w.$]+$/.test(value)
   if (isIgnoredClass || (key === 'replica.selector.class' && !selectsReplicas(value)))
     return { text: `${text} will have no effect, because moldau loads no Java classes`, isWarning: true }
@@ -122,7 +122,7 @@ export function topicRemarks({ topics, nodes }: Cluster): Remark[] {
   }
   if (tiered.length > 0 && nodes.some(each => each.program === 'kafka')) {
     const text = `moldau cannot read what Kafka's plug-in has stored of tiered topics: ${listed(tiered)}`
-    found.push({ text, advice: "turn their tiering off, which deletes that part, or move with 'moldau mirror'" })
+    found.push({ text, advice: "turn their tiering off, which deletes that part, or migrate with 'moldau mirror'" })
   }
   if (unknown.size > 0)
     found.push({ text: `moldau does not know the topic settings ${listed([...unknown], 8)}`, isWarning: true })

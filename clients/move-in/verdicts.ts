@@ -68,7 +68,10 @@ export function status(cluster: Cluster, target: Target): Status {
   }
   const unknown = cluster.nodes.filter(each => each.isRunning && each.program === 'unknown')
   if (unknown.length > 0 && (target === 'kafka' || next?.program === 'unknown'))
-    remarks.push({ text: `cannot find out the program of ${nodesText(unknown, 'controller')}`, isWarning: true })
+    remarks.push({
+      text: `cannot determine whether Kafka or moldau runs on ${nodesText(unknown, 'controller')}`,
+      isWarning: true
+    })
   const found = split(remarks)
   return { ...found, next: next?.nodeId ?? null, isDone: next === undefined && found.obstacles.length === 0 }
 }
@@ -95,7 +98,8 @@ function kindRemarks({ mode, hosts }: Cluster): Remark[] {
 }
 
 function rightsRemarks({ lackingRights }: Cluster): Remark[] {
-  const advice = "log in as an administrator with --config FILE; if a provider runs the cluster, use 'moldau mirror'"
+  const advice =
+    "authenticate as an administrator with --config FILE; if a provider runs the cluster, use 'moldau mirror'"
   return lackingRights.map(right => ({ text: `not all was checked: this user lacks the permission ${right}`, advice }))
 }
 
@@ -106,18 +110,25 @@ function versionRemarks({ nodes, levels }: Cluster): Remark[] {
   if (old.length > 0) {
     const text = `Kafka ${old[0]!.version} on ${nodesText(old)} is too old to be in one cluster with moldau`
     return [
-      { text, advice: `to move node by node, upgrade to ${releaseOf(OLDEST_LEVEL_BESIDE)} or later first`, needsMirror }
+      {
+        text,
+        advice: `to migrate node by node, upgrade to ${releaseOf(OLDEST_LEVEL_BESIDE)} or later first`,
+        needsMirror
+      }
     ]
   }
-  const later = 'to move node by node, lower the level where Kafka allows it, or use a later moldau'
+  const later = 'to migrate node by node, lower the level where Kafka allows it, or use a later moldau'
   const found: Remark[] = levelRefusals(levels).map(text => ({ text, advice: later, needsMirror }))
   const level = levels.get('metadata.version') ?? 0
   const low = `metadata.version is that of Kafka ${releaseOf(level)}`
   const withSeveral = nodes.filter(each => (each.directories?.count ?? 0) > 1)
   if (level < LEVEL_WITH_DIRECTORIES && withSeveral.length > 0)
-    found.push({ text: `${low}, too low for the several directories of ${nodesText(withSeveral)}`, advice: RAISE })
+    found.push({ text: `${low}, too low for the multiple log directories of ${nodesText(withSeveral)}`, advice: RAISE })
   if (level < LEVEL_WITH_REGISTERED_CONTROLLERS && nodes.some(each => !each.isBroker))
-    found.push({ text: `${low}, at which separate controllers do not tell their program`, advice: RAISE })
+    found.push({
+      text: `${low}, at which separate controllers do not report whether they run Kafka or moldau`,
+      advice: RAISE
+    })
   return found
 }
 
@@ -145,7 +156,7 @@ function remarksOnKafka3({ nodes }: Cluster): Remark[] {
 function backRemarks({ ownFeatures, ownsStore, levels }: Cluster): Remark[] {
   const needed = `the levels of the cluster's features need Kafka ${oldestReleaseFor(levels)} or later`
   const ending =
-    'backups to the object store end with the first node of Kafka; after a later migration, name a new prefix'
+    'backups to the object store stop when the first Kafka node joins; after a later migration, use a new prefix'
   const warnings = [needed, ...(ownsStore ? [ending] : [])].map(text => ({ text, isWarning: true as const }))
   return [...ownFeatures.map(text => ({ text })), ...warnings]
 }
@@ -163,14 +174,14 @@ function stepsFor(order: readonly Node[], connection: string): string[] {
     "On each node, run 'moldau check-data server.properties'. It only reads, and sees the files that this check cannot.",
     ...order.map(
       node =>
-        `Node ${node.nodeId} (${rolesOf(node).join(', ')}): stop Kafka cleanly, run 'moldau start server.properties', then '${wait}'.`
+        `Node ${node.nodeId} (${rolesOf(node).join(', ')}): shut down Kafka gracefully, run 'moldau start server.properties', then '${wait}'.`
     ),
-    `Raise no feature level for as long as you may want to go back with 'moldau move-in status --back'.`
+    "Raise no feature level for as long as you may want to roll back with 'moldau move-in status --back'."
   ]
 }
 
 const MIRROR_STEPS = [
-  'Start a new cluster of moldau.',
+  'Start a new moldau cluster.',
   "There, run 'moldau mirror create NAME --from HOST:PORT --topics PATTERN', with the address of this cluster.",
   "When 'moldau mirror status NAME' shows little lag, stop the clients, and run 'moldau mirror promote NAME'.",
   'Start the clients with the new address.'

@@ -15,7 +15,7 @@ export interface Job extends TopicRecord {
    *  In that case its dead letter has `error`, as for `reject`. */
   release(error?: unknown): Promise<void>
   /** Prevents further deliveries of the record. The record becomes a dead letter if the group has a dead-letter
-   *  topic. On moldau, the dead letter has the beginning of `error`, a text or an Error. */
+   *  topic. On moldau, the dead letter has the beginning of `error`, a string or an Error. */
   reject(error?: unknown): Promise<void>
 }
 

@@ -16,9 +16,9 @@ export interface QueueOptions {
   readonly from?: 'start' | 'end' | undefined
   /** Stops the queue: the worker requests no further records, finishes its jobs and leaves the group. */
   readonly signal?: AbortSignal | undefined
-  /** How long a stop waits for unsettled jobs before it releases them. The default is 10 seconds. */
+  /** How long shutdown waits for unsettled jobs before it releases them. The default is 10 seconds. */
   readonly stopTimeoutMs?: number | undefined
-  /** Settings by the names of Kafka's clients: security.protocol, ssl.*, sasl.*, client.id, request.timeout.ms. */
+  /** Kafka client properties: security.protocol, ssl.*, sasl.*, client.id, request.timeout.ms. */
   readonly properties?: Readonly<Record<string, string | number | boolean>> | undefined
   /** Called with each error that does not stop the worker. By default these errors are written to standard error. */
   readonly onWarning?: ((warning: Error) => void) | undefined

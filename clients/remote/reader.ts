@@ -285,7 +285,7 @@ function damageIn(
   const { damageStartOffset: firstOffset, damageEndOffset, records } = fetched
   if (damageEndOffset >= 0) {
     const range = { topic, topicId, partition, firstOffset, lastOffset: damageEndOffset - 1 }
-    const what = `offsets ${firstOffset} to ${range.lastOffset} are damaged on broker ${leader}, which has found no good copy`
+    const what = `offsets ${firstOffset} to ${range.lastOffset} are corrupt on broker ${leader}, which has found no intact copy`
     return new MoldauError('ERR_CORRUPT_BATCH', `${where}: ${what}. ${waysPast(leader, range)}`)
   }
   // Apache Kafka may cut off even the first batch of a partition.
@@ -293,7 +293,7 @@ function damageIn(
   const last = Math.max(offset, lastOffset(records, 0))
   return new MoldauError(
     'ERR_CORRUPT_BATCH',
-    `${where}: broker ${leader} has sent a damaged batch for offset ${offset}. If its header is right, a reader can go on at offset ${last + 1}`
+    `${where}: broker ${leader} has sent a corrupt batch for offset ${offset}. If its header is intact, a reader can continue at offset ${last + 1}`
   )
 }
 

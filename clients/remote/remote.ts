@@ -242,7 +242,7 @@ export class Remote {
     if (mechanisms === null) return
     const { securityOrigin = DEFAULT_SECURITY_ORIGIN } = this.#o
     const advice = `give ${securityOrigin} with security.protocol=SASL_SSL or SASL_PLAINTEXT, and sasl.jaas.config`
-    const message = `${addressText(this.address)} requires a login with ${mechanisms.join(' or ')}; ${advice}`
+    const message = `${addressText(this.address)} requires authentication with ${mechanisms.join(' or ')}; ${advice}`
     throw new MoldauError('ERR_AUTHENTICATION', message)
   }
 

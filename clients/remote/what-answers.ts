@@ -143,7 +143,7 @@ export function listenerProblem(listener: Listener, securityOrigin = DEFAULT_SEC
     case 'unresolved':
       return 'the host name cannot be resolved'
     case 'slow look-up':
-      return 'the look-up of the host name takes too long; a name server may be down'
+      return 'the lookup of the host name takes too long; a name server may be down'
     case 'unreachable':
       return 'the host does not respond'
     case 'silent':

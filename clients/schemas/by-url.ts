@@ -165,7 +165,7 @@ async function attempt(server: Server, request: RegistryRequest, mayRepeat: bool
     })
     return explained(server, { status: response.statusCode ?? 0, body: await bodyOf(response) })
   } catch (error) {
-    if (signal.aborted) return { reason: `no answer within ${server.timeoutMs} ms`, mayHaveArrived: true }
+    if (signal.aborted) return { reason: `no response within ${server.timeoutMs} ms`, mayHaveArrived: true }
     const code = systemCode(error) ?? ''
     // The server has closed a connection that was idle.
     if (sent.reusedSocket && code === 'ECONNRESET' && mayRepeat) return await attempt(server, request, mayRepeat)
@@ -178,7 +178,7 @@ async function bodyOf(response: IncomingMessage): Promise<string> {
   let bytes = 0
   for await (const chunk of response) {
     bytes += chunk.length
-    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`the answer has more than ${RESPONSE_BYTES_MAX} bytes`)
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`the response has more than ${RESPONSE_BYTES_MAX} bytes`)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks).toString()
@@ -194,21 +194,23 @@ function explained({ base, headers }: Server, response: RegistryResponse): Regis
     }
   }
   if (status === 401) {
-    return saying(headers.authorization ? 'has refused the login' : `needs a login; set ${USER_INFO} or ${TOKEN}`)
+    return saying(
+      headers.authorization ? 'has rejected the credentials' : `needs credentials; set ${USER_INFO} or ${TOKEN}`
+    )
   }
-  if (status >= 300 && status < 400) return saying('answers with a redirect, which is not followed; use the final URL')
+  if (status >= 300 && status < 400) return saying('responds with a redirect, which is not followed; use the final URL')
   if (status < 400 || /^\s*\{.*"error_code"/s.test(body)) return response
   // The 404 of another web server must not be taken for a missing subject.
-  if (status === 404) return saying('answers with the status 404, and not as a registry does; check the URL', 421)
-  return saying(`answers with the status ${status}`)
+  if (status === 404) return saying('responds with the status 404, and not as a registry does; check the URL', 421)
+  return saying(`responds with the status ${status}`)
 }
 
 function reasonOf(error: Error, code: string): string {
   if (/SELF_SIGNED|^UNABLE_TO_/.test(code)) {
-    return `${tlsReason(error)}; ${PREFIX}ssl.truststore.location must contain the registry's authority`
+    return `${tlsReason(error)}; ${PREFIX}ssl.truststore.location must contain the registry's CA certificate`
   }
   if (code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER') return 'it does not speak TLS; try http://'
   if (code === 'ECONNRESET' || code.startsWith('HPE_'))
-    return 'it does not answer in HTTP; check the port, and https://'
+    return 'it does not respond in HTTP; check the port, and https://'
   return NOT_CONNECTED[code] ?? (tlsReason(error) || code)
 }

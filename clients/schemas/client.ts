@@ -249,7 +249,7 @@ function unexpected(wanted: string): never {
 
 function errorOf(status: number, answer: unknown): RegistryError {
   const { error_code: code, message } = isRecord(answer) ? answer : ({} as Record<string, unknown>)
-  const text = isText(message) && message !== '' ? message : `the schema registry answered with the status ${status}`
+  const text = isText(message) && message !== '' ? message : `the schema registry responded with the status ${status}`
   return new RegistryError(status, isInteger(code) ? code : status, text)
 }
 

@@ -196,7 +196,7 @@ class Reader {
   #adviceFor(referrer: string | null): string {
     if (referrer === null) return ''
     const broken = this.#type === 'AVRO' ? this.#neighboursOf(referrer).find(each => each.names === null) : undefined
-    return broken === undefined ? '; -I names a further directory to search' : `; ${broken.path} is not valid JSON`
+    return broken === undefined ? '; -I adds a directory to search' : `; ${broken.path} is not valid JSON`
   }
 }
 

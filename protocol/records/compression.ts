@@ -58,6 +58,6 @@ function decompressGzip(bytes: Buffer, maxBytes: number): Buffer {
     if ((error as { code?: string }).code === 'ERR_BUFFER_TOO_LARGE') {
       throw new MoldauError('ERR_TOO_LARGE', 'gzip: more bytes than the limit allows')
     }
-    throw new MoldauError('ERR_COMPRESSION', 'gzip: the data is damaged', { cause: error })
+    throw new MoldauError('ERR_COMPRESSION', 'gzip: the data is corrupt', { cause: error })
   }
 }

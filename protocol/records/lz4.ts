@@ -47,7 +47,7 @@ export function decompressLz4(bytes: Buffer, maxBytes: number): Buffer {
   try {
     return use.decompressFrameSync(bytes.subarray(0, frame.end))
   } catch (error) {
-    throw damaged('the frame is damaged', error)
+    throw damaged('the frame is corrupt', error)
   }
 }
 

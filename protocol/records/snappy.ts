@@ -82,7 +82,7 @@ function decompressBlock(block: Buffer): Buffer {
   try {
     return use.uncompressSync(block, { copyOutputData: true, asBuffer: true })
   } catch (error) {
-    throw damaged('the block is damaged', error)
+    throw damaged('the block is corrupt', error)
   }
 }
 

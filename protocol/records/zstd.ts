@@ -74,7 +74,7 @@ function decompressFrame(
   } catch (error) {
     // A frame without a declared size also fails when its output exceeds the limit. So if the frame could exceed the
     // limit, report it as too large rather than as damaged.
-    throw largestBytes > maxBytes ? tooLarge() : damaged('the frame is damaged', error)
+    throw largestBytes > maxBytes ? tooLarge() : damaged('the frame is corrupt', error)
   }
 }
 

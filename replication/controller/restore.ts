@@ -195,7 +195,7 @@ function begin(image: MetadataImage, wanted: Omit<Restore, 'sequence'>, rules: R
 function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): Taken {
   const { name, topicId, partitionCount, replicationFactor, leaderEpoch } = topic
   if (image.topicsById.has(topicId)) return NOTHING
-  if (isKept(image, topicId)) return refuse(`topic ${name} was deleted, and is still kept; undelete or purge it`)
+  if (isKept(image, topicId)) return refuse(`topic ${name} was deleted, and is still retained; undelete or purge it`)
   if (image.topicsByName.has(name))
     return refuse(`topic ${name} was created during the restore; stop the clients that create it, and delete it`)
   const cancelled = cancelledStoreDeletion(image, topicId)

@@ -50,7 +50,7 @@ export function kafkaNodeRefusal(image: MetadataImage, voters: readonly BrokerId
   if (ids.every(id => !image.brokers.has(id) && !image.controllers.has(id)))
     return `only moldau has this, and at this metadata.version controller ${ids[0]} may be Apache Kafka; run 'moldau features upgrade'`
   const who = ids.length === 1 ? `node ${ids[0]} runs` : `nodes ${ids.join(', ')} run`
-  return `only moldau has this, and ${who} Apache Kafka; finish the move first, and unregister brokers that are gone`
+  return `only moldau has this, and ${who} Apache Kafka; finish the migration first, and unregister brokers that are gone`
 }
 
 /**

@@ -40,15 +40,15 @@ const HELP = `npm run bench -- cluster [options]
   --rate N              records per second in the latency measurement (10000)
   --partitions N        partitions in the failure measurements (12)
   --load-partitions N   partitions in the load measurements (3, one led by each broker)
-  --idle-partitions N   further partitions that exist during the load measurements and get no records (0)
+  --idle-partitions N   additional partitions that exist during the load measurements and get no records (0)
   --set KEY=VALUE       a broker setting
   --against kafka       also measure Apache Kafka, once with its defaults and once with moldau's session timeouts
   --against-rounds N    rounds for Apache Kafka (3); each takes about a minute
   --system-network      keep the system's congestion control, instead of Reno for all
   --json, --markdown    print JSON or Markdown instead of a table
 
-The times of a failure are the longest without a response, over all partitions and rounds. A note names each broker of
-moldau that was fenced although no fault was injected into it.
+A failure is measured as the longest time without a response, over all partitions and rounds. A note lists each moldau
+broker that was fenced although no fault was injected into it.
 `
 
 const MOLDAU_SESSIONS = ['broker.session.timeout.ms=6000', 'broker.heartbeat.interval.ms=500']

@@ -38,7 +38,7 @@ npm run failover -- [options]    a measurement
   --pause MS              the mean pause of a service between its sends (${USUAL_PAUSE_MS})
   --set KEY=VALUE         a broker setting
 
-  restart                 an orderly stop and a start, node after node; then topic elect
+  restart                 a graceful shutdown and restart, node after node; then topic elect
   move                    topic move takes partitions off their leader; then it moves them back
   drain                   cluster drain; then cluster balance
   add-partitions          topic alter adds a partition, and a new service writes to it
@@ -49,7 +49,7 @@ npm run failover -- [options]    a measurement
   silent                  these two in turn
 
 Exits with 1 if an application on moldau lost or skipped a record, or an idempotent producer stored one twice or out of
-order. Unchanged kafkajs is judged only in planned events, and not by its order or by duplicates in a restart.
+order. Stock kafkajs is judged only in planned events, and not by its order or by duplicates in a restart.
 KAFKAJS_LOG_LEVEL=info shows its log.`
 
 const EVENTS_IN_A_ROUND = 6

@@ -38,7 +38,7 @@ const HELP = `npm run bench -- goals [options]
   --warm-memory GB      before each round with large batches, write and delete a file of this size (0.7)
   --set KEY=VALUE       a setting of moldau; may be repeated
   --against DIRECTORY   also measure this other build of moldau, in each row
-  --without-kafka       measure only moldau and the floors
+  --without-kafka       measure only moldau and the floors (processes that only move the bytes)
   --system-network      keep the system's congestion control, instead of Reno for all
   --json                print all figures as JSON instead of the tables in Markdown
 `

@@ -157,7 +157,7 @@ class Cut {
     const range = { from: position, upto: segment.sizeInBytes }
     await this.#keep(range.upto - range.from, async bytes => {
       await diskSpace.check()
-      if (!diskSpace.takeRoom(bytes)) throw new MoldauError('ERR_NO_SPACE', 'the disk has no room for a copy')
+      if (!diskSpace.takeRoom(bytes)) throw new MoldauError('ERR_NO_SPACE', 'the disk has no free space for a copy')
       const fd = openFiles.pin(segment.file)
       try {
         await copyBytes(files, fd, range, filePath(this.directory, offset, 'log'))

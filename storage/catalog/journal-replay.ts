@@ -77,7 +77,7 @@ export async function replayJournal(o: ReplayOptions): Promise<void> {
   const { own, foreign, lack } = findJournal(files, directory, o.directoryId)
   const outcomes = await restoreLogs(o, own)
   const damaged = own.find(each => isDamaged(each.bytes))
-  const loss = lack ?? (damaged ? `${damaged.name} is damaged` : null)
+  const loss = lack ?? (damaged ? `${damaged.name} is corrupt` : null)
   const skipped = outcomes.filter(each => each.skips.length > 0)
   const short = skipped.filter(each => each.skips.some(skip => skip.reason !== SKIPPED.otherTopic))
   if (loss !== null) await o.onShort(o.wasStopped ? [] : journaledLogs(o.names), loss)

@@ -173,7 +173,7 @@ export class KeptLogs {
     if (facts === null || kept === null)
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
-        `${name}: the files that were kept at its deletion are missing or damaged`
+        `${name}: the files that were kept at its deletion are missing or corrupt`
       )
     files.rename(kept, path.join(directory, name))
     await checkpoints.syncDirectory()

@@ -400,6 +400,6 @@ function isHeld(error: unknown): boolean {
 }
 
 function heldFailure(operation: string, file: string): MoldauError {
-  const why = `another program has had it open for ${HELD_FILE_WAIT_MS / 1000} s, or the broker lacks the right`
+  const why = `another program has had it open for ${HELD_FILE_WAIT_MS / 1000} s, or the broker lacks permission`
   return new MoldauError('ERR_STORAGE', `${operation} ${file}: ${why}`)
 }

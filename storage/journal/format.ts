@@ -142,7 +142,7 @@ export function generationOf(file: Buffer): number | null {
   if (version >= 1 && version <= VERSION) return file.readUInt32BE(8)
   throw new MoldauError(
     'ERR_WRONG_DIRECTORY',
-    `the journal has version ${version}; start the moldau release that wrote it, and stop it cleanly`
+    `the journal has version ${version}; start the moldau release that wrote it, and shut it down gracefully`
   )
 }
 

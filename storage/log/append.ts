@@ -77,7 +77,7 @@ type Refused = Extract<AppendResult, { kind: 'refused' }>
 /** Assigns offsets to one client batch, or to batches of the broker itself, and queues them for writing. */
 export function appendAsLeader(log: LogState, records: Buffer, o: AppendOptions): AppendResult {
   assert(!log.truncation.isRunning)
-  if (log.isOffline) return refused(ErrorCode.KAFKA_STORAGE_ERROR, 'the log is offline after a failed write or sync')
+  if (log.isOffline) return refused(ErrorCode.KAFKA_STORAGE_ERROR, 'the log is offline after a failed write or fsync')
   if (o.origin === 'client') return appendClientBatch(log, records, o)
   const first = log.logEndOffset
   let result: AppendResult = refused(ErrorCode.INVALID_RECORD, 'no batch')
@@ -181,7 +181,7 @@ function roll(log: LogState, batch: NextBatch): Refused | null {
  *  (KAFKA-18723). With `isChecked`, the caller has verified the checksums. */
 export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: LeaderEpoch, isChecked = false): void {
   assert(!log.truncation.isRunning)
-  if (log.isOffline) throw new MoldauError('ERR_LOG_OFFLINE', 'the log is offline after a failed write or sync')
+  if (log.isOffline) throw new MoldauError('ERR_LOG_OFFLINE', 'the log is offline after a failed write or fsync')
   for (const at of positionsIn(records.subarray(0, wholeBytes(records)))) {
     const epoch = partitionLeaderEpoch(records, at)
     if (epoch > leaderEpoch) return

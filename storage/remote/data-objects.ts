@@ -181,7 +181,7 @@ export class DataObjects {
       checkBatch(bytes, at)
     } catch (cause) {
       const { log } = this.#o
-      const error = new MoldauError('ERR_LOG_CORRUPT', `${log.name} has a damaged batch before offset ${this.#next}`, {
+      const error = new MoldauError('ERR_LOG_CORRUPT', `${log.name} has a corrupt batch before offset ${this.#next}`, {
         cause
       })
       log.state.options.onReadFailure?.(error)

@@ -35,7 +35,7 @@ export function decodeDocument<T>(store: ObjectStore, key: string, kind: string,
   const [line = '', found, version, checksum = ''] =
     FIRST_LINE.exec(bytes.toString('latin1', 0, FIRST_LINE_BYTES_MAX)) ?? []
   const json = bytes.subarray(line.length)
-  if (found !== kind || crc32c(json) !== Number.parseInt(checksum, 16)) throw damaged(store, key, 'is damaged')
+  if (found !== kind || crc32c(json) !== Number.parseInt(checksum, 16)) throw damaged(store, key, 'is corrupt')
   if (Number(version) !== VERSION) throw damaged(store, key, `has the format ${version}, which needs a later moldau`)
   return JSON.parse(json.toString())
 }

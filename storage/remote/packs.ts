@@ -65,7 +65,7 @@ export async function readPacked(store: ObjectStore, folder: string, extent: Pac
     if (bytes === null) throw new MissingObject(store, key)
     if (bytes.length === length && crc32c(bytes) === extent.crc32c) return bytes
   }
-  throw damaged(store, key, `is damaged in the ${length} bytes from byte ${position} on`)
+  throw damaged(store, key, `is corrupt in the ${length} bytes from byte ${position} on`)
 }
 
 /** The pack with zeros in place of the records of these topics; null if it has none. All other extents stay valid. */
@@ -77,7 +77,7 @@ export async function packWithout(
   const bytes = await store.get(key)
   if (bytes === null) return null
   const end = bytes.length - LENGTH_BYTES
-  if (end < 0) throw damaged(store, key, 'is damaged')
+  if (end < 0) throw damaged(store, key, 'is corrupt')
   const contents = decodeDocument<Contents>(store, key, CONTENTS, bytes.subarray(end - bytes.readUInt32BE(end), end))
   const erased = Buffer.from(bytes)
   for (const [topicId, position, length] of contents)

@@ -91,6 +91,6 @@ export async function requestExtents(
   return extent => {
     const piece = bytes.subarray(extent.position - position, extent.position - position + extent.length)
     if (piece.length === extent.length && crc32c(piece) === extent.crc32c) return piece
-    throw damaged(store, key, `is damaged in the ${extent.length} bytes from byte ${extent.position} on`)
+    throw damaged(store, key, `is corrupt in the ${extent.length} bytes from byte ${extent.position} on`)
   }
 }

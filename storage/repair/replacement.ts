@@ -149,7 +149,7 @@ function filling({ epochs }: LogState, range: DamagedRange, bytes: Buffer): Buff
 
 function abortedIn({ abortedIndex }: Segment): AbortedTransaction[] {
   if (abortedIndex?.isDamaged)
-    throw new MoldauError('ERR_LOG_CORRUPT', `${abortedIndex.path} is damaged; a restart rebuilds it`)
+    throw new MoldauError('ERR_LOG_CORRUPT', `${abortedIndex.path} is corrupt; a restart rebuilds it`)
   const found: AbortedTransaction[] = []
   abortedIndex?.collect(0, Infinity, found)
   return found

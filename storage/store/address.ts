@@ -67,7 +67,7 @@ function parseS3(rest: string): S3Address {
   if (!/^[a-z\d][\w.-]{0,254}$/i.test(bucket)) refuse('a bucket has a name of letters, digits, dots and hyphens')
   const parts = folders.filter(each => each !== '').map(decoded)
   if (parts.some(each => /^\.\.?$|[/\\#&\p{Cc}]/u.test(each)))
-    refuse('the prefix must not contain \\, #, &, control characters, or the folders . and ..')
+    refuse('the prefix must not contain \\, #, &, control characters, or the directories . and ..')
   let address: S3Address = { kind: 's3', bucket, prefix: parts.map(each => `${each}/`).join('') }
   if (Buffer.byteLength(address.prefix) > 512) refuse('the prefix is longer than 512 bytes')
   for (const [name, value] of new URLSearchParams(query.replaceAll('+', '%2B'))) {

@@ -45,7 +45,7 @@ export class Calls {
       }
       const timer = clock.after(timeoutMs, () => {
         const before = call.lastCause === null ? '' : ` (${call.lastCause})`
-        fail(storeFailure(`no answer within ${timeoutMs} ms${before}`))
+        fail(storeFailure(`no response within ${timeoutMs} ms${before}`))
       })
       const forget = (): void => {
         timer.cancel()

@@ -121,7 +121,7 @@ export class DirectoryStore implements ObjectStore {
     if (!stat.isDirectory()) throw storeFailure('it is a file, not a directory')
     if (known !== null)
       throw storeFailure(
-        `the directory lacks the cluster's folder ${known}; is it mounted, and the same on all brokers?`
+        `the directory lacks the cluster's subdirectory ${known}; is it mounted, and the same on all brokers?`
       )
   }
 

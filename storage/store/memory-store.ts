@@ -226,15 +226,15 @@ export class MemoryStore implements ObjectStore {
     const failure = (why: string) => new MoldauError('ERR_REMOTE_STORE', `${this.url}: ${kind} ${key}: ${why}`)
     const halfMs = (latencyMs + (jitterMs > 0 ? this.#o.random.below(jitterMs + 1) : 0)) / 2
     await this.#wait(faults.down === 'hangs' ? (this.#o.timeoutMs ?? 60_000) : halfMs)
-    if (faults.down) throw failure(faults.down === 'hangs' ? 'no answer in time' : 'the store is down')
-    if (this.#happens(faults.failures)) throw failure('the store has failed')
+    if (faults.down) throw failure(faults.down === 'hangs' ? 'no response in time' : 'the object store is down')
+    if (this.#happens(faults.failures)) throw failure('the object store has failed')
     if ((kind === 'put' || kind === 'delete') && this.#happens(faults.lateWrites)) {
       this.#bucket.lateWrites++
       this.#o.clock.after(this.#o.random.below(faults.lateMs + 1), () => {
         this.#bucket.lateWrites--
         effect()
       })
-      throw failure('no answer in time')
+      throw failure('no response in time')
     }
     const result = effect()
     await this.#wait(halfMs)

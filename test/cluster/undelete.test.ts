@@ -43,7 +43,7 @@ test('a deleted topic comes back after a kill of all nodes, beside a new one of 
   await moldau('topic delete old')
   shows(t, await moldau('topic purge old'), { code: 0, out: 'purged old\n' })
   shows(t, await moldau('topic delete orders --purge'), { code: 0, out: 'deleted orders\n' })
-  t.match((await moldau('topic undelete orders')).err, /no such deleted topic is kept/)
+  t.match((await moldau('topic undelete orders')).err, /no such soft-deleted topic/)
   const hasFiles = () => readdirSync(directory, { recursive: true }).some(each => /(orders|old)-\d/.test(String(each)))
   await until(async () => !hasFiles(), 'the files to be deleted')
 })

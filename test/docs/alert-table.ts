@@ -12,5 +12,5 @@ export function alertsAsMarkdown(rules: string): string {
       const text = summary.replace(/\{\{ \$(?:labels\.)?(\w+).*?\}\}/g, '_$1_')
       return `| \`${name}\` | ${severity} | ${wait} | ${text} |`
     })
-  return ['| alert | severity | after | says |', '|---|---|---|---|', ...rows].join('\n')
+  return ['| Alert | Severity | Duration | Summary |', '|---|---|---|---|', ...rows].join('\n')
 }

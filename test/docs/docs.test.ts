@@ -45,7 +45,7 @@ test('the documented table of APIs equals the list in the ApiVersions response',
     .map(({ key, name, versions: [lowest, highest], listeners }) => {
       return `| ${key} | ${name} | ${lowest}-${highest} | ${listeners.join(', ')} |`
     })
-  const table = ['| key | API | versions | listeners |', '|---|---|---|---|', ...rows].join('\n')
+  const table = ['| Key | API | Versions | Listeners |', '|---|---|---|---|', ...rows].join('\n')
   checkGenerated(t, COMPATIBILITY, 'apis', table)
   t.end()
 })

@@ -34,7 +34,7 @@ function sectionOf(name: string, source: string): string {
     return `| \`${cell(member.replace(/^readonly | \| undefined/g, ''))}\` | ${cell(comment)} |`
   })
   const inherited = parent === undefined ? '' : `Extends \`${parent}\`.\n\n`
-  return `### ${name}\n\n${inherited}| member | meaning |\n|---|---|\n${rows.join('\n')}`
+  return `### ${name}\n\n${inherited}| Member | Description |\n|---|---|\n${rows.join('\n')}`
 }
 
 function aliasOf(name: string, source: string): string {

@@ -90,7 +90,7 @@ test('a fetch at a damaged record gets the right one, although the other replica
   shows(t, await read(11, 1), { errorCode: 0, values: VALUES.slice(1), hasWaited: false })
   await world.run(100)
   t.strictSame(bytesOf(1), before)
-  t.match((await findings(1))[0]?.text, 'broker 1 has repaired 1 damaged range')
+  t.match((await findings(1))[0]?.text, 'broker 1 has repaired 1 corrupt range')
   world.end()
 })
 
@@ -135,7 +135,7 @@ test('without a copy, readers wait and are told the offsets, until the records a
   await world.run(60_000)
   t.strictSame([world.heard.get('log-damaged'), world.heard.get('log-not-repaired')], [1, 1])
   const [finding] = await findings(1)
-  t.match(finding?.text, 'offsets 1 to 1 of payments:0 are damaged on broker 1')
+  t.match(finding?.text, 'offsets 1 to 1 of payments:0 are corrupt on broker 1')
   const [, name = '', value = ''] = /broker:1 (.*)=(.*)$/.exec(finding?.advice ?? '') ?? []
   const resources = [{ resourceType: 4, resourceName: '1', configs: [{ name, configOperation: 0, value }] }]
   await ask(1, incrementalAlterConfigs, 1, { resources })

@@ -116,7 +116,7 @@ export class CutTaker {
     const kept = keptTopics(metadata.image)
     let hasEnded = false
     const check = (): void => {
-      if (hasEnded || this.#isStopped) throw notNow('the cut was given up')
+      if (hasEnded || this.#isStopped) throw notNow('the snapshot was abandoned')
     }
     const ask = async (id: BrokerId, step: CutStep): Promise<unknown> => {
       if (id !== nodeId) return await this.#requests.ask(id, { ...step, cutId }, check)
@@ -192,7 +192,7 @@ export class CutTaker {
       // Its only leader so far did not know it, so it had no records.
       const isNew = kind !== null && leaderEpoch === 0 && brokers.includes(leader)
       if (noted.length === 0 ? !isNew : noted.some(each => each[0] !== leaderEpoch)) return 'has a new leader'
-      return noted.every(each => each[1] === kind) ? null : 'is covered differently by the settings of its leader'
+      return noted.every(each => each[1] === kind) ? null : 'has different backup settings on its leader'
     })
     return cluster
   }
@@ -254,6 +254,6 @@ export class CutTaker {
     const { tiering, nodeId } = this.#o
     const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence, nodeId, cut }) }
     if (!(await tiering.state.commit({ ...entry, expectedSequence: sequence - 1, leaderEpoch: -1 })))
-      throw notNow('another broker has taken a cut meanwhile')
+      throw notNow('another broker has taken a snapshot meanwhile')
   }
 }

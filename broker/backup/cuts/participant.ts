@@ -103,7 +103,7 @@ export class Participant {
   }
 
   #current(cutId: string): Taking {
-    if (this.#taking?.id !== cutId) throw notNow('the cut was given up')
+    if (this.#taking?.id !== cutId) throw notNow('the snapshot was abandoned')
     return this.#taking
   }
 
@@ -166,7 +166,7 @@ export class Participant {
     cut.limit?.cancel()
     const store = await tiering.access.openForWriting()
     const series = tiering.access.claim
-    if (series?.name !== claim) throw notNow('the store has changed')
+    if (series?.name !== claim) throw notNow('the object store has changed')
     // A pack that one cut does not name may be deleted, so no later cut can name it.
     const last = this.#written
     const previous = !isFull && last?.claim === claim && last.number === number - 1 ? last : undefined

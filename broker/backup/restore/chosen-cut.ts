@@ -33,7 +33,7 @@ export async function cutsUpTo(
   const found = all.filter(each => atMs === undefined || each.takenMs <= atMs).reverse()
   if (atMs === undefined || found.length > 0) return found
   const reach = all[0] ? `its history begins at ${new Date(all[0].takenMs).toISOString()}` : 'it has no history'
-  throw new MoldauError('ERR_REQUEST_FAILED', `${store.url} has no cut from that time or earlier; ${reach}`)
+  throw new MoldauError('ERR_REQUEST_FAILED', `${store.url} has no snapshot from that time or earlier; ${reach}`)
 }
 
 /** Its document may not have been written. */

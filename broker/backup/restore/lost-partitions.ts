@@ -60,7 +60,10 @@ export class LostPartitions implements Preparation {
       if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
       const isOfGroups = holdsPositions(attempt.partition.topicPartition.topic)
       const setting = isOfGroups ? `${BACKUP_INTERVAL}=-1 for a moment` : `${BACKUP_ENABLE}=false for the topic`
-      throw new MoldauError(error.code, `${error.message}; put it back, or set ${setting} to go on without it`)
+      throw new MoldauError(
+        error.code,
+        `${error.message}; restore the object, or set ${setting} to continue without it`
+      )
     }
   }
 

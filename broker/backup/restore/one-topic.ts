@@ -27,7 +27,8 @@ export async function restoreTopic(
 ): Promise<TopicRestoreReport> {
   const { tiering, metadata, config, clock, dataClock, random } = o
   const { as: name, keepsExpired, acceptsLosses } = options
-  if (!tiering.access.isNamed) throw new MoldauError('ERR_CONFIG', 'this cluster has no store; see moldau.remote.store')
+  if (!tiering.access.isNamed)
+    throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
   await tiering.state.catchUp()
   const store = await tiering.access.openForWriting()
   const { cut, damage } = await cutWith(o, store, options, job)
@@ -46,7 +47,7 @@ export async function restoreTopic(
     keepsExpired
   }
   const { topics, notes, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], [], target)
-  const losses = damage === null ? plan.losses : [`a later cut cannot be read: ${damage}`, ...plan.losses]
+  const losses = damage === null ? plan.losses : [`a later snapshot cannot be read: ${damage}`, ...plan.losses]
   const { coverage, restored } = topics[0]!
   const refusals = [
     ...newTopicRefusals(metadata.image, name),
@@ -83,7 +84,7 @@ async function cutWith(
   const searched = new Set<string>()
   let damage: string | null = null
   for (const name of await cutsUpTo(store, atMs, each => isInHistory(each, own))) {
-    job.reached(`looking for ${topic} in the cut of ${new Date(name.takenMs).toISOString()}`)
+    job.reached(`looking for ${topic} in the snapshot of ${new Date(name.takenMs).toISOString()}`)
     try {
       const { cluster } = await readCutDocument(store, name)
       if (searched.has(cluster.pack)) continue
@@ -96,7 +97,8 @@ async function cutWith(
       damage ??= error.message
     }
   }
-  if (damage !== null) throw new MoldauError('ERR_REMOTE_CORRUPT', `no readable cut has a topic ${topic}: ${damage}`)
+  if (damage !== null)
+    throw new MoldauError('ERR_REMOTE_CORRUPT', `no readable snapshot has a topic ${topic}: ${damage}`)
   const when = atMs === undefined ? '' : ' up to that time'
   throw new MoldauError('ERR_REQUEST_FAILED', `the history in ${store.url} has no topic ${topic}${when}`)
 }

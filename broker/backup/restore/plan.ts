@@ -17,7 +17,8 @@ import { type FoundTopic, policiesOf } from './source.ts'
 export const EPOCH_MARGIN = 10_000
 const MIN_ISR = 'min.insync.replicas'
 const NAMES_SHOWN = 10
-export const LOSS_REFUSAL = 'the store has lost objects; put them back, or add --accept-losses to restore the rest'
+export const LOSS_REFUSAL =
+  'the object store has lost objects; put them back, or add --accept-losses to restore the rest'
 
 export interface Target {
   readonly image: MetadataImage
@@ -85,7 +86,7 @@ export function planRestore(
       partitions.flatMap(({ lost }, partition) =>
         lost.map(
           ([from, upto]) =>
-            `${name}-${partition}: objects are missing or damaged, so offsets ${from} to ${upto - 1} are lost`
+            `${name}-${partition}: objects are missing or corrupt, so offsets ${from} to ${upto - 1} are lost`
         )
       )
     ),
@@ -137,7 +138,7 @@ function planTopic(found: FoundTopic, cluster: SavedCluster, context: Context): 
         name
       )
   }
-  if (kind === null) notes.add('not covered by the backup, so the records are not in the store', name)
+  if (kind === null) notes.add('not covered by the backup, so the records are not in the object store', name)
   const isCopied = kind === 'compacted' && !policiesOf({ ...found, settings }, cluster).includes('compact')
   const leaderEpoch = found.partitions.reduce(
     (max, each) => Math.max(max, each.uploaderEpoch + EPOCH_MARGIN),

@@ -40,7 +40,7 @@ export async function runRestore(
   const { access, state } = o.tiering
   if (!access.isNamed) {
     const advice = `start the brokers with moldau.remote.store=${options.from} to continue there, or with another store to copy from it`
-    throw new MoldauError('ERR_CONFIG', `this cluster has no store; ${advice}`)
+    throw new MoldauError('ERR_CONFIG', `this cluster has no object store; ${advice}`)
   }
   await state.catchUp()
   const isOwn = access.isOwn(options.from)
@@ -195,7 +195,9 @@ class Restore {
     if (leftMs <= 0 || this.#options.takesOver) return []
     const ago = Math.max(0, Math.round(ageMs / 1000))
     const left = Math.ceil(leftMs / 1000)
-    const advice = `if it is gone for good, wait ${left} s or add --take-over; for a drill, give this cluster another store`
+    const advice =
+      `if it is permanently gone, wait ${left} s or add --take-over; for a test restore, give this cluster ` +
+      'another store'
     return [`cluster ${cluster.clusterId} wrote to ${url} ${ago} s ago, and may still be running; ${advice}`]
   }
 

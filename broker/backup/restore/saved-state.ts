@@ -50,9 +50,14 @@ export async function readSavedState(
   const state = { ...documents, newest, cut, damages: [...documents.damages, ...damages] }
   if (cut === null || takesAllRecords) {
     const notes = [
-      'each partition ends with its last upload, so a transaction may be there in part, and a group ahead of its results'
+      "each partition is restored up to its last upload, so a transaction may be incomplete, and a group's offsets may be ahead of its output"
     ]
-    return { ...state, cutMs: null, notes, refusals: atMs === undefined ? [] : ['no cut of that time can be read'] }
+    return {
+      ...state,
+      cutMs: null,
+      notes,
+      refusals: atMs === undefined ? [] : ['no snapshot of that time can be read']
+    }
   }
   const cutMs =
     atMs === undefined && known && cutKey(known.name) === cutKey(cut.name) ? known.currentMs : cut.name.takenMs
@@ -65,14 +70,14 @@ export async function readSavedState(
     isNewest &&
     known === signOfLife.cut &&
     lateMs > Math.max(OUTDATED_MS_MIN, OUTDATED_INTERVALS * signOfLife.intervalMs)
-  const choice = 'add --at now for that cut, or --all-records for all that was uploaded'
+  const choice = 'add --at now for that snapshot, or --all-records for all that was uploaded'
   return {
     ...state,
     cluster: { ...cut.cluster, users, acls, quotas },
     cutMs,
-    notes: later.length === 0 ? [] : [`${listed(later, NAMES_SHOWN)}: created after the cut, and not restored`],
+    notes: later.length === 0 ? [] : [`${listed(later, NAMES_SHOWN)}: created after the snapshot, and not restored`],
     refusals: isOutdated
-      ? [`the cluster ran for ${Math.round(lateMs / 60_000)} minutes after its newest whole cut; ${choice}`]
+      ? [`the cluster ran for ${Math.round(lateMs / 60_000)} minutes after its newest complete snapshot; ${choice}`]
       : []
   }
 }

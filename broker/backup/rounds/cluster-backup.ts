@@ -88,7 +88,7 @@ export class ClusterBackup {
     for (const version of listed.filter(each => !this.#own.has(each.digest))) {
       const content = (await readNewest<SavedCluster>(store, [version])).found?.content
       if (content === undefined || isWrittenBy(content, metadata.image)) continue
-      const choice = 'restore that cluster with moldau restore, or name another prefix'
+      const choice = 'restore that cluster with moldau restore, or use another prefix'
       throw new MoldauError(
         'ERR_REMOTE_STORE',
         `${store.url} has ${versionKey(version)} of cluster ${content.clusterId}; ${choice}`

@@ -17,5 +17,5 @@ export async function commitEntry(
 ): Promise<void> {
   const change = { resource: resourceOf(partitionIdOf(partition)), name: ENTRIES[kind], value: formatRemoteLog(to) }
   if (!(await state.commit({ ...change, expectedSequence: from.sequence, leaderEpoch })))
-    throw new MoldauError('ERR_NOT_LEADER', `the controller has refused the entry of ${partition}`)
+    throw new MoldauError('ERR_NOT_LEADER', `the controller has rejected the entry of ${partition}`)
 }

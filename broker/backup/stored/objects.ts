@@ -30,7 +30,7 @@ export async function readObject(
   if (bytes.length !== size) throw damaged(store, key, `has ${bytes.length} bytes instead of ${size}`)
   for (const { position, length, crc32c: checksum } of extentsOf(index, object)) {
     if (crc32c(bytes.subarray(position, position + length)) !== checksum)
-      throw damaged(store, key, `is damaged in the ${length} bytes from byte ${position} on`)
+      throw damaged(store, key, `is corrupt in the ${length} bytes from byte ${position} on`)
   }
   return bytes
 }

@@ -6,7 +6,7 @@ export const connectionsSettings = {
     'PLAINTEXT://:9092',
     'Where to listen: NAME://host:port, comma-separated. An empty host means all addresses, including IPv6; port 0 means any free port.'
   ),
-  'moldau.second.port': int(null, 'A further port of the first listener, which is opened if it is free.', {
+  'moldau.second.port': int(null, 'An additional port for the first listener. It is opened only if it is free.', {
     min: 1,
     max: 65535,
     internal: true
@@ -21,7 +21,7 @@ export const connectionsSettings = {
   ),
   'controller.listener.names': list(
     '',
-    'The listeners that serve controllers; they are not advertised to clients. Kafka always requires this setting. moldau requires it only in a cluster of several nodes. A node that is only a broker names the listener to which it connects.'
+    'The listeners that serve controllers; they are not advertised to clients. Kafka always requires this setting. moldau requires it only in a cluster of several nodes. On a broker-only node, it specifies the listener to which it connects.'
   ),
   'inter.broker.listener.name': text(
     null,
@@ -46,7 +46,7 @@ export const connectionsSettings = {
   'connections.max.idle.ms': long(600000, 'A connection is closed if no request arrives on it for this long.'),
   'max.connections': int(
     2147483647,
-    'The maximum number of open connections; further ones are closed at once. With a heap below 1 GiB, the default is one for each 64 KiB of it.',
+    'The maximum number of open connections. Additional connections are closed immediately. With a heap below 1 GiB, the default is one connection per 64 KiB of heap.',
     {
       update: 'cluster-wide',
       min: 0
@@ -74,7 +74,7 @@ export const connectionsSettings = {
   }),
   'queued.max.request.bytes': long(
     -1,
-    'The maximum total size of the requests that were received but not answered yet, in bytes; -1: no limit.',
+    'The maximum total size of the requests that were received but not completed yet, in bytes; -1: no limit.',
     { ignored: 'moldau.memory.bytes limits responses too' }
   ),
   'num.network.threads': int(3, 'Threads that read and write sockets.', {
@@ -90,7 +90,7 @@ export const connectionsSettings = {
   'background.threads': int(10, 'Threads for small jobs.', { update: 'cluster-wide', min: 1, ignored: LATER.threads }),
   'request.timeout.ms': int(
     30000,
-    'Time limit for requests from this broker to the active controller. It applies to requests of the broker itself (in-sync sets, producer ids, new topics) and to forwarded requests of clients.'
+    'The timeout for requests from this broker to the active controller. It applies to requests of the broker itself (ISR changes, producer ids, new topics) and to forwarded client requests.'
   ),
   'socket.connection.setup.timeout.ms': long(
     10000,
@@ -120,16 +120,16 @@ export const connectionsSettings = {
     { min: 1 }
   ),
   'fetch.purgatory.purge.interval.requests': int(1000, 'The purge interval of the fetch purgatory, in requests.', {
-    ignored: 'a waiting request is removed as soon as it is answered'
+    ignored: 'a waiting request is removed as soon as it completes'
   }),
   'producer.purgatory.purge.interval.requests': int(1000, 'The purge interval of the produce purgatory, in requests.', {
-    ignored: 'a waiting request is removed as soon as it is answered'
+    ignored: 'a waiting request is removed as soon as it completes'
   }),
   'delete.records.purgatory.purge.interval.requests': int(
     1,
     'The purge interval of the DeleteRecords purgatory, in requests.',
     {
-      ignored: 'a waiting request is removed as soon as it is answered'
+      ignored: 'a waiting request is removed as soon as it completes'
     }
   ),
   'telemetry.max.bytes': int(1048576, 'The maximum size of a telemetry push (KIP-714), after compression.', { min: 1 })

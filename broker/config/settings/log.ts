@@ -14,15 +14,15 @@ export const logSettings = {
   }),
   'log.roll.ms': long(
     null,
-    'A new segment begins when the current one reaches this age. Takes precedence over log.roll.hours.',
+    'A new segment is rolled when the current one reaches this age. Takes precedence over log.roll.hours.',
     {
       update: 'cluster-wide'
     }
   ),
-  'log.roll.hours': int(168, 'A new segment begins when the current one reaches this age, in hours.', { min: 1 }),
+  'log.roll.hours': int(168, 'A new segment is rolled when the current one reaches this age, in hours.', { min: 1 }),
   'log.roll.jitter.ms': long(
     null,
-    'The maximum random time that is subtracted from log.roll.ms, so that not all logs begin a new segment at once. Takes precedence over log.roll.jitter.hours.',
+    'The maximum random time that is subtracted from log.roll.ms, so that not all logs roll at the same time. Takes precedence over log.roll.jitter.hours.',
     { update: 'cluster-wide' }
   ),
   'log.roll.jitter.hours': int(0, 'Like log.roll.jitter.ms, in hours.', { min: 0 }),
@@ -63,7 +63,7 @@ export const logSettings = {
   ),
   'log.index.size.max.bytes': int(
     10485760,
-    'The maximum size of an index, in bytes. When the index is full, a new segment begins.',
+    'The maximum size of an index, in bytes. When the index is full, a new segment is rolled.',
     {
       update: 'cluster-wide',
       min: 4
@@ -76,13 +76,13 @@ export const logSettings = {
   'log.preallocate': boolean(false, 'Whether the disk space for a segment is reserved when it is created.', {
     update: 'cluster-wide'
   }),
-  'log.flush.interval.messages': long(NEVER, 'A log is synced after this many records.', {
+  'log.flush.interval.messages': long(NEVER, 'A log is fsynced after this many records.', {
     update: 'cluster-wide',
     min: 1
   }),
   'log.flush.interval.ms': long(
     null,
-    'The maximum time between an append and the sync of the log; default: log.flush.scheduler.interval.ms.',
+    'The maximum time between an append and the fsync of the log; default: log.flush.scheduler.interval.ms.',
     { update: 'cluster-wide' }
   ),
   'log.flush.scheduler.interval.ms': long(NEVER, 'How often logs are checked for log.flush.interval.ms.'),
@@ -101,14 +101,18 @@ export const logSettings = {
     true,
     'Whether topics with cleanup.policy=compact are compacted. Deprecated: with false, __consumer_offsets grows without limit.'
   ),
-  'log.cleaner.threads': int(1, 'Threads that compact.', { update: 'cluster-wide', min: 0, ignored: LATER.threads }),
+  'log.cleaner.threads': int(1, 'The number of log cleaner threads.', {
+    update: 'cluster-wide',
+    min: 0,
+    ignored: LATER.threads
+  }),
   'log.cleaner.backoff.ms': long(15000, 'How long the cleaner waits when there is nothing to compact.', {
     update: 'cluster-wide',
     min: 0
   }),
   'log.cleaner.dedupe.buffer.size': long(
     134217728,
-    'Memory for the keys of one compaction, in bytes. The default is at most 1/16 of the memory of the process.',
+    'Memory for the keys of one compaction, in bytes. The default is at most 1/16 of the process memory.',
     {
       update: 'cluster-wide'
     }
@@ -199,7 +203,7 @@ export const logSettings = {
     ignored: 'the lz4 library supports only one compression level'
   }),
   'compression.zstd.level': int(3, 'The compression level of zstd.', { update: 'cluster-wide', min: -131072, max: 22 }),
-  'num.recovery.threads.per.data.dir': int(2, 'Logs that are recovered at the same time.', {
+  'num.recovery.threads.per.data.dir': int(2, 'The number of logs that are recovered concurrently.', {
     update: 'cluster-wide',
     min: 1,
     ignored: LATER.threads

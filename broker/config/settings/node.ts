@@ -1,12 +1,12 @@
 // The identity and the roles of this node. Names, types, defaults and bounds are Kafka's.
 import { boolean, className, int, LATER, list, long, NEVER, text } from './setting.ts'
 
-const NO_POLICIES = 'there is no JVM, so a policy stops the start'
+const NO_POLICIES = 'there is no JVM, so the broker does not start if a policy is set'
 
 export const nodeSettings = {
   'node.id': int(
     1,
-    'The id of this node in its cluster. Kafka always requires this setting. moldau requires it only if the settings name a controller on another node.',
+    'The id of this node in its cluster. Kafka always requires this setting. moldau requires it only if the settings specify a controller on another node.',
     { min: 0 }
   ),
   'broker.id': int(-1, 'The older name of node.id.'),
@@ -22,7 +22,7 @@ export const nodeSettings = {
   ),
   'broker.session.timeout.ms': int(
     6000,
-    "A broker is fenced if it sends no heartbeat for this long. Kafka's default is 9000; moldau needs less, because a broker sends twelve heartbeats in this time, and the controller notices at once if the broker process ends."
+    "A broker is fenced if it sends no heartbeat for this long. Kafka's default is 9000; moldau needs less, because a broker sends twelve heartbeats in this time, and the controller notices immediately if the broker process exits."
   ),
   'initial.broker.registration.timeout.ms': int(
     60000,
@@ -31,24 +31,24 @@ export const nodeSettings = {
   ),
   'controlled.shutdown.enable': boolean(
     true,
-    'Whether a broker gives its leaderships to other brokers before it stops.',
+    'Whether a broker transfers partition leadership to other brokers before it shuts down.',
     {
-      ignored: 'a stopping broker always gives up its leaderships first'
+      ignored: 'a broker always transfers leadership during a graceful shutdown'
     }
   ),
   'server.max.startup.time.ms': long(NEVER, 'A start that takes longer than this fails.', {
     min: 0,
     internal: true,
-    ignored: 'the broker start has no time limit'
+    ignored: 'broker startup has no timeout'
   }),
   'auto.create.topics.enable': boolean(true, 'Create a topic when a client asks for one that does not exist.'),
   'delete.topic.enable': boolean(true, 'Whether topics can be deleted.'),
   'num.partitions': int(1, 'The number of partitions of a new topic if the request does not specify it.', { min: 1 }),
   'default.replication.factor': int(1, 'The number of replicas of a new topic if the request does not specify it.'),
-  'create.topic.policy.class.name': className(null, 'A Java class that can refuse new topics.', {
+  'create.topic.policy.class.name': className(null, 'A Java class that can reject new topics.', {
     ignored: NO_POLICIES
   }),
-  'alter.config.policy.class.name': className(null, 'A Java class that can refuse changes of settings.', {
+  'alter.config.policy.class.name': className(null, 'A Java class that can reject changes of settings.', {
     ignored: NO_POLICIES
   }),
   'config.providers': list(

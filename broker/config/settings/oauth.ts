@@ -59,7 +59,7 @@ export const oauthSettings = {
     'sasl.oauthbearer.assertion.file': text(null, 'File with a complete assertion.'),
     'sasl.oauthbearer.assertion.private.key.file': text(null, 'File with the key that signs assertions.'),
     'sasl.oauthbearer.assertion.private.key.passphrase': password('Passphrase of the key that signs assertions.'),
-    'sasl.oauthbearer.assertion.template.file': text(null, 'File with further claims for assertions.'),
+    'sasl.oauthbearer.assertion.template.file': text(null, 'File with additional claims for assertions.'),
     'sasl.oauthbearer.jwt.retriever.class': className(
       'org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever',
       'A Java class that fetches tokens.'

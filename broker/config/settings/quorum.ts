@@ -4,7 +4,7 @@ import { boolean, int, LATER, list, long, text } from './setting.ts'
 export const quorumSettings = {
   'controller.quorum.voters': list(
     '',
-    'The static voters as id@host:port. The list must be the same on every voter. From kraft.version 1 on, the metadata log names the voters instead.'
+    'The static voters as id@host:port. The list must be the same on every voter. From kraft.version 1 on, the metadata log lists the voters instead.'
   ),
   'controller.quorum.bootstrap.servers': list(
     '',
@@ -32,7 +32,7 @@ export const quorumSettings = {
   'controller.quorum.request.timeout.ms': int(2000, 'Timeout of requests between controllers.', {
     min: 0
   }),
-  'controller.quorum.retry.backoff.ms': int(20, 'The pause before a failed request is repeated.', {
+  'controller.quorum.retry.backoff.ms': int(20, 'The pause before a failed request is retried.', {
     min: 0,
     ignored: "the pause is 20 ms, Kafka's default, and grows with each failure"
   }),
@@ -90,7 +90,7 @@ export const quorumSettings = {
   'metadata.log.segment.bytes': int(1073741824, 'The maximum size of a segment of the metadata log.', { min: 8388608 }),
   'metadata.log.segment.ms': long(
     604800000,
-    'A new segment of the metadata log begins when the current one reaches this age.'
+    'A new segment of the metadata log is rolled when the current one reaches this age.'
   ),
   'metadata.max.idle.interval.ms': int(
     500,

@@ -11,7 +11,7 @@ export function selectsReplicas(selector: string | null): boolean {
 export const replicationSettings = {
   'min.insync.replicas': int(
     1,
-    'The number of replicas that must have a record before a produce request with acks=all is answered. The value from a file, the environment or a flag is used only at the first start of the cluster. After that, the cluster-wide setting applies (KIP-966, as in Kafka); change it with moldau config set broker min.insync.replicas=N.',
+    'The number of replicas that must have a record before a produce request with acks=all is acknowledged. The value from a file, the environment or a flag is used only at the first start of the cluster. After that, the cluster-wide setting applies (KIP-966, as in Kafka); change it with moldau config set broker min.insync.replicas=N.',
     { update: 'cluster-wide', min: 1 }
   ),
   'unclean.leader.election.enable': boolean(
@@ -36,13 +36,13 @@ export const replicationSettings = {
   ),
   'moldau.progress.timeout.ms': int(
     1500,
-    'A broker is degraded if its disk or a link to it does not respond for this long while the other brokers are well. It then hands over its leaderships and leaves the in-sync replicas. 0: no broker is degraded, not even for a slow disk.',
+    'A broker is marked as degraded if its disk, or a network link to it, does not respond for this long while the other brokers are healthy. A degraded broker transfers partition leadership and leaves the in-sync replicas. 0 disables this detection, including that of slow disks.',
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.replica.fetch.continued': word(
     'slow-disk',
     ['slow-disk', 'always', 'never'],
-    'When a follower goes on receiving records while it syncs earlier ones. That shortens the wait of producers, and costs processor time. slow-disk: while its syncs take about a millisecond or more. always also suits quick disks with a long way between the brokers.',
+    'When a follower continues to fetch records while it fsyncs earlier ones. This lowers produce latency, but costs CPU time. With slow-disk, it does so while fsyncs take about a millisecond or more. The value always also helps with fast disks and high network latency between brokers.',
     { update: 'cluster-wide' }
   ),
   'replica.fetch.backoff.ms': int(1000, 'How long a follower waits after a failed fetch.', {
@@ -55,7 +55,10 @@ export const replicationSettings = {
       min: 0
     }
   ),
-  'replica.fetch.min.bytes': int(1, "The leader answers a follower's fetch when it has at least this many new bytes."),
+  'replica.fetch.min.bytes': int(
+    1,
+    "The leader responds to a follower's fetch when it has at least this many new bytes."
+  ),
   'replica.fetch.response.max.bytes': int(
     10485760,
     "The maximum number of bytes in the response to a follower's fetch.",
@@ -80,9 +83,13 @@ export const replicationSettings = {
   'moldau.applied.users': list('', 'The users that moldau apply has added. The command sets this value.', {
     update: 'cluster-wide'
   }),
-  'moldau.applied.principals': list('', 'The principals whose ACLs moldau apply keeps. The command sets this value.', {
-    update: 'cluster-wide'
-  }),
+  'moldau.applied.principals': list(
+    '',
+    'The principals whose ACLs moldau apply manages. The command sets this value.',
+    {
+      update: 'cluster-wide'
+    }
+  ),
   'moldau.ready.when.in.sync': boolean(
     false,
     'Whether /readyz of a starting broker also waits until its replicas are in sync. A rolling restart can then continue as soon as the broker is ready.'

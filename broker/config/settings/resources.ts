@@ -79,10 +79,10 @@ export const groupSettings = {
     'How long an empty group waits for more members before its first assignment.',
     { min: 0 }
   ),
-  'streams.num.standby.replicas': int(0, 'The number of standby copies of each task.', { min: 0 }),
+  'streams.num.standby.replicas': int(0, 'The number of standby replicas of each task.', { min: 0 }),
   'streams.num.warmup.replicas': int(
     2,
-    'The maximum number of warm-up copies. A warm-up copy prepares a member to take over a task.',
+    'The maximum number of warm-up replicas. A warm-up replica prepares a member to take over a task.',
     { ignored: LATER.warmup, min: 0, internal: true }
   ),
   'streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),

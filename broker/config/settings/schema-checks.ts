@@ -9,7 +9,11 @@ const STRATEGY = {
 }
 
 const validation = (side: string) =>
-  boolean(false, `Whether each ${side} that is not null must name a live schema of the topic's subject.`, ONLY_IF_SET)
+  boolean(
+    false,
+    `Whether each ${side} that is not null must refer to an undeleted schema of the topic's subject.`,
+    ONLY_IF_SET
+  )
 const strategy = (side: string) =>
   text(
     'TopicNameStrategy',
@@ -24,7 +28,7 @@ export const schemaCheckSettings = {
   'confluent.value.subject.name.strategy': strategy('value'),
   'moldau.schema.payload.validation': boolean(
     false,
-    'Whether the keys and values whose schema is validated must also decode with it. If neither is, this validates the values.',
+    'Whether schema validation also decodes each validated key or value with its schema. If neither key nor value validation is enabled, this setting enables it for values.',
     ONLY_IF_SET
   ),
   'redpanda.key.schema.id.validation': validation('key'),

@@ -6,11 +6,11 @@ export const schemaSettings = {
   'moldau.schema.registry': word(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the schema registry is served at moldau.http.listener, at moldau.schema.registry.listener, and to the commands. Callers log in as on the listeners for clients. auto: served if it has a listener of its own, or if moldau.http.listener is a loopback address and moldau.console is not off.'
+    'Whether the schema registry is served at moldau.http.listener, at moldau.schema.registry.listener, and to the commands. Callers authenticate as on the client listeners. auto: served if it has a listener of its own, or if moldau.http.listener is a loopback address and moldau.console is not off.'
   ),
   'moldau.schema.registry.listener': text(
     'off',
-    'An address for the schema registry alone: host:port, or off. It has the TLS of moldau.http.tls.listener. If the port is in use, the broker starts without it.',
+    'A dedicated address for the schema registry: host:port, or off. It uses the TLS settings of moldau.http.tls.listener. If the port is in use, the broker starts without it.',
     { pattern: { like: /^(off|\[[\da-fA-F:.]+\]:\d+|[^\s:]*:\d+)$/, says: 'host:port or off' } }
   ),
   'moldau.schema.registry.topic': text('_schemas', 'The topic with the schemas. It must be the same on all nodes.', {
@@ -19,16 +19,16 @@ export const schemaSettings = {
   'moldau.schema.registry.compatibility': word(
     'BACKWARD',
     COMPATIBILITY_LEVELS,
-    'The compatibility level while the registry has none stored. It must be the same on all nodes.'
+    'The compatibility level that applies until one is set in the registry. It must be the same on all nodes.'
   ),
   'moldau.schema.registry.failover.ms': long(
     -1,
-    'When the newest schemas may have been lost. A restore and a promotion with --now set it. After each change, the next id in each context is higher by at least 10,000.',
+    'The time of the last failover in which the newest schemas may have been lost. It is set by a restore, and by a mirror promotion with --now. Each change raises the next schema id in every context by at least 10,000, so that lost ids are not reused.',
     { min: -1, update: 'cluster-wide' }
   ),
   'moldau.schema.registry.id.range': text(
     '',
-    'Set by the registry: the id of its topic, and the range of the schema ids that this topic gives. A topic that replaces it gives higher ids.',
+    "The id of the registry's topic, and the range of schema ids assigned with that topic. The registry sets this value. If the topic is replaced, the registry assigns higher ids.",
     { pattern: { like: /^([^:]+:\d+:\d+)?$/, says: 'TOPIC_ID:ABOVE:UP_TO' }, update: 'cluster-wide' }
   ),
   'moldau.schema.registry.ignored.groups': list(

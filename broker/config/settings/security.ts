@@ -67,7 +67,7 @@ export const securitySettings = {
   ),
   'sasl.login.callback.handler.class': className(
     null,
-    "The class that handles the callbacks of the login. Only Kafka's own classes are accepted."
+    "The class that handles the callbacks of the JAAS login module. Only Kafka's own classes are accepted."
   ),
   'sasl.login.connect.timeout.ms': int(null, 'Timeout for connections to an identity provider.'),
   'sasl.login.read.timeout.ms': int(null, 'Timeout for responses from an identity provider.'),
@@ -104,9 +104,9 @@ export const securitySettings = {
       null,
       'A Java class that handles the callbacks of the SASL client.'
     ),
-    'sasl.login.class': className(null, 'A Java class that logs in.')
+    'sasl.login.class': className(null, 'A Java class that implements client authentication.')
   }),
-  ...ignoredRows('the broker fetches a new token when a login needs one', {
+  ...ignoredRows('the broker fetches a new token when it needs one to authenticate', {
     'sasl.login.refresh.buffer.seconds': short(300, 'Credentials are renewed at least this long before they expire.', {
       update: 'per-broker'
     }),
@@ -118,7 +118,7 @@ export const securitySettings = {
       'The maximum random delay of a renewal, as a fraction of the lifetime of the credentials.',
       { update: 'per-broker' }
     ),
-    'sasl.login.retry.backoff.max.ms': long(10000, 'The longest wait between two attempts to log in.'),
-    'sasl.login.retry.backoff.ms': long(100, 'The wait after the first failed attempt to log in.')
+    'sasl.login.retry.backoff.max.ms': long(10000, 'The longest wait between two attempts to authenticate.'),
+    'sasl.login.retry.backoff.ms': long(100, 'The wait after the first failed attempt to authenticate.')
   })
 }

@@ -33,7 +33,7 @@ export const sharesSettings = {
   'group.share.initialize.retry.interval.ms': int(
     30000,
     'The pause before the broker tries again to initialise the state of a share partition.',
-    { min: 1, internal: true, ignored: 'a failed initialization is repeated at the next heartbeat' }
+    { min: 1, internal: true, ignored: 'a failed initialization is retried at the next heartbeat' }
   ),
   'group.share.max.assignment.interval.ms': int(15000, 'The longest assignment interval that a group may set.', {
     min: 0
@@ -150,6 +150,6 @@ export const sharesSettings = {
   'share.fetch.purgatory.purge.interval.requests': int(
     1000,
     'The purge interval of the share fetch purgatory, in requests.',
-    { ignored: 'a request is removed as soon as it is answered' }
+    { ignored: 'a request is removed as soon as it completes' }
   )
 }

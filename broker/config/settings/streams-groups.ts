@@ -38,10 +38,10 @@ export const streamsGroupsSettings = {
   }),
   'group.streams.max.session.timeout.ms': int(60000, 'The longest session timeout that a group may set.', { min: 1 }),
   'group.streams.max.size': int(2147483647, 'The maximum number of members of a group.', { min: 1 }),
-  'group.streams.max.standby.replicas': int(2, 'The highest number of standby copies that a group may set.', {
+  'group.streams.max.standby.replicas': int(2, 'The highest number of standby replicas that a group may set.', {
     min: 0
   }),
-  'group.streams.max.warmup.replicas': int(20, 'The highest number of warm-up copies that a group may set.', {
+  'group.streams.max.warmup.replicas': int(20, 'The highest number of warm-up replicas that a group may set.', {
     min: 0,
     internal: true
   }),
@@ -60,10 +60,10 @@ export const streamsGroupsSettings = {
       internal: true
     }
   ),
-  'group.streams.num.standby.replicas': int(0, 'The number of standby copies of each task.', { min: 0 }),
+  'group.streams.num.standby.replicas': int(0, 'The number of standby replicas of each task.', { min: 0 }),
   'group.streams.num.warmup.replicas': int(
     2,
-    'The maximum number of warm-up copies. A warm-up copy prepares a member to take over a task.',
+    'The maximum number of warm-up replicas. A warm-up replica prepares a member to take over a task.',
     { ignored: LATER.warmup, min: 0, internal: true }
   ),
   'group.streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),

@@ -23,12 +23,12 @@ const storeSettings = {
   'moldau.remote.store.path.style': word(
     'auto',
     ['auto', 'true', 'false'],
-    "Whether requests name the bucket in the path instead of the host name. auto: in the path, except on Amazon's servers.",
+    "Whether requests specify the bucket in the path instead of the host name. auto: in the path, except on Amazon's servers.",
     LIVE
   ),
   'moldau.remote.store.ssl.truststore.location': text(
     '',
-    "A PEM file with the S3 server's certificate authority. Default: the variable AWS_CA_BUNDLE, else the public authorities.",
+    "A PEM file with the S3 server's certificate authority. Default: the variable AWS_CA_BUNDLE, else the public CAs.",
     LIVE
   ),
   'moldau.remote.store.access.key.id': password(
@@ -45,7 +45,7 @@ const storeSettings = {
   'moldau.remote.store.encryption': word(
     'auto',
     ['auto', 'AES256', 'aws:kms', 'aws:kms:dsse'],
-    "The server-side encryption that uploads ask for. auto: aws:kms if a key is named, else the bucket's default.",
+    "The server-side encryption that uploads ask for. auto: aws:kms if a key is configured, else the bucket's default.",
     LIVE
   ),
   'moldau.remote.store.encryption.key.id': text(
@@ -55,22 +55,23 @@ const storeSettings = {
   ),
   'moldau.remote.store.request.timeout.ms': int(
     60000,
-    'The time limit of a request to the store, with its body and all its attempts. An attempt is repeated after a third of this time without progress.',
+    'The timeout of an object store request, including its body and all retries. An attempt is retried after a third of this time without progress.',
     { ...LIVE, min: 1 }
   ),
   'moldau.remote.upload.max.age.ms': long(
     3600000,
-    'Records of tiered topics that have waited this long are uploaded, even if their segment is not full; -1: no limit. A longer remote.copy.lag.ms takes precedence. If it is set, the copies of other topics also get a segment after this time, instead of after a day.',
+    'Records of tiered topics that have waited this long are uploaded, even if their segment is not full; -1: no limit. A longer remote.copy.lag.ms takes precedence. If this setting is set, the backup also writes a segment for non-tiered topics after this time, instead of after a day.',
     { ...LIVE, min: 1, or: -1 }
   ),
   'moldau.remote.backup.interval.ms': long(
     60000,
-    'How often a cut of the cluster is saved in the store, if anything has changed; -1: never.',
+    'How often a backup snapshot of the cluster is saved to the object store, if anything has changed; -1: never.',
     { ...LIVE, min: 1, or: -1 }
   ),
   'moldau.remote.backup.history.ms': long(
     86400000,
-    'For how long the store keeps earlier cuts, with the records and topics that were deleted since.',
+    'How long the object store retains earlier backup snapshots, including records and topics that have since ' +
+      'been deleted.',
     { ...LIVE, min: 0 }
   ),
   'moldau.remote.backup.enable': word(
@@ -81,12 +82,12 @@ const storeSettings = {
   ),
   'moldau.remote.sweep.interval.ms': long(
     21600000,
-    'How often the store is listed, to delete the objects that failed uploads and deletions have left behind.',
+    'How often the object store is listed, to delete the objects that failed uploads and deletions have left behind.',
     { ...LIVE, min: 1 }
   ),
   'moldau.remote.cache.bytes': long(
     134217728,
-    'The maximum memory for records, lists and indexes that were read from the store. The default is at most 1/16 of the memory of the process.',
+    'The maximum memory for records, lists and indexes that were read from the object store. The default is at most 1/16 of the process memory.',
     {
       ...LIVE,
       min: 0
@@ -97,11 +98,12 @@ const storeSettings = {
 const kafkaSettings = {
   'remote.log.storage.system.enable': boolean(
     false,
-    'Whether topics can be tiered. It is true if moldau.remote.store names a store, unless it is set to false.'
+    'Whether topics can be tiered. It is true if moldau.remote.store is set, unless this setting is set to false.'
   ),
   'remote.fetch.max.wait.ms': int(
     500,
-    'A fetch that has no other records waits at least this long for the store, even if it asks for a shorter wait.',
+    'A fetch that has no other records waits at least this long for the object store, even if it asks for a ' +
+      'shorter wait.',
     { ...LIVE, min: 1 }
   ),
   'remote.list.offsets.request.timeout.ms': long(30000, 'Timeout of ListOffsets requests that need remote data.', {
@@ -110,7 +112,8 @@ const kafkaSettings = {
   }),
   'remote.log.index.file.cache.total.size.bytes': long(
     1073741824,
-    'The maximum memory for lists and indexes from the store. They also take at most 1/8 of moldau.remote.cache.bytes.',
+    'The maximum memory for lists and indexes from the object store. They also take at most 1/8 of ' +
+      'moldau.remote.cache.bytes.',
     { ...LIVE, min: 1 }
   ),
   'remote.log.manager.copier.thread.pool.size': int(10, 'How many partitions a broker uploads at the same time.', {
@@ -150,7 +153,7 @@ const kafkaSettings = {
     'How often the broker checks which segments must be copied or deleted.',
     { min: 1 }
   ),
-  'remote.log.reader.max.pending.tasks': int(100, 'The maximum number of reads of remote data that wait their turn.', {
+  'remote.log.reader.max.pending.tasks': int(100, 'The maximum number of queued remote reads.', {
     min: 1
   }),
   'remote.log.reader.threads': int(10, 'How many reads of remote data run at the same time.', { ...LIVE, min: 1 }),
@@ -170,8 +173,8 @@ const threadSettings = ignoredRows(LATER.threads, {
   'remote.log.manager.thread.pool.size': int(2, 'Threads that schedule tasks.', { min: 1 })
 })
 
-const retrySettings = ignoredRows('a failed task is repeated after remote.log.manager.task.interval.ms', {
-  'remote.log.manager.task.retry.backoff.max.ms': long(30000, 'The maximum wait before a failed task is repeated.', {
+const retrySettings = ignoredRows('a failed task is retried after remote.log.manager.task.interval.ms', {
+  'remote.log.manager.task.retry.backoff.max.ms': long(30000, 'The maximum wait before a failed task is retried.', {
     min: 1,
     internal: true
   }),
@@ -181,12 +184,12 @@ const retrySettings = ignoredRows('a failed task is repeated after remote.log.ma
   }),
   'remote.log.manager.task.retry.jitter': double(
     '0.2',
-    'The random part of the wait before a failed task is repeated.',
+    'The random part of the wait before a failed task is retried.',
     { min: 0, max: 0.5, internal: true }
   )
 })
 
-const pluginSettings = ignoredRows('tiered storage needs no plug-in; moldau.remote.store names the store', {
+const pluginSettings = ignoredRows('tiered storage needs no plug-in; moldau.remote.store specifies the object store', {
   'remote.log.metadata.custom.metadata.max.bytes': int(
     128,
     'The maximum size of the data that a plug-in stores with a remote segment, in bytes.',

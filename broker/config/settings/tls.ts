@@ -5,7 +5,7 @@ export const tlsSettings = {
   'ssl.allow.dn.changes': boolean(false, 'Whether a new certificate may have another distinguished name.'),
   'ssl.allow.san.changes': boolean(false, 'Whether a new certificate may have other alternative names.'),
   'ssl.cipher.suites': list('', 'The cipher suites that may be used.', { update: 'per-broker' }),
-  'ssl.client.auth': word('none', ['required', 'requested', 'none'], 'Whether clients must show a certificate.', {
+  'ssl.client.auth': word('none', ['required', 'requested', 'none'], 'Whether clients must present a certificate.', {
     update: 'per-broker'
   }),
   'ssl.enabled.protocols': list('TLSv1.2,TLSv1.3', 'The TLS versions that may be used.', { update: 'per-broker' }),
@@ -14,7 +14,7 @@ export const tlsSettings = {
   }),
   'ssl.engine.factory.class': className(
     null,
-    "The class that makes TLS engines. Only Kafka's own classes are accepted.",
+    "The class that creates TLS engines. Only Kafka's own classes are accepted.",
     { update: 'per-broker' }
   ),
   'ssl.key.password': password('Password of the private key.', { update: 'per-broker' }),

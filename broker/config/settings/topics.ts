@@ -38,8 +38,8 @@ export const topicSettings = {
   'file.delete.delay.ms': long(60000, 'How long a deleted file stays on the disk, because readers may still use it.', {
     min: 0
   }),
-  'flush.messages': long(NEVER, 'The log is synced after this many records.', { min: 1 }),
-  'flush.ms': long(NEVER, 'The maximum time between an append and the sync of the log.', { min: 0 }),
+  'flush.messages': long(NEVER, 'The log is fsynced after this many records.', { min: 1 }),
+  'flush.ms': long(NEVER, 'The maximum time between an append and the fsync of the log.', { min: 0 }),
   'follower.replication.throttled.replicas': list(
     '',
     'The follower replicas whose fetch rate is limited while they are out of sync. Given as partition:broker, separated by commas; *: all.',
@@ -82,16 +82,16 @@ export const topicSettings = {
   'min.compaction.lag.ms': long(0, 'The minimum time before a record is compacted.', { min: 0 }),
   'min.insync.replicas': int(
     1,
-    'The number of replicas that must have a record before a produce request with acks=all is answered.',
+    'The number of replicas that must have a record before a produce request with acks=all is acknowledged.',
     { min: 1 }
   ),
   'moldau.remote.backup.enable': word(
     'auto',
     ['auto', 'true', 'false'],
-    "Whether the topic's records are in the backup of a cluster with a store.",
+    "Whether the topic's records are included in the backup, if the cluster has an object store.",
     { onlyIfSet: true }
   ),
-  'moldau.deletion.protection': boolean(false, 'Whether requests to delete the topic are refused.', {
+  'moldau.deletion.protection': boolean(false, 'Whether requests to delete the topic are rejected.', {
     onlyIfSet: true
   }),
   'moldau.remote.upload.max.age.ms': long(
@@ -117,7 +117,7 @@ export const topicSettings = {
   'remote.log.copy.disable': boolean(false, 'Whether the broker stops copying segments to remote storage.'),
   'remote.log.delete.on.disable': boolean(
     false,
-    'Must be true to turn remote.storage.enable off, which deletes the records in the store.'
+    'Must be true to turn remote.storage.enable off, which deletes the records in the object store.'
   ),
   'remote.storage.enable': boolean(
     false,
@@ -128,19 +128,19 @@ export const topicSettings = {
   'segment.bytes': int(1073741824, 'The maximum size of a segment, in bytes.', { min: 1048576 }),
   'segment.index.bytes': int(
     10485760,
-    'The maximum size of an index, in bytes. When the index is full, a new segment begins.',
+    'The maximum size of an index, in bytes. When the index is full, a new segment is rolled.',
     {
       min: 4
     }
   ),
   'segment.jitter.ms': long(
     0,
-    'The maximum random time that is subtracted from segment.ms, so that not all logs begin a new segment at once.',
+    'The maximum random time that is subtracted from segment.ms, so that not all logs roll at the same time.',
     {
       min: 0
     }
   ),
-  'segment.ms': long(604800000, 'A new segment begins when the current one reaches this age.', { min: 1 }),
+  'segment.ms': long(604800000, 'A new segment is rolled when the current one reaches this age.', { min: 1 }),
   'unclean.leader.election.enable': boolean(
     false,
     'Whether a replica that may lack acknowledged records can become the leader.'

@@ -24,7 +24,11 @@ export const CALL_RIGHTS = {
   deleteTopic: on('TOPIC', 'DELETE', 'to undelete or purge it'),
   createTopic: on('TOPIC', 'CREATE', 'to undelete a topic under this name'),
   readTopic: on('TOPIC', 'READ', 'to undelete it under another name'),
-  node: on('CLUSTER', 'CLUSTER_ACTION', 'for the brokers, when they take a cut or ask for the logs of deleted topics')
+  node: on(
+    'CLUSTER',
+    'CLUSTER_ACTION',
+    'for the brokers, when they take a snapshot or ask for the logs of deleted topics'
+  )
 }
 
 type RightKey = keyof typeof CALL_RIGHTS

@@ -18,6 +18,6 @@ export const onSaslAuthenticate = handler({
   guard: null,
   handle: () => ({
     errorCode: ErrorCode.ILLEGAL_SASL_STATE,
-    errorMessage: 'this listener does not use SASL, or the connection has logged in already'
+    errorMessage: 'this listener does not use SASL, or the connection is already authenticated'
   })
 })

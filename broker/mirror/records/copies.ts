@@ -122,7 +122,7 @@ export class Copies {
     } = partition
     let stop = stopOf(parts.metadata.image, topicId, index)
     if (stop?.reason === 'reversing') {
-      const message = `this cluster has got records from offset ${stop.offset} on, after the source's copy was promoted`
+      const message = `this cluster has received records from offset ${stop.offset} on, after the source's copy was promoted`
       stop = logEndOffset === stop.offset ? null : { ...stop, reason: 'diverged', message }
       const refusals = await change(parts, mirror, { kind: 'stop', topicId, partition: index, leaderEpoch, stop })
       if (refusals.length > 0) return
@@ -251,7 +251,7 @@ export class Copies {
       const [[, address]] = some
       const copies = some.map(([copy]) => copy)
       const unanswered = new Set(copies)
-      let reason = 'the source has not told its end offset'
+      let reason = 'the source has not reported its end offset'
       const askedMs = this.#context.parts.clock.monotonicMs()
       await listSourceOffsets(source.linkTo(address), copies, LATEST, (copy, errorCode, offset) => {
         unanswered.delete(copy)
@@ -269,6 +269,6 @@ export class Copies {
 function whyMissing(errorCode: number, hasPartition: boolean): string {
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return 'the source has no such topic'
   if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return LACKS_READ
-  if (errorCode !== ErrorCode.NONE) return `the source answers ${errorName(errorCode)}`
+  if (errorCode !== ErrorCode.NONE) return `the source responds with ${errorName(errorCode)}`
   return hasPartition ? 'the partition has no leader at the source' : "the source's topic has fewer partitions"
 }

@@ -313,7 +313,7 @@ export class PartitionCopy {
 
   #refused(errorCode: number): void {
     const isDenied = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    this.failed(isDenied ? LACKS_READ : `the source answers ${errorName(errorCode)}`, { isDenied })
+    this.failed(isDenied ? LACKS_READ : `the source responds with ${errorName(errorCode)}`, { isDenied })
   }
 
   #backOff(): void {

@@ -109,7 +109,7 @@ export function step(copy: Copy, input: Input): Effect[] {
       else backOff(copy, effects)
       break
     case 'identified':
-      if (!input.isSameTopic) stop(copy, 'recreated', "the source's topic was deleted and made again")
+      if (!input.isSameTopic) stop(copy, 'recreated', "the source's topic was deleted and recreated")
       else if (copy.stop?.reason === 'recreated') copy.stop = null
       break
     case 'accepted':

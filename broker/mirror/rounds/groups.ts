@@ -187,7 +187,7 @@ export class GroupCopies {
     const passing = refused.find(each => isRetriable(each.errorCode))
     if (passing) throw new MoldauError('ERR_REQUEST_FAILED', textOf(passing))
     const names = someOf(inUse.map(each => each.groupId))
-    const notes = names ? [`${names}: the source's offsets are not taken while the group has members here`] : []
+    const notes = names ? [`${names}: the source's offsets are not copied while the group has members here`] : []
     return { obstacles: obstaclesOf(null, refused.map(textOf)), notes }
   }
 }

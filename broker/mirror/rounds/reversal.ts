@@ -82,7 +82,7 @@ export async function reversalRefusal(
   if (origin?.sourceTopicId !== topicId)
     return 'the source has no mirror that has promoted a copy of it, or had a node of 0.3.0 then'
   if (origin.ends === null) return 'its promotion was forced, or has aborted transactions'
-  if (partitions.length !== origin.ends.length) return 'it has got partitions here since its promotion'
+  if (partitions.length !== origin.ends.length) return 'partitions were added here after its promotion'
   const ends = await ownEnds(
     o,
     partitions.map((_, partition) => ({ topic: name, partition }))

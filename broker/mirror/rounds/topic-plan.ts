@@ -101,7 +101,10 @@ class Planner {
     if (isGone || (copy && !isSameTopic(copy, topicId)) || isPromotedName(parts.metadata.image, mirror.name, name))
       return
     if (typeof described === 'number' && !NOT_SHOWN.includes(described)) {
-      obstacles.push({ topic: name, text: `the settings of topic ${name}: the source answers ${errorName(described)}` })
+      obstacles.push({
+        topic: name,
+        text: `the settings of topic ${name}: the source responds with ${errorName(described)}`
+      })
       return
     }
     if (!copy && mirror.settings.isReverse) {

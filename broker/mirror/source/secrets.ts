@@ -23,8 +23,11 @@ export function unseal(sealed: string, secret: string): SourceProperties {
   const bytes = Buffer.from(sealed, 'base64')
   const properties = decrypt(bytes, '') ?? decrypt(bytes, secret)
   if (properties !== null) return properties
-  const advice = "give all brokers the same value, or store the login again with 'moldau mirror update --config'"
-  throw new MoldauError('ERR_CONFIG', `the source's login was stored with another moldau.mirror.secret; ${advice}`)
+  const advice = "give all brokers the same value, or store the credentials again with 'moldau mirror update --config'"
+  throw new MoldauError(
+    'ERR_CONFIG',
+    `the source's credentials were stored with another moldau.mirror.secret; ${advice}`
+  )
 }
 
 function decrypt(bytes: Buffer, secret: string): SourceProperties | null {

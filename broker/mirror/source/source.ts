@@ -73,7 +73,7 @@ export class Source {
     if (telling !== undefined) throw telling
     const reasons = failures.map(each => each.message).sort()
     const cause = failures.find(each => each.code === 'ERR_REFUSED')
-    throw new MoldauError('ERR_DISCONNECTED', `the source does not answer: ${reasons.slice(0, 3).join('; ')}`, {
+    throw new MoldauError('ERR_DISCONNECTED', `the source does not respond: ${reasons.slice(0, 3).join('; ')}`, {
       cause
     })
   }
@@ -135,7 +135,7 @@ export class Source {
     if (expected !== null && found !== expected)
       throw new OtherCluster(
         'ERR_CONFIG',
-        `${where} belongs to cluster ${found}, but the source is cluster ${expected}; if it was restored or mirrored from that one, 'moldau mirror update ${this.#o.name} --new-source' goes on there`
+        `${where} belongs to cluster ${found}, but the source is cluster ${expected}; if it was restored or mirrored from that one, 'moldau mirror update ${this.#o.name} --new-source' continues there`
       )
     if (response.brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', `${where}: the broker is starting`)
     this.#asked = where
@@ -158,7 +158,7 @@ export class Source {
 /** Throws ERR_REQUEST_FAILED. */
 export function checkAnswer(errorCode: number, what: string): void {
   if (errorCode === ErrorCode.NONE) return
-  throw new MoldauError('ERR_REQUEST_FAILED', `${what}: the source answers ${errorName(errorCode)}`)
+  throw new MoldauError('ERR_REQUEST_FAILED', `${what}: the source responds with ${errorName(errorCode)}`)
 }
 
 /** Whoever creates a mirror must not be able to send a broker's files, or its identity, to another host. */

@@ -44,6 +44,6 @@ export async function* committedBatches(
       else if (!isTransactional(bytes, at) || !aborting.has(producerId(bytes, at)))
         yield bytes.subarray(at, at + sizeInBytes(bytes, at))
     }
-    if (offset <= asked) throw new MoldauError('ERR_MALFORMED', `no whole batch has arrived for offset ${asked}`)
+    if (offset <= asked) throw new MoldauError('ERR_MALFORMED', `no complete batch has arrived for offset ${asked}`)
   }
 }

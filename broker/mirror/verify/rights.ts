@@ -15,7 +15,7 @@ export async function compareRights(context: MirrorContext, topics: readonly str
   if (typeof there === 'string')
     return {
       differences: [],
-      unchecked: ['the rights: the source does not show its ACLs; its user needs Describe on the cluster']
+      unchecked: ['permissions: the source does not show its ACLs; its user needs Describe on the cluster']
     }
   if (!config.get('authorizer.class.name'))
     return {

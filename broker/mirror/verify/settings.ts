@@ -40,7 +40,7 @@ export async function compareSettings(context: MirrorContext, topics: readonly s
   const unchecked = Array.from(
     groupedBy(hidden, each => each.errorCode),
     ([errorCode, some]) =>
-      `the settings of ${someOf(some.map(each => each.subject))}: the source answers ${errorName(errorCode)}`
+      `the settings of ${someOf(some.map(each => each.subject))}: the source responds with ${errorName(errorCode)}`
   )
   return { differences, unchecked }
 }

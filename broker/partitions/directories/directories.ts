@@ -92,7 +92,7 @@ export class ReplicaDirectories {
     const { catalog, metadata, nodeId } = this.#o
     const only = this.#only
     if (only === undefined && metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES) {
-      throw new MoldauError('ERR_CONFIG', 'log.dirs: several directories need metadata.version 3.7-IV2 or later')
+      throw new MoldauError('ERR_CONFIG', 'log.dirs: multiple log directories need metadata.version 3.7-IV2 or later')
     }
     const before = metadata.image.brokers.get(nodeId)?.logDirs ?? []
     this.#isReplaced = only === catalog.ofMetadata && !before.includes(only.directoryId)

@@ -494,7 +494,7 @@ export class Partition {
     if (this.#leader === null) throw new MoldauError('ERR_NOT_LEADER', `this broker is not the leader of ${this}`)
     const result = this.appendAsLeader(batch, 'coordinator')
     if (result.kind === 'refused') {
-      throw new MoldauError('ERR_LOG_OFFLINE', `${this} refused records: ${result.errorMessage ?? result.errorCode}`)
+      throw new MoldauError('ERR_LOG_OFFLINE', `${this} rejected records: ${result.errorMessage ?? result.errorCode}`)
     }
     return this.log.logEndOffset
   }

@@ -47,7 +47,7 @@ function stateIn(file: string, text: string): QuorumState {
     throw new MoldauError('ERR_MALFORMED', 'quorum-state does not match its checksum')
   } catch (error) {
     if (!isFailure(error)) throw error
-    const advice = 'if it is damaged, delete it: the node then votes only when it has caught up'
+    const advice = 'if it is corrupt, delete it: the node then votes only when it has caught up'
     throw new MoldauError(error.code, `${file}: ${error.message}; ${advice}`, { cause: error })
   }
 }

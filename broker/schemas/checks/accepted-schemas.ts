@@ -60,7 +60,7 @@ export class AcceptedSchemas {
   /** A string says why the topic refuses the schema. Rejects with Undecided. */
   find(topic: CheckedTopic, side: Side, schemaId: number | string): Promise<Accepted | string> {
     const clock = this.#clock
-    const late = (): Undecided => new Undecided(`the registry has not answered within ${LOOK_UP_MS} ms`)
+    const late = (): Undecided => new Undecided(`the registry has not responded within ${LOOK_UP_MS} ms`)
     if (clock.monotonicMs() < this.#pausedUntilMs) return Promise.reject(late())
     return new Promise((resolve, reject) => {
       const timer = clock.after(LOOK_UP_MS, () => {

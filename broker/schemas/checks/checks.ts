@@ -98,7 +98,7 @@ export class Checks implements BatchCheck {
     const unnamed = named.filter(each => each.schemaId === null)
     if (unnamed.length > 0) return unnamed.map(withoutSchema)
     if (named.length > NAMED_MAX)
-      return [{ ...named[NAMED_MAX]!, problem: `names a further schema, and a batch may name only ${NAMED_MAX}` }]
+      return [{ ...named[NAMED_MAX]!, problem: `names an additional schema, and a batch may name only ${NAMED_MAX}` }]
     const schemas: BatchSchema[] = []
     // One at a time, so that a batch with many unknown ids costs one look-up.
     for (const { side, schemaId, index } of named as readonly (Named & BatchSchema)[]) {

@@ -127,7 +127,7 @@ async function get<T>(call: CallRegistry, url: string): Promise<T | null> {
   const { error_code: code, message } = JSON.parse(body) as { error_code: number; message: string }
   // A plain 404 says that there is no such route, and nothing about the schema.
   if (status === 404 && code !== 404) return null
-  throw new Undecided(`the registry answers: ${message}`)
+  throw new Undecided(`the registry responds: ${message}`)
 }
 
 function subjectsText(subjects: readonly string[]): string {

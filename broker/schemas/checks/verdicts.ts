@@ -25,7 +25,7 @@ export function invalidRecords(topic: string, faults: readonly Fault[]): Refusal
     .filter((each, at) => each.index !== faults[at - 1]?.index)
     .map(({ index, side, problem }) => ({ batchIndex: index, batchIndexErrorMessage: `the ${side} ${problem}` }))
   const { batchIndex, batchIndexErrorMessage } = recordErrors[0]!
-  const errorMessage = `topic ${topic} refuses record ${batchIndex} of the batch: ${batchIndexErrorMessage}`
+  const errorMessage = `topic ${topic} rejects record ${batchIndex} of the batch: ${batchIndexErrorMessage}`
   return { kind: 'refused', errorCode: ErrorCode.INVALID_RECORD, errorMessage, recordErrors }
 }
 

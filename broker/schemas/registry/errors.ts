@@ -27,7 +27,7 @@ export const tooLarge = withCode(42209)
 export const storeFailed = withCode(50001)
 export const timedOut = withCode(50002)
 
-export const CANNOT_LOG_IN = 'The registry cannot log in to the inter-broker listener'
+export const CANNOT_LOG_IN = 'The registry cannot authenticate to the inter-broker listener'
 
 export const noSubject = (subject: string): RegistryError => new RegistryError(40401, `Subject '${subject}' not found.`)
 export const noVersion = (version: number): RegistryError => new RegistryError(40402, `Version ${version} not found.`)

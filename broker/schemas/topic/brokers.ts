@@ -41,7 +41,7 @@ export function checkCode(errorCode: number, what: string, message?: string | nu
   if (errorCode === ErrorCode.NONE) return
   const text = `${what}: ${message || errorMessage(errorCode)}`
   if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
-    throw storeFailed(`${text} The registry logs in as its broker; add that user to super.users`)
+    throw storeFailed(`${text} The registry authenticates as its broker; add that user to super.users`)
   }
   const mayPass = isRetriable(errorCode) || errorCode === ErrorCode.INVALID_REPLICATION_FACTOR
   throw mayPass ? new MoldauError('ERR_REQUEST_FAILED', text) : storeFailed(text)

@@ -22,12 +22,12 @@ export function unusable(reason: string): MoldauError {
 }
 
 export function damaged(): MoldauError {
-  return unusable('it is damaged or incomplete')
+  return unusable('it is corrupt or incomplete')
 }
 
 export function wrongStorePassword(password: string | null): MoldauError {
   if (password === null) return unusable('it is encrypted, and no password is set for it')
-  return unusable('the password of the store is wrong, or the file is damaged')
+  return unusable('the password of the key or trust store is wrong, or the file is corrupt')
 }
 
 export function wrongKeyPassword(password: string | null): MoldauError {
@@ -42,7 +42,7 @@ export function certificateFrom(der: Buffer): X509Certificate {
     void certificate.publicKey
     return certificate
   } catch {
-    throw unusable('a certificate in it is damaged')
+    throw unusable('a certificate in it is corrupt')
   }
 }
 
@@ -50,6 +50,6 @@ export function keyFrom(der: Buffer, type: 'pkcs8' | 'pkcs1' | 'sec1' = 'pkcs8')
   try {
     return createPrivateKey({ key: der, format: 'der', type })
   } catch {
-    throw unusable('the private key in it is damaged')
+    throw unusable('the private key in it is corrupt')
   }
 }

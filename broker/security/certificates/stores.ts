@@ -87,7 +87,7 @@ function pemOf(key: KeyObject): string {
   try {
     return key.export({ type: 'pkcs8', format: 'pem' }).toString()
   } catch {
-    throw unusable('the private key in it is damaged')
+    throw unusable('the private key in it is corrupt')
   }
 }
 

@@ -77,7 +77,7 @@ export class ProviderEndpoint {
     try {
       return await bodyOf(await this.#send(request, tls, signal))
     } catch (error) {
-      throw this.failure(signal.aborted ? `no answer within ${this.#timeoutMs} ms` : reasonOf(error as Error))
+      throw this.failure(signal.aborted ? `no response within ${this.#timeoutMs} ms` : reasonOf(error as Error))
     }
   }
 
@@ -137,7 +137,7 @@ async function bodyOf(response: IncomingMessage): Promise<string> {
 function reasonOf(error: Error): string {
   const code = systemCode(error) ?? ''
   const advice = /SELF_SIGNED|^UNABLE_TO_/.test(code)
-    ? "; the option ssl.truststore.location of the JAAS entry must contain the provider's authority"
+    ? "; the option ssl.truststore.location of the JAAS entry must contain the provider's CA certificate"
     : ''
   return (tlsReason(error) || code) + advice
 }

@@ -64,7 +64,7 @@ function tokenRequest(properties: Properties, jaas: LoginModule['options']): Pro
 /** The options are those of Kafka's OAuthBearerUnsecuredLoginCallbackHandler. */
 function unsignedTokens(jaas: LoginModule['options'], clock: Clock): () => Promise<string> {
   const claims: Record<string, unknown> = Object.fromEntries(optionsAfter(jaas, 'unsecuredLoginStringClaim_'))
-  if (Object.keys(claims).length === 0) failSetting(`a login with OAUTHBEARER needs ${ENDPOINT}`)
+  if (Object.keys(claims).length === 0) failSetting(`authentication with OAUTHBEARER needs ${ENDPOINT}`)
   for (const [name, text] of optionsAfter(jaas, 'unsecuredLoginNumberClaim_')) claims[name] = Number(text)
   // The first character of a list is its separator.
   for (const [name, text] of optionsAfter(jaas, 'unsecuredLoginListClaim_'))

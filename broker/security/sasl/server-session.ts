@@ -91,13 +91,13 @@ export class ServerSession {
     if (attempt !== null && (current === null || this.#hasFailed)) return this.#refuse(frame, connection)
     if (current === null) {
       if (apiKey !== apiVersions.key || ++this.#apiVersionsCount > API_VERSIONS_MAX) {
-        throw new MoldauError('ERR_WRONG_PROTOCOL', 'the client has sent a request without a SASL login')
+        throw new MoldauError('ERR_WRONG_PROTOCOL', 'the client has sent a request without SASL authentication')
       }
     } else if (this.#o.clock.monotonicMs() >= current.endsMs) {
       this.#o.counts.expired++
       throw new MoldauError(
         'ERR_CLOSED',
-        `the session of ${current.identity.principal} has expired without a new login`
+        `the session of ${current.identity.principal} has expired without re-authentication`
       )
     }
     return this.#o.next(frame, connection)
@@ -105,8 +105,8 @@ export class ServerSession {
 
   #refuse(frame: Buffer, connection: Connection): Promise<Response> {
     const why = this.#hasFailed
-      ? 'the SASL login was refused'
-      : 'a request has arrived before the end of the SASL login'
+      ? 'SASL authentication was rejected'
+      : 'a request has arrived before the end of SASL authentication'
     const refusal = refuseUnexpected(frame, why)
     connection.hold()
     return this.#fail(new LoginFailure(why), connection).then(() => refusal)

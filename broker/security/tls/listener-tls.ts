@@ -180,7 +180,7 @@ async function sourcesOf(listener: Listener, config: BrokerConfig, files: FileRe
 /** A node needs no certificate of its own for a listener that the node connects to but does not serve. */
 async function load(sources: TlsSources, isOutgoing: boolean): Promise<Loaded> {
   if (sources.keyStore === null && !isOutgoing) {
-    failSetting("TLS needs ssl.keystore.location or ssl.keystore.key; 'moldau secure' makes certificates")
+    failSetting("TLS needs ssl.keystore.location or ssl.keystore.key; 'moldau secure' creates certificates")
   }
   return { ...(await loadTlsMaterial(sources)), sources, clientAuth: valueIn(sources.properties, 'ssl.client.auth') }
 }

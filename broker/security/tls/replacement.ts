@@ -121,7 +121,8 @@ async function connectionRefusal(before: Stores, after: Stores, use: ListenerUse
 }
 
 const NEW_AUTHORITY =
-  'the key store needs the whole chain, and all trust stores need an authority as long as any node has its certificate'
+  'the key store needs the whole chain, and all trust stores need a CA for as long as any node uses a certificate ' +
+  'from it'
 
 interface Trial {
   readonly client: Stores

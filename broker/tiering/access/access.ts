@@ -130,7 +130,7 @@ export class Access implements StoreAccess {
     const used = this.#used
     if (used === null || (used.hasWorked && used.isConfirmed)) return null
     return this.refresh(0, ADMIN_WAIT_MS).then(hasEnded => {
-      const why = used.failure?.message ?? (hasEnded ? null : `${used.place}: no answer within ${ADMIN_WAIT_MS} ms`)
+      const why = used.failure?.message ?? (hasEnded ? null : `${used.place}: no response within ${ADMIN_WAIT_MS} ms`)
       return why === null ? null : `remote.storage.enable=true: ${why}`
     })
   }
@@ -174,7 +174,7 @@ export class Access implements StoreAccess {
     if (this.#used !== null) return this.#used
     const settings = namedStore(this.#o.config)
     if (settings === null)
-      throw new MoldauError('ERR_REMOTE_STORE', `${STORE} names no store on broker ${this.#o.nodeId}`)
+      throw new MoldauError('ERR_REMOTE_STORE', `${STORE} specifies no object store on broker ${this.#o.nodeId}`)
     const parts = { ...this.#o, counts: this.requests, probe: (store: ObjectStore) => this.#probe(store) }
     const url = this.#o.store?.url ?? urlOf(settings.address)
     this.#used = new UsedStore(parts, url, placeOf(settings.address), () => this.#openClient(settings))

@@ -37,7 +37,7 @@ export async function openStore(settings: StoreSettings, options: OpenOptions): 
     },
     async authorities() {
       if (authorityFile === undefined) return null
-      const name = `the authority ${authorityFile}`
+      const name = `the CA certificate ${authorityFile}`
       const bytes = await files.readFile(authorityFile)
       if (bytes === null) throw new MoldauError('ERR_CONFIG', `${name} does not exist`)
       return await readTrustStore({ type: 'PEM', bytes, password: null, keyPassword: null, name })

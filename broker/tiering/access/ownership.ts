@@ -103,7 +103,10 @@ export class Ownership {
     const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence: 1 }) }
     await state.commit({ ...entry, expectedSequence: 0, leaderEpoch: -1 })
     if (lastCutNumber(metadata.image) === 0)
-      throw new MoldauError('ERR_REQUEST_FAILED', 'the controller has refused to begin the history; try again')
+      throw new MoldauError(
+        'ERR_REQUEST_FAILED',
+        'the controller has rejected the start of the backup history; try again'
+      )
   }
 
   /** Takes the prefix back from a restored cluster or a clone. A new writer makes a clone a rival. */
@@ -164,7 +167,7 @@ export class Ownership {
     }
     const cause = 'this cluster has started on older disks, or a clone of it writes there'
     const choice =
-      "to get the later state, run moldau restore in an empty cluster; give a clone another store; to go on from this cluster's state, run moldau store claim"
+      "to get the later state, run moldau restore in an empty cluster; give a clone another store; to continue from this cluster's state, run moldau store claim"
     throw new NotOwner(
       'ahead',
       `${this.#store.url} is ahead of this cluster, which neither writes nor deletes there: ${cause}; ${choice}`
@@ -178,18 +181,18 @@ export class Ownership {
     if (standing === 'taken over')
       throw new NotOwner(
         standing,
-        `${url} was taken over by a cluster that was restored from it; this one writes no more there; if that was a mistake, stop the other one and run moldau store claim`
+        `${url} was taken over by a cluster that was restored from it; this cluster has stopped writing there; if that was a mistake, stop the other one and run moldau store claim`
       )
     if (standing === 'shared') {
       const choice =
-        'restore that cluster with moldau restore, or name another prefix; moldau store claim gives its backup up'
+        'restore that cluster with moldau restore, or use another prefix; moldau store claim discards its backup'
       throw new NotOwner(
         standing,
         `${url} also has the claim of another cluster, so this one neither writes nor deletes there; ${choice}`
       )
     }
     if (standing === 'foreign') {
-      const choice = 'name another prefix, or bring that cluster back into an empty one with moldau restore'
+      const choice = 'use another prefix, or bring that cluster back into an empty one with moldau restore'
       throw new NotOwner(standing, `${url} belongs to another cluster; ${choice}`)
     }
     const moves = this.#mayMove && owner.place !== this.#place
@@ -198,7 +201,7 @@ export class Ownership {
       if (!mayBegin) throw this.unclaimed(owner)
       // The sweeps of a new owner would delete what a cluster has left, such as in a copy that lacks the claims.
       if (claims.length > 0 || !(await hasClusterData(this.#store))) return 1
-      const choice = 'name an empty prefix, or bring that cluster back into an empty one with moldau restore'
+      const choice = 'use an empty prefix, or bring that cluster back into an empty one with moldau restore'
       throw new NotOwner('foreign', `${url} has no owner, but the objects of another cluster; ${choice}`)
     }
     if (!moves) return null
@@ -212,7 +215,7 @@ export class Ownership {
   unclaimed({ claim, place }: Owner): NotOwner {
     const why =
       place === this.#place
-        ? `lacks this cluster's claim ${OWNERS}/${claim}: it was emptied, or the brokers reach different stores under this name; to begin anew, name another prefix`
+        ? `lacks this cluster's claim ${OWNERS}/${claim}: it was emptied, or the brokers reach different stores under this name; to start over, use another prefix`
         : `is not this cluster's store, which is ${place}; name that one on all brokers, or copy all its objects first`
     return new NotOwner('unclaimed', `${this.#place} ${why}`)
   }

@@ -274,5 +274,5 @@ export function readLocal(
 }
 
 function tooSlow(): MoldauError {
-  return new MoldauError('ERR_TIMEOUT', 'the object store has not answered in time')
+  return new MoldauError('ERR_TIMEOUT', 'the object store has not responded in time')
 }

@@ -73,7 +73,7 @@ function returnAdvice(nodes: readonly NodeState[]): string {
     ...(down.length > 0 ? [`start ${namesOf(down)}`] : []),
     ...(silent.length > 0
       ? [
-          `check whether ${namesOf(silent)} ${silent.length === 1 ? 'is' : 'are'} paused, overloaded, switched off or cut off from the network`
+          `check whether ${namesOf(silent)} ${silent.length === 1 ? 'is' : 'are'} paused, overloaded, switched off or isolated from the network`
         ]
       : [])
   ].join('; ')
@@ -146,7 +146,7 @@ function evidenceOf(survey: Survey, { id, condition }: NodeState): string {
   const visit = survey.visits.find(each => each.id === id)
   const reach = visit?.reach
   if (visit && reach === 'refused') return `no process listens at ${addressText(visit.address)}`
-  if (visit && reach === 'silent') return `${addressText(visit.address)} accepts connections, but is silent`
+  if (visit && reach === 'silent') return `${addressText(visit.address)} accepts connections, but does not respond`
   if (visit && (reach === 'unreachable' || reach === 'unresolved' || reach === 'slow look-up'))
     return `${addressText(visit.address)}: ${listenerProblem(reach)}`
   const probes = statusesOf(survey).flatMap(each => each.controllers.filter(({ nodeId }) => nodeId === id))
@@ -171,7 +171,7 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
       text: `; broker ${link.from} cannot reach node ${link.nodeId} at ${link.address}: ${link.reason}`,
       advice:
         link.outcome === 'rejected'
-          ? 'check the certificates and logins of the controller listener on both nodes'
+          ? 'check the certificates and credentials of the controller listener on both nodes'
           : nameTrouble?.hasAddress === false
             ? `check ${nameServers}`
             : `check the network and the firewalls between the nodes${nameTrouble ? `, then ${nameServers}` : ''}`
@@ -182,7 +182,7 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
       const { text, advice } = explain(failed.filter(each => each.from === id))
       return {
         level: isFenced ? 'warning' : 'problem',
-        text: `broker ${id} is cut off: it answers here, but has no contact with the controller${text}`,
+        text: `broker ${id} is cut off: it responds here, but has no contact with the controller${text}`,
         advice: `${advice}; broker ${id} rejoins by itself${isVoter ? '; stop no other voter meanwhile' : ''}`
       }
     })
@@ -209,7 +209,7 @@ function rejectedByBrokers(survey: Survey, { nodes }: Nodes): readonly Finding[]
       const text = `the certificate of node ${id} has expired, so the other nodes cannot connect to ${rejection.address}`
       return [{ level: 'problem', text, advice: RENEWAL_ADVICE }]
     }
-    const advice = `check the certificates and logins of the controller listener on node ${id} and on the brokers`
+    const advice = `check the certificates and credentials of the controller listener on node ${id} and on the brokers`
     return [{ level: 'problem', text: `the brokers cannot connect to node ${id}: ${rejection.reason}`, advice }]
   })
 }
@@ -234,7 +234,7 @@ function fullDisks(survey: Survey): readonly Finding[] {
       const space = `${bytesText(freeBytes)} free, and the reserve is ${bytesText(reserveBytes)}`
       return {
         level: 'problem',
-        text: `the disk of broker ${nodeId} is full, so it takes no records: ${directory} has ${space}`,
+        text: `the disk of broker ${nodeId} is full, so it accepts no records: ${directory} has ${space}`,
         advice: `${ROOM_ADVICE}; the broker resumes by itself`
       }
     })

@@ -15,7 +15,7 @@ export function clockFindings(survey: Survey): readonly Finding[] {
   const found: Finding[] = wrong.map(({ nodeId, offsetMs }) => ({
     level: 'warning',
     text: `the clock of node ${nodeId} is ${directionOf(offsetMs)} the other brokers' clocks`,
-    advice: `synchronize the clock of node ${nodeId} with NTP; meanwhile it goes by the time of the others`
+    advice: `synchronize the clock of node ${nodeId} with NTP; meanwhile it uses the time of the other brokers`
   }))
   const doubting = clocks.filter(each => each.doubtMs > TOLERATED_MS)
   if (wrong.length === 0 && doubting.length > 0) {

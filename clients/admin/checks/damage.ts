@@ -12,18 +12,18 @@ export function damageFindings(statuses: readonly Pick<Status, 'nodeId' | 'integ
     const { damaged, damagedCount, repairedCount } = integrity
     const findings = damaged.slice(0, RANGES_SHOWN).map((range): Finding => {
       const where = `offsets ${range.firstOffset} to ${range.lastOffset} of ${range.topic}:${range.partition}`
-      if (range.reason === '') return { level: 'warning', text: `broker ${nodeId} is repairing the damaged ${where}` }
-      const text = `${where} are damaged on broker ${nodeId}, and it has found no good copy: ${range.reason}`
+      if (range.reason === '') return { level: 'warning', text: `broker ${nodeId} is repairing the corrupt ${where}` }
+      const text = `${where} are corrupt on broker ${nodeId}, and it has found no intact copy: ${range.reason}`
       return { level: 'problem', text, advice: waysPast(nodeId, range) }
     })
     if (damagedCount > RANGES_SHOWN) {
-      const text = `broker ${nodeId} has ${plural(damagedCount - RANGES_SHOWN, 'more damaged range')}`
-      findings.push({ level: 'warning', text, advice: `its log events 'log-damaged' name them` })
+      const text = `broker ${nodeId} has ${plural(damagedCount - RANGES_SHOWN, 'more corrupt range')}`
+      findings.push({ level: 'warning', text, advice: "its log events 'log-damaged' list them" })
     }
     if (repairedCount > 0) {
       findings.push({
         level: 'warning',
-        text: `broker ${nodeId} has repaired ${plural(repairedCount, 'damaged range')} of its logs since its start`,
+        text: `broker ${nodeId} has repaired ${plural(repairedCount, 'corrupt range')} of its logs since its start`,
         advice: `no record was lost, but check the disk and the memory of that machine; its log events 'log-repaired' name the files`
       })
     }
@@ -38,9 +38,10 @@ export function refusedLogFindings(statuses: readonly Pick<Status, 'nodeId' | 'r
         level: 'problem',
         text: `broker ${nodeId} cannot open its log of ${name}: ${reason.replace(`${name}: `, '')}`,
         advice:
-          `start the brokers of the other replicas; if none leads then, 'moldau topic elect ${name.replace(/-(?=\d+$)/, ':')} --unclean' ` +
-          `takes the best of their logs, which may lack the newest records, and broker ${nodeId} sets its files aside; ` +
-          'without another replica, restore the log from a backup (docs/reference/backup-and-undelete.md)'
+          "start the brokers of the other replicas; if none leads then, 'moldau topic elect " +
+          `${name.replace(/-(?=\d+$)/, ':')} --unclean' takes the best of their logs, which may lack the newest ` +
+          `records, and broker ${nodeId} quarantines its files; without another replica, restore the log from a ` +
+          'backup (docs/reference/backup-and-undelete.md)'
       })
     )
   )

@@ -58,13 +58,15 @@ function ofForwardedProducers({ brokerId, cause }: Degradation, survey: Survey):
 
 function ofVerdict(verdict: Degradation, survey: Survey): Finding {
   const { brokerId, cause, leavesIsr, count, returnsInMs } = verdict
-  const effect = `it leads only what no other broker can${leavesIsr ? ', and is kept out of the in-sync replicas' : ''}`
+  const effect =
+    'it leads only partitions that no other broker can ' +
+    `lead${leavesIsr ? ', and is kept out of the in-sync replicas' : ''}`
   if (returnsInMs >= 0) {
     const what = cause.startsWith('disk-') ? 'its disk' : 'its links or its process'
     return {
       level: 'warning',
-      text: `broker ${brokerId} has had trouble with ${what}${count > 1 ? ` ${count} times` : ''}, and is well again; ${effect}`,
-      advice: `it returns in ${ageText(returnsInMs)} if it stays well; stop no other broker meanwhile`
+      text: `broker ${brokerId} has had trouble with ${what}${count > 1 ? ` ${count} times` : ''}, and is healthy again; ${effect}`,
+      advice: `it returns in ${ageText(returnsInMs)} if it stays healthy; stop no other broker meanwhile`
     }
   }
   const { text, advice } = causeOf(verdict, survey)
@@ -97,7 +99,7 @@ function causeOf({ brokerId, cause, peers }: Degradation, survey: Survey): { tex
     case 'slow':
       return {
         text: `broker ${brokerId} is slow to exchange messages with ${brokers(peers)}`,
-        advice: 'check its processors, and the delay of the network between the brokers'
+        advice: 'check its CPU load, and the network latency between the brokers'
       }
     default:
       return { text: `broker ${brokerId} is degraded: ${cause}`, advice: 'check its log' }
@@ -107,13 +109,13 @@ function causeOf({ brokerId, cause, peers }: Degradation, survey: Survey): { tex
 function hangText(brokerId: BrokerId, health: Health | undefined): string {
   const [worst] = health?.disks.toSorted((a, b) => b.waitMs - a.waitMs) ?? []
   const where = worst !== undefined && worst.waitMs > 0 ? ` in ${worst.directory}` : ''
-  const detail = health ? `: a sync${where} has not ended for ${ageText(health.oldestSyncMs)}` : ''
+  const detail = health ? `: an fsync${where} has been pending for ${ageText(health.oldestSyncMs)}` : ''
   return `the disk of broker ${brokerId} hangs${detail}`
 }
 
 function slowText(brokerId: BrokerId, health: Health | undefined): string {
   const [worst] = health?.disks.toSorted((a, b) => b.medianMs - a.medianMs) ?? []
-  return `the disk of broker ${brokerId} is slow${worst ? `: a sync in ${worst.directory} takes ${worst.medianMs} ms` : ''}`
+  return `the disk of broker ${brokerId} is slow${worst ? `: an fsync in ${worst.directory} takes ${worst.medianMs} ms` : ''}`
 }
 
 function ofDisk(nodeId: BrokerId, health: Health, isHung: boolean): Finding[] {

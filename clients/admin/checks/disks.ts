@@ -168,7 +168,7 @@ function diskFinding({
   if (lacksLeader) return { level: 'ok', text: 'no disk is nearly full' }
   if (lacksRights)
     return { level: 'ok', text: 'no disk is nearly full; a forecast needs DescribeConfigs on the topics' }
-  return { level: 'ok', text: `no disk will be full within ${WARNED_DAYS} days at the present rate` }
+  return { level: 'ok', text: `no disk will be full within ${WARNED_DAYS} days at the current throughput` }
 }
 
 /** Returns the number of days until the disk is full, or null if that takes longer than HORIZON_DAYS. Each log grows at

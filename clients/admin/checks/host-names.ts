@@ -26,7 +26,7 @@ export function hostNameCauses(survey: Survey, state: Nodes): readonly Finding[]
   const example = ids.length === 1 ? worst.text : `on broker ${worst.from}, ${worst.text}`
   const effect = worst.hasAddress
     ? 'the last known addresses are used meanwhile, so restart or move no node'
-    : `broker ${worst.from} cannot connect to ${worst.host} until a look-up succeeds`
+    : `broker ${worst.from} cannot connect to ${worst.host} until a lookup succeeds`
   return [
     {
       level: worst.hasAddress ? 'warning' : 'problem',

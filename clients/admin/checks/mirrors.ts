@@ -51,11 +51,11 @@ export function mirrorFindings(status: MirrorStatus): Finding[] {
     findings.push({ level: 'problem', text, advice: stop.remedy ?? details })
   }
   if (mirror.settings.isPaused)
-    findings.push(warning('is paused', `${command('resume')} lets it go on, if the source still has the records`))
+    findings.push(warning('is paused', `${command('resume')} resumes it, if the source still has the records`))
   else if (status.state === 'stopped' && stop === undefined)
     findings.push({ level: 'problem', text: `mirror ${mirror.name} has stopped: ${cause}`, advice: details })
   else if (cause !== undefined)
-    findings.push(warning(`is held up, and ${ageText(lagMs ?? 0)} behind: ${cause}`, details))
+    findings.push(warning(`is blocked, and ${ageText(lagMs ?? 0)} behind: ${cause}`, details))
   else if (stop === undefined && (lagMs ?? 0) > FAR_BEHIND_MS)
     findings.push(
       warning(`is ${lag}`, mirror.settings.rate > 0 ? `${command('update')} can raise its --rate` : details)

@@ -94,15 +94,17 @@ function adviceFor(partitions: readonly Named[], nodes: readonly NodeState[], fu
     .flatMap(id => {
       const condition = nodes.find(each => each.id === id)?.condition ?? 'down'
       if (condition === 'down') return [`start broker ${id}`]
-      if (full.includes(id)) return [`make room on the disk of broker ${id}`]
-      if (condition === 'degraded') return [`broker ${id} catches up when it is well`]
-      return condition === 'not responding' || condition === 'cut off' ? [`bring broker ${id} back into contact`] : []
+      if (full.includes(id)) return [`free up space on the disk of broker ${id}`]
+      if (condition === 'degraded') return [`broker ${id} catches up when it is healthy`]
+      return condition === 'not responding' || condition === 'cut off'
+        ? [`restore network connectivity to broker ${id}`]
+        : []
     })
   if (steps.length > 0) return steps.join(', ')
   const wait =
     'a replica that was just started may need some minutes to catch up; otherwise check the logs of the brokers'
   if (partitions.some(each => each.leader >= 0)) return wait
-  return `${wait}; if the disks of all replicas are lost, 'moldau topic elect TOPIC --unclean' goes on with what the backup has`
+  return `${wait}; if the disks of all replicas are lost, 'moldau topic elect TOPIC --unclean' continues with what the backup has`
 }
 
 function partitionFindings({ all, behind, topics, minimum, nodes, full, machines }: Observed): readonly Finding[] {

@@ -57,7 +57,7 @@ async function piledUp(remote: Remote, group: string, topics: readonly TopicInfo
     {
       level: 'warning',
       text: `${plural(count, 'dead letter')} ${count === 1 ? 'waits' : 'wait'} in ${topic}, where group ${group} puts the records that have failed`,
-      advice: `'${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them; mend the cause before you redrive them`
+      advice: `'${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them; fix the cause before you redrive them`
     }
   ]
 }

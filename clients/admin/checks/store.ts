@@ -25,9 +25,9 @@ export function storeFindings(statuses: readonly Pick<Status, 'nodeId' | 'store'
   if (findings.length > 0) return [...findings, ...coverageFindings(working)]
   const pendingBytes = stores.reduce((sum, each) => sum + each.pendingBytes, 0)
   const waiting = `${bytesText(pendingBytes)} not uploaded yet, for up to ${ageText(largest(stores, 'pendingMs').pendingMs)}`
-  const state = stores.some(each => each.isBeingChecked) ? 'has not failed, but is slow to answer a check' : 'works'
+  const state = stores.some(each => each.isBeingChecked) ? 'has not failed, but is slow to respond to a check' : 'works'
   return [
-    { level: 'ok', text: `the store ${first.place} ${state}${pendingBytes === 0 ? '' : `; ${waiting}`}` },
+    { level: 'ok', text: `the object store ${first.place} ${state}${pendingBytes === 0 ? '' : `; ${waiting}`}` },
     ...coverageFindings(working)
   ]
 }
@@ -46,14 +46,14 @@ function coverageFindings(working: readonly Store[]): Finding[] {
   if (failure)
     findings.push({
       level: 'warning',
-      text: `old cuts or deleted topics stay in the store: ${failure}`,
+      text: `old snapshots or deleted topics stay in the object store: ${failure}`,
       advice: 'see the log of the broker'
     })
   const isLate = working.some(each => each.isBackupLate)
   if (ages.length > 0)
     findings.push({
       level: isLate ? 'warning' : 'ok',
-      text: `the newest whole cut of the backup is ${ageText(Math.min(...ages))} old`
+      text: `the newest complete snapshot of the backup is ${ageText(Math.min(...ages))} old`
     })
   return findings
 }
@@ -66,8 +66,8 @@ function outageFinding(failed: readonly Store[]): Finding[] {
   const isRefused = failed.some(each => each.coverage[0]?.isRefused)
   const remedy = isRefused
     ? 'give each cluster a store of its own (docs/reference/backup-and-undelete.md)'
-    : 'repair the store, or correct moldau.remote.store and its keys'
-  const since = `the store has been unusable for ${ageText(failedMs)} on ${brokersText(failed)}`
+    : 'repair the object store, or correct moldau.remote.store and its keys'
+  const since = `the object store has been unusable for ${ageText(failedMs)} on ${brokersText(failed)}`
   const room = 'until then no record leaves the disks before its retention.ms, so enlarge them if the time is short'
   return [
     {
@@ -80,7 +80,7 @@ function outageFinding(failed: readonly Store[]): Finding[] {
 
 function fillingFinding({ nodeId, coverage: [coverage] }: Store): Finding[] {
   if (!coverage?.fillingFailure) return []
-  const text = `broker ${nodeId} cannot fill a partition from the store, and does not serve it: ${coverage.fillingFailure}`
+  const text = `broker ${nodeId} cannot fill a partition from the object store, and does not serve it: ${coverage.fillingFailure}`
   return [{ level: 'problem', text, advice: "its log events 'leadership-delayed' name all such partitions" }]
 }
 
@@ -101,7 +101,7 @@ function uploadFinding(failing: readonly Store[]): Finding[] {
 }
 
 function unnamedFinding(without: readonly { nodeId: BrokerId }[], { place }: Store): Finding {
-  const text = `the store ${place} is not named on ${brokersText(without)}`
+  const text = `the object store ${place} is not configured on ${brokersText(without)}`
   return { level: 'warning', text, advice: 'set moldau.remote.store on all brokers' }
 }
 
@@ -119,9 +119,12 @@ function backupFindings(stores: readonly Store[], working: readonly Store[]): Fi
 
 function disksText(stores: readonly Store[]): string {
   const [soonest] = stores.filter(each => each.fullInMs >= 0).toSorted((a, b) => a.fullInMs - b.fullInMs)
-  if (soonest === undefined) return 'at the present rate the tiered topics fill no disk'
+  if (soonest === undefined) return 'at the current throughput, tiered topics will not fill any disk'
   const { nodeId, fullInMs, roomBytes } = soonest
-  return `at the present rate the disk of broker ${nodeId} is full in ${ageText(fullInMs)} (${bytesText(roomBytes)} left)`
+  return (
+    `at the current throughput the disk of broker ${nodeId} is full in ${ageText(fullInMs)} ` +
+    `(${bytesText(roomBytes)} left)`
+  )
 }
 
 function largest(stores: readonly Store[], key: 'pendingMs' | 'failedMs' | 'backupAgeMs'): Store {

@@ -104,12 +104,12 @@ function slowHandler(trouble: Trouble): Words {
 
 function deletedUnread(trouble: Trouble, group: string): Words {
   const lost = `has lost ${plural(sum(trouble, 'records'), 'record that was', 'records that were')} deleted unread in ${places(trouble)}`
-  const retention = "raise the topic's retention above the longest stop or lag of the group"
+  const retention = "raise the topic's retention above the longest downtime or lag of the group"
   const both = `${retention}, and subscribe with fromBeginning: true (auto.offset.reset=earliest)`
   if (trouble.times === 0) {
     return {
       text: `${lost}; by default, its consumers will skip the remaining records too`,
-      advice: `${both}; to go on with the oldest record, run ${seek(group, trouble.partitions, 'start')}`
+      advice: `${both}; to continue with the oldest record, run ${seek(group, trouble.partitions, 'start')}`
     }
   }
   const skipped = trouble.partitions.filter(each => each.skipped > 0)

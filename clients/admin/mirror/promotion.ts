@@ -76,7 +76,7 @@ function untilPromoted(run: Run): Promise<Omit<Promotion, 'status'>> {
   let requests = 0
   const outcome = (): string =>
     requests === 0
-      ? `${subjectOf(run)} is not promoted, and goes on`
+      ? `${subjectOf(run)} is not promoted, and continues`
       : `${subjectOf(run)} may be promoted or not; '${commandText(['mirror', 'status'], [name])}' tells`
   return repeat<Omit<Promotion, 'status'>>(run, outcome, async () => {
     const all = await observe(run, isForced ? 'status' : 'refresh')
@@ -196,8 +196,7 @@ async function repeat<T>(
     if (found === null) continue
     if ('result' in found) return found.result
     if (options.signal?.aborted) throw new MoldauError('ERR_CLOSED', `interrupted; ${outcome()}`)
-    if (cluster.nowMs() >= endMs)
-      throw new MoldauError('ERR_TIMEOUT', `the time is over: ${found.reason}; ${outcome()}`)
+    if (cluster.nowMs() >= endMs) throw new MoldauError('ERR_TIMEOUT', `timed out: ${found.reason}; ${outcome()}`)
     options.onWait?.(found.reason, found.cause)
     await cluster.sleep(PAUSE_MS)
   }

@@ -65,7 +65,7 @@ function refusalsOf(status: MirrorStatus): string[] {
   const isFinal = partitionsOf(status).some(each => each.state === 'stopped' && !each.stop?.isAccepted)
   const stopped = isFinal ? troublesOf(status).filter(each => each.state === 'stopped') : []
   return [
-    ...(settings.isPaused ? [`it is paused; '${commandText(['mirror', 'resume'], [name])}' lets it go on`] : []),
+    ...(settings.isPaused ? [`it is paused; '${commandText(['mirror', 'resume'], [name])}' resumes it`] : []),
     ...stopped.map(each => `stopped: ${troubleText(each)}; ${each.remedy}`),
     ...status.obstacles
   ]
@@ -158,7 +158,7 @@ export function risksOf(status: MirrorStatus): string[] {
     ...missing,
     ...troublesOf(status).flatMap(each => (each.state === 'stopped' ? `stopped: ${troubleText(each)}` : [])),
     ...status.obstacles,
-    heardAgoMs !== null && `the source was last heard ${since(heardAgoMs)}; records written since then are missing`,
+    heardAgoMs !== null && `the source was last reached ${since(heardAgoMs)}; records written since then are missing`,
     unknown.length > 0 && `it is unknown how much is missing in ${someOf(unknown)}`,
     `topics and settings were last compared ${since(topicsAgeMs)}`,
     status.mirror.settings.groups !== '' &&

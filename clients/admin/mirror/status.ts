@@ -147,7 +147,7 @@ function topicsOf(mirror: Mirror, reports: readonly BrokerReport[]): TopicStatus
     const partitions = Array.from({ length }, (_, partition) => {
       const [first, second] = reported.get(`${name}/${partition}`) ?? []
       if (first !== undefined && second === undefined) return partitionOf(mirror, first.report, first.nodeId)
-      const reason = first === undefined ? 'no leader, or its leader has not answered' : 'the leader is changing'
+      const reason = first === undefined ? 'no leader, or its leader has not responded' : 'the leader is changing'
       return { ...UNKNOWN, topic: name, partition, reason }
     })
     const isPromoted = mirror.promotedMs >= 0 || known.get(name)!.some(each => each.isPromoted)
@@ -185,11 +185,11 @@ function partitionOf(mirror: Mirror, report: PartitionReport, leader: BrokerId):
 const LONGER_RETENTION = "a first copy must take less than the source's delete.retention.ms"
 
 function remedyOf(name: string, topic: string, { reason }: Stop): string {
-  const anew = `'${commandText(['topic', 'delete'], [topic])}' on this cluster deletes the copy, and the mirror copies the topic anew`
+  const anew = `'${commandText(['topic', 'delete'], [topic])}' on this cluster deletes the copy, and the mirror copies the topic again`
   const accept = `'${commandText(['mirror', 'resume'], [name], ['--accept-losses'])}'`
   switch (reason) {
     case 'dropped':
-      return `${accept} goes on without the missing records`
+      return `${accept} continues without the missing records`
     case 'compacted':
       return `${anew}; or resume the mirror with --accept-losses, and keys that the source has deleted may stay here; ${LONGER_RETENTION}`
     case 'lost-marker':

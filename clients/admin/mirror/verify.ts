@@ -121,7 +121,7 @@ async function runPass(
     ...(failure ? [`groups: ${failure}`] : []),
     ...(shares.some(each => each.hasSettings)
       ? []
-      : [`settings and rights: ${failure ?? 'the brokers have changed meanwhile'}`])
+      : [`settings and permissions: ${failure ?? 'the brokers have changed meanwhile'}`])
   ]
   return { shares, status, troubles: troubles.map(troubleText), left, gaps }
 }

@@ -39,7 +39,7 @@ const PARTITIONS_AT_ONCE = 4
 const FETCHES_PER_SECOND_MIN = 10
 const SETTINGS = ['cleanup.policy', 'retention.ms', 'retention.bytes', 'remote.storage.enable']
 const LOOKS_COMPACTED =
-  'some replicas lack records that later ones of the same key replace, which is right only if the topic was once compacted'
+  'some replicas lack records that later ones of the same key replace, which is correct only if the topic was once compacted'
 
 export async function verifyReplicas(
   remote: Remote,

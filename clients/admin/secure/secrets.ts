@@ -157,7 +157,9 @@ export class Secrets {
     const parts = [this.authorityKeyFile, this.authorityFile].map(path =>
       readInputFile(path, 'a new certificate needs')
     )
-    const { key, chain } = await readKeyStore(pemStore(`the authority in ${this.directory}`, Buffer.concat(parts)))
+    const { key, chain } = await readKeyStore(
+      pemStore(`the certificate authority in ${this.directory}`, Buffer.concat(parts))
+    )
     return { key, certificate: chain[0]! }
   }
 

@@ -85,7 +85,7 @@ async function endsOnceLed(
       } catch (error) {
         // Another broker may not know the topics yet.
         if (!mayPass(error) && !isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
-        const text = `waiting for the leaders to read from the store: ${(error as Error).message}`
+        const text = `waiting for the leaders to read from the object store: ${(error as Error).message}`
         watch.onProgress?.(text)
         if (waits === WAITS_NOTED) watch.onWait?.(`${text}; if they cannot, the brokers log leadership-delayed`)
       }

@@ -24,7 +24,7 @@ export async function verify(remote: Remote, readsAll: boolean, watch?: Watch): 
 function troubleOf(report: BrokerReport | null): string | null {
   if (report === null) return 'does not respond, so the state of its backups is unknown'
   const { backup, nowMs } = report
-  if (backup === null) return 'names no store'
+  if (backup === null) return 'has no object store configured'
   if (backup.intervalMs < 0 || backup.isRestoring) return null
   const ageMs = nowMs - Math.max(backup.succeededMs, backup.sinceMs)
   if (ageMs <= lateAfterMs(backup.intervalMs)) return null

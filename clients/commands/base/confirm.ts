@@ -16,7 +16,7 @@ export interface Question {
 }
 
 export function yesOption(): Option {
-  return new Option('-y, --yes', 'do not ask on a terminal')
+  return new Option('-y, --yes', 'do not prompt for confirmation')
 }
 
 /** Throws unless the answer is yes. `prepare` is called only if there is somebody to ask, so a script sends no further

@@ -35,7 +35,10 @@ export function withConnection(command: Command): Command {
       '-b, --bootstrap <HOST:PORT>',
       `a broker of the cluster (default: $${BOOTSTRAP_VARIABLE}, the profile in use, or ${DEFAULT_BOOTSTRAP})`
     )
-    .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers and security.protocol")
+    .option(
+      '--config <FILE>',
+      'a Kafka client properties file, with settings such as bootstrap.servers and security.protocol'
+    )
     .option('--profile <PROFILE>', `a cluster that 'moldau profile add' has saved (default: $${PROFILE_VARIABLE})`)
 }
 

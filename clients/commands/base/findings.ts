@@ -20,7 +20,10 @@ const pc = colors.createColors(colors.isColorSupported && process.stdout.isTTY =
 const MARKS = { ok: pc.green('ok      '), warning: pc.yellow('warning '), problem: pc.red('problem ') }
 
 export function withPatience(command: Command): Command {
-  return command.option('--patience <TIME>', 'how long a node may be silent, for slow networks (default: 1s)')
+  return command.option(
+    '--patience <TIME>',
+    'how long to wait for a node to respond; raise it on slow networks (default: 1s)'
+  )
 }
 
 /** Like `withRemote`, with short timeouts, so that a broker that hangs does not hold up the report. */

@@ -25,9 +25,9 @@ export function parsedList<T>(
 
 export const PLACES_HELP = `A PLACE is an offset or a time:
   4                 an offset
-  -10               so many records before the end of each partition
+  -10               this many records before the end of each partition
   2026-12-18T09:00  a time, local or with a zone (2026-12-18T09:00Z)
-  2h, 1h30m         so long ago
+  2h, 1h30m         this long ago
   start, end`
 
 export function parsePlaceOf(flag: string): (text: string) => Place {

@@ -13,7 +13,10 @@ const LIMITS = { requestTimeoutMs: 10_000, apiTimeoutMs: 10_000 }
 
 export function defineCanStop(cluster: Command): void {
   withConnection(cluster.command('can-stop'))
-    .description('Exit with 0 if partitions keep min.insync.replicas, and the voters their majority, without a node.')
+    .description(
+      'Exit with 0 if a node can be stopped while partitions keep min.insync.replicas and the quorum keeps its ' +
+        'majority.'
+    )
     .argument(
       '<NODE...>',
       'node ids; several are restarted one at a time, in this order',

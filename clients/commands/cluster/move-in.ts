@@ -25,12 +25,14 @@ const NAMES = { kafka: 'Apache Kafka', moldau: 'moldau', unknown: 'unknown' } as
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('check')))
-    .description('Name every obstacle to replacing the nodes of a Kafka cluster one by one, and then the steps.')
+    .description('Check whether a Kafka cluster can be migrated node by node, and list the blockers and the steps.')
     .action(runCheck)
   withOutput(withConnection(command.command('status')))
-    .description('Show the program of each node. Exit with 0 if the next node may be replaced, or all have been.')
-    .option('--back', 'for the way back to Kafka')
-    .addOption(waitOption('how long to wait until that is so'))
+    .description(
+      'Show whether each node runs Kafka or moldau. Exit with 0 if the next node can be replaced, or if all have been.'
+    )
+    .option('--back', 'check a rollback to Kafka')
+    .addOption(waitOption('how long to wait until the next node can be replaced'))
     .action(runStatus)
 }
 
@@ -78,7 +80,7 @@ async function runStatus(flags: StatusFlags): Promise<void> {
 function conclusionOf({ next, isDone, obstacles }: Status, target: Target): string {
   if (isDone) return `All nodes run ${NAMES[target]}.`
   if (obstacles.length > 0) return 'Stop no node now.'
-  return `Node ${next} is next: stop it cleanly, and start ${NAMES[target]} with its settings file.`
+  return `Node ${next} is next: shut it down gracefully, and start ${NAMES[target]} with its settings file.`
 }
 
 function jsonOf({ clusterId, nodes }: Cluster) {

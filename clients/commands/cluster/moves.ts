@@ -70,8 +70,8 @@ export function defineMoves(cluster: Command): void {
       run({ kind: 'drain', nodes, replicationFactor }, command)
     )
   withMoveFlags(cluster.command('shrink'))
-    .description('Drain all brokers whose id is COUNT or higher, before they are stopped for good.')
-    .argument('<COUNT>', 'how many brokers stay, if their ids begin with 0', parsed('COUNT', parseCount))
+    .description('Drain all brokers whose id is COUNT or higher, before they are decommissioned.')
+    .argument('<COUNT>', 'the number of brokers that remain, if their ids start at 0', parsed('COUNT', parseCount))
     .action(shrink)
   withMoveFlags(cluster.command('replace'))
     .description('Move the replicas and the voter role of one node to another node.')
@@ -84,15 +84,15 @@ export function defineMoves(cluster: Command): void {
 
 export function defineTopicMove(command: Command): void {
   withMoveFlags(command)
-    .description('Move partitions to the named brokers, or change their number of replicas.')
+    .description('Reassign partitions to the given brokers, or change their replication factor.')
     .argument('[TOPIC...]', 'a topic, or orders:1 for a partition', parsedList('TOPIC', parseTopicChoice))
     .option('--to <BROKERS>', 'the new replicas, the leader first: 3,1,2', parsed('--to', parseReplicas))
-    .option('--fewer-replicas', 'allow that a partition has fewer replicas afterwards')
+    .option('--fewer-replicas', 'allow the replication factor to decrease')
     .action(moveTopics)
 }
 
 function withMoveFlags(command: Command): Command {
-  const throttle = new Option('--throttle <RATE>', 'bytes per second that each broker copies, or off')
+  const throttle = new Option('--throttle <RATE>', 'rate limit for each broker in bytes per second, or off')
   const measure = new Option('--measure <TIME>', 'how long the load is measured; 0s ignores the load')
   return withOutput(withConnection(command))
     .option('--dry-run', 'only show the plan')

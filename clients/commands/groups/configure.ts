@@ -26,15 +26,15 @@ Examples:
 
 export function defineConfigure(command: Command): void {
   withConnection(command)
-    .description('Change settings of a group, such as the dead letters and the retry pause of a queue.')
+    .description('Change group settings, such as the dead-letter topic and the retry backoff of a queue (share group).')
     .argument('<GROUP>')
     .argument('[name=value...]', 'any group settings', collectSettings)
     .option('--dead-letters [TOPIC]', 'keep failed records in this topic, and create it if needed (default: dlq.GROUP)')
     .option('--no-dead-letters', 'skip failed records')
-    .option('--deliveries <N>', 'give up on a record after this many deliveries')
+    .option('--deliveries <N>', 'the maximum number of delivery attempts for a record')
     .option('--retry-pause <TIME>', 'the first retry delay, such as 5s; doubles with each retry; 0 for none')
-    .option('--max-retry-pause <TIME>', 'the longest pause between two deliveries')
-    .option('--not-before', 'hold each record back until the time in its header moldau.not.before')
+    .option('--max-retry-pause <TIME>', 'the maximum retry delay')
+    .option('--not-before', 'delay each record until the time in its moldau.not.before header')
     .addHelpText('after', HELP)
     .action(configure)
 }

@@ -38,12 +38,12 @@ interface Flags extends TargetFlags {
 }
 
 const HELP = `
-A PATTERN is a list with commas. Each entry is a name, a name with *, or a
+A PATTERN is a comma-separated list. Each entry is a name, a name with *, or a
 regular expression for the whole name. Quote it, so that the shell keeps the *.
 
 --config is the file of a Java or librdkafka client of the SOURCE. Its TLS and
-SASL settings and the stores that it names are sent to the brokers, which keep
-them as secrets. The file for this cluster goes into --target-config.`
+SASL settings and its key and trust stores are sent to the brokers, which keep
+them as secrets. The file for this cluster is given with --target-config.`
 
 const EXAMPLES = `
 
@@ -53,8 +53,8 @@ Examples:
 
 export function defineCreate(command: Command): void {
   withSettings(command.argument('<NAME>', 'a name for the mirror'), true)
-    .description('Begin to copy topics of another cluster, with their offsets.')
-    .option('--reverse', "after a promotion at the source: this cluster's topics become the copies")
+    .description('Start mirroring topics from another cluster, preserving their offsets.')
+    .option('--reverse', "reverse a promoted mirror: this cluster's topics become copies of the source's")
     .option('--dry-run', 'only connect to the source, and list the topics that match')
     .addHelpText('after', HELP + EXAMPLES)
     .action(create)
@@ -62,8 +62,8 @@ export function defineCreate(command: Command): void {
 
 export function defineUpdate(command: Command): void {
   withSettings(command.argument('<MIRROR>'), false)
-    .description("Change a mirror's patterns, rate, addresses or credentials.")
-    .option('--new-source', 'go on with a cluster that was restored or mirrored from the source')
+    .description("Change a mirror's patterns, rate limit, addresses or credentials.")
+    .option('--new-source', 'continue with a cluster that was restored or mirrored from the source')
     .option('--no-acls', 'stop copying ACLs')
     .option('--no-schemas', 'stop copying schemas')
     .addHelpText('after', HELP)
@@ -77,23 +77,27 @@ function withSettings(command: Command, isNew: boolean): Command {
     .addOption(
       command.createOption('--topics <PATTERN>', 'the topics to copy').argParser(patterns).makeOptionMandatory(isNew)
     )
-    .option('--exclude <PATTERN>', 'topics to leave out', patterns)
+    .option('--exclude <PATTERN>', 'topics to exclude', patterns)
     .option('--groups <PATTERN>', `the groups whose offsets are copied; '' for none${unless('all')}`, patterns)
     .option('--acls', 'also copy the ACLs of these topics, of groups and of transactional ids')
     .option('--schemas', "also copy the schema registry's topic")
     .option(
       '--skip-deleted <PATTERN>',
-      `topics that go on if the source deletes records before they are copied${unless(DEFAULT_SKIPPING_TOPICS)}`,
+      `topics that continue if the source deletes records before they are copied${unless(DEFAULT_SKIPPING_TOPICS)}`,
       patterns
     )
     .option(
       '--rate <SIZE>',
-      `bytes per second for all brokers together, such as 50MB, or none${unless('none')}`,
+      `total rate limit in bytes per second, such as 50MB, or none${unless('none')}`,
       parseByteRate
     )
-    .option('--replication-factor <N>', `replicas of new topics${unless('as for the offsets of groups')}`, replicas)
+    .option(
+      '--replication-factor <N>',
+      `replication factor of new topics${unless('as for the offsets of groups')}`,
+      replicas
+    )
   const config = command.options.find(each => each.long === '--config') as Option
-  config.description = "a client's Kafka properties for the source, such as security.protocol"
+  config.description = 'a Kafka client properties file for the source cluster'
   return command
 }
 
@@ -118,7 +122,7 @@ async function givenBy({ config, ...flags }: Flags): Promise<Given> {
   const [servers, origin] =
     flags.from === undefined ? [file?.servers, `${SERVERS} in ${config}`] : [flags.from, '--from']
   if (servers?.includes('@'))
-    throw new MoldauError('ERR_USAGE', `${origin}: write only HOST:PORT; a login belongs into the file of --config`)
+    throw new MoldauError('ERR_USAGE', `${origin}: write only HOST:PORT; credentials belong in the file of --config`)
   const all = {
     from: servers === undefined ? undefined : parseAddresses(servers, origin),
     topics: flags.topics,
@@ -156,7 +160,7 @@ async function create(name: string, flags: Flags): Promise<void> {
   printLine(`${validateOnly ? 'would create' : 'created'} mirror ${name} of ${source}: ${topicsText(preview)}`)
   for (const each of preview.notes) printLine(`note: ${printable(each)}`)
   if (validateOnly) note('nothing was changed')
-  else hint(`'${commandText(['mirror', 'status'], [name])}' shows how far it is`)
+  else hint(`'${commandText(['mirror', 'status'], [name])}' shows its progress`)
 }
 
 async function update(name: string, flags: Flags, command: Command): Promise<void> {
@@ -200,5 +204,6 @@ function warnOfPlainText({ address }: Remote, ofTarget: ClientProperties, sent: 
   const hasSecrets = sent !== null && ('sasl.mechanism' in sent || 'ssl.keystore.key' in sent)
   const isSafe =
     /SSL$/i.test(ofTarget.get('security.protocol') ?? '') || /^(localhost|127\.[\d.]+|::1)$/.test(address.host)
-  if (hasSecrets && !isSafe) note(`moldau: warning: the source's login goes to ${addressText(address)} without TLS`)
+  if (hasSecrets && !isSafe)
+    note(`moldau: warning: the source's credentials are sent to ${addressText(address)} without TLS`)
 }

@@ -32,9 +32,9 @@ const REPEAT_MS = 10_000
 
 const HELP = `
 Stop the source's producers and consumers first. The command waits until the
-source is quiet and all records and offsets have arrived; until then, Ctrl-C
-leaves the mirror running. It names what 'moldau mirror verify --quick' finds,
-and then asks on a terminal. A promotion cannot be undone.
+source is idle and all records and offsets have arrived; until then, Ctrl-C
+leaves the mirror running. It lists what 'moldau mirror verify --quick' finds,
+and then prompts on a terminal. A promotion cannot be undone.
 
 Examples:
   moldau mirror promote old
@@ -42,11 +42,11 @@ Examples:
   moldau mirror promote standby --now`
 
 export function definePromote(command: Command): void {
-  const quietFor = command.createOption('--quiet-for <TIME>', 'how long the source must not change (default: 2s)')
+  const quietFor = command.createOption('--quiet-for <TIME>', 'how long the source must be idle (default: 2s)')
   withTopics(withTarget(command))
-    .description('End the copying, and open the topics for writing.')
+    .description('Stop mirroring, and make the topics writable.')
     .argument('<MIRROR>')
-    .option('--now', 'do not wait for the source, and say what may be missing')
+    .option('--now', 'do not wait for the source, and report what may be missing')
     .addOption(quietFor.argParser(parsed('--quiet-for', parseDuration)).conflicts('now'))
     .option('--timeout <TIME>', 'give up after this time (default: 10m)', parsed('--timeout', parseDuration))
     .addOption(yesOption())
@@ -92,7 +92,7 @@ async function carryOut(remote: Remote, name: string, flags: Flags): Promise<Pro
     const { differences, unchecked } = await verifyMirror(remote, name, { topics, isQuick: true }).catch(
       (error): Compared => {
         if (!isFailure(error) || interrupt.signal.aborted) throw error
-        return { differences: [], unchecked: [`groups, settings and rights: ${error.message}`] }
+        return { differences: [], unchecked: [`groups, settings and permissions: ${error.message}`] }
       }
     )
     compared = { differences, unchecked }

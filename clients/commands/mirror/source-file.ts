@@ -115,7 +115,7 @@ async function loginOf(written: Properties, directory: string): Promise<Entries>
   login.set('sasl.mechanism', mechanism)
   if (mechanism === 'AWS_MSK_IAM' || login.get('sasl.login.callback.handler.class')?.startsWith('software.amazon.msk.'))
     failSetting(
-      "a login with AWS IAM is not supported; use MSK's listener for SASL/SCRAM or for TLS certificates; MSK Serverless has neither, so copy it with MirrorMaker 2"
+      "authentication with AWS IAM is not supported; use MSK's listener for SASL/SCRAM or for TLS certificates; MSK Serverless has neither, so copy it with MirrorMaker 2"
     )
   // Two lines that have become one may have put a password into this value.
   if (!/^[\w-]+$/.test(mechanism)) failSetting(`sasl.mechanism must be one of ${MECHANISMS.join(', ')}`)
@@ -146,7 +146,7 @@ async function oauthModuleOf(written: Properties, directory: string): Promise<st
 async function inlineStores(written: Properties, directory: string): Promise<Entries> {
   if (written.get('enable.ssl.certificate.verification') === 'false')
     failSetting(
-      "enable.ssl.certificate.verification=false is not supported; name the source's authority in ssl.ca.location"
+      "enable.ssl.certificate.verification=false is not supported; name the source's CA certificate in ssl.ca.location"
     )
   const trusted = trustStoreOf(written, directory)
   const own = keyStoreOf(written, directory)

@@ -16,8 +16,8 @@ const NONE = 'There are no mirrors. Create one: moldau mirror create NAME --from
 
 const HELP = `
 LAG counts the offsets that the source has and this cluster lacks. BEHIND is the
-time since a partition last had everything; it grows while the source does not
-answer. The exit code is 1 if a partition has stopped.`
+time since a partition was last caught up; it grows while the source does not
+respond. The exit code is 1 if a partition has stopped.`
 
 export function defineList(command: Command): void {
   withTarget(command).description('List the mirrors.').action(list)
@@ -25,7 +25,7 @@ export function defineList(command: Command): void {
 
 export function defineStatus(command: Command): void {
   withTarget(command)
-    .description('Show how far mirrors are, and what holds them up.')
+    .description('Show the progress of mirrors, and what blocks them.')
     .argument('[MIRROR]', 'default: all')
     .option('--partitions', 'show each partition')
     .addHelpText('after', HELP)

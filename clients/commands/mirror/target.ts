@@ -23,7 +23,7 @@ export interface TargetFlags extends ConnectionFlags, OutputFlags {
 export function withTarget(command: Command): Command {
   return withOutput(withConnection(command)).option(
     '--target-config <FILE>',
-    "a client's Kafka properties for this cluster, which has the mirror"
+    'a Kafka client properties file for the target cluster, which runs the mirror'
   )
 }
 

@@ -13,16 +13,16 @@ interface Flags extends TargetFlags {
 }
 
 const HELP = `
-The brokers read all records of the source again, within the mirror's --rate,
-and compare what a consumer with read_committed gets. Clients may go on. Being
-behind is no difference, and promoted topics are left out. The exit code is 1 if
-something differs, or could not be reached.`
+The brokers reread all records of the source, within the mirror's --rate, and
+compare what a read_committed consumer would receive. Clients can keep running.
+Lag does not count as a difference, and promoted topics are skipped. The exit
+code is 1 if something differs or could not be reached.`
 
 export function defineVerify(command: Command): void {
   withTopics(withTarget(command))
     .description("Compare records, groups, settings and permissions with the source's.")
     .argument('<MIRROR>')
-    .option('--quick', 'read no records')
+    .option('--quick', 'skip the comparison of records')
     .addHelpText('after', HELP)
     .action(run)
 }

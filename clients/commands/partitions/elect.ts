@@ -33,7 +33,7 @@ const HELP = `
 The preferred leader is the first replica; 'moldau topic move' changes the order.
 
 --unclean is for a partition that has no leader, and whose in-sync replicas will
-not return. The records that the elected replica lacks are lost for good.
+not return. The records that the elected replica lacks are lost permanently.
 
 Examples:
   moldau topic elect
@@ -43,7 +43,7 @@ const QUESTION_PARTITIONS_MAX = 10
 
 export function defineElect(command: Command): void {
   withOutput(withConnection(command))
-    .description('Return leaderships to the preferred replicas.')
+    .description('Run a preferred leader election.')
     .argument(
       '[TOPIC...]',
       'a topic, or orders:1 for a partition (default: all)',

@@ -16,16 +16,16 @@ interface Flags extends ConnectionFlags, ConfirmFlags {
 }
 
 const HELP = `
-The replica stops leading and leaves the in-sync set, so the others must satisfy
+The replica stops leading and leaves the ISR, so the others must satisfy
 min.insync.replicas. Its files stay in a directory that ends with -stray. The
-command waits until the new copy is in sync; Ctrl-C does not stop that copy.
+command waits until the new replica is in sync; Ctrl-C does not stop the copy.
 
 Example:
   moldau topic rebuild orders:0 --broker 2`
 
 export function defineRebuild(command: Command): void {
   withConnection(command)
-    .description('Replace a replica by a new copy from the others.')
+    .description('Rebuild a replica by copying the partition from the other replicas.')
     .argument('<TOPIC...>', 'a topic, or orders:1 for a partition', parsedList('TOPIC', parseTopicChoice))
     .requiredOption('--broker <ID>', 'the broker whose replica is replaced', numberBetween(0, 2 ** 31 - 1))
     .addOption(yesOption())

@@ -25,8 +25,8 @@ interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
 const HELP = `
 ${PLACES_HELP}
 
-The record at PLACE stays, and so do all offsets. Records are counted by their
-offsets, so markers of transactions and gaps from compaction count too. The disk
+The record at PLACE is kept, and offsets do not change. Records are counted by
+offsets, so transaction markers and gaps from compaction count too. The disk
 space is freed when a whole segment lies before PLACE.
 
 Examples:

@@ -26,7 +26,7 @@ const DEFAULT_RATE = '20MB'
 
 const HELP = `
 Reads every in-sync replica, and compares what a consumer with read_committed
-gets; in a compacted topic, the last record of each key. Clients may go on. The
+gets; in a compacted topic, the last record of each key. Clients can stay up. The
 exit code is 1 if a replica differs, is out of sync, or could not be read.
 
 Examples:
@@ -42,7 +42,7 @@ export function defineVerify(command: Command): void {
       parsedList('TOPIC', parseTopicChoice)
     )
     .addOption(
-      new Option('--rate <SIZE>', 'bytes per second from all brokers together, or none')
+      new Option('--rate <SIZE>', 'total rate limit in bytes per second, or none')
         .argParser(parseByteRate)
         .default(parseByteRate(DEFAULT_RATE), DEFAULT_RATE)
     )

@@ -58,11 +58,11 @@ key, value and headers. Into a pipe or a file, only the value is written, with a
 line break. -o json writes all details as JSON lines, which
 'moldau produce --json' reads back unchanged.
 
-Keys and values that name a schema (Avro, Protobuf, JSON Schema) are shown as
+Keys and values with a schema id (Avro, Protobuf, JSON Schema) are shown as
 JSON on a terminal, and elsewhere with --decode. JSON lines keep the bytes, and
 get decodedKey and decodedValue. Filters always see the decoded fields.
 
-With --group, reading begins at the offsets of the group. --from counts for
+With --group, reading starts at the group's committed offsets. --from applies to
 partitions where it has none.
 
 Examples:
@@ -77,19 +77,19 @@ export function define(command: Command): void {
     .argument('<TOPIC...>')
     .option(
       '--from <PLACE>',
-      'where to begin (default: the end; with --to or --exit: the start)',
+      'where to start (default: the end; with --to or --exit: the start)',
       parsePlaceOf('--from')
     )
-    .option('--to <PLACE>', 'end before this offset or time', parsePlaceOf('--to'))
+    .option('--to <PLACE>', 'stop before this offset or time', parsePlaceOf('--to'))
     .option('--exit', 'exit after the last record that exists when the command starts')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
-    .option('-n, --number <N>', 'end after this number of records', parsed('--number', parseCount))
+    .option('-n, --number <N>', 'exit after this number of records', parsed('--number', parseCount))
     .option('-g, --group <GROUP>', 'read as a member of this group, from its offsets, and commit what was printed')
     .option('--filter <FILTER>', 'only records that match, such as key=customer-1; may be repeated', addFilter)
-    .option('--decode', 'show keys and values that name a schema as JSON (default: on a terminal)')
-    .option('--no-decode', 'show their bytes, also on a terminal')
-    .addOption(new Option('--key-as <FORM>', 'show and filter keys in this form').choices(FORMS))
-    .addOption(new Option('--value-as <FORM>', 'show and filter values in this form').choices(FORMS))
+    .option('--decode', 'show keys and values with a schema id as JSON (default: on a terminal)')
+    .option('--no-decode', 'show raw keys and values, even on a terminal')
+    .addOption(new Option('--key-as <FORM>', 'show and filter keys in this format').choices(FORMS))
+    .addOption(new Option('--value-as <FORM>', 'show and filter values in this format').choices(FORMS))
     .addOption(
       new Option('--format <FORMAT>', PLACEHOLDERS)
         .argParser(parsed('--format', text => parseFormat(text, process.stdout.isTTY)))

@@ -13,8 +13,8 @@ import { note, printableJson } from '../base/print.ts'
 
 const HELP = `
 Prints one JSON line for each record, as 'moldau consume -o json' does, also for
-aborted transactions. Markers of transactions, the metadata log, its snapshots
-and the internal topics are decoded. Every checksum is verified; damage is
+aborted transactions. Transaction markers, the metadata log, its snapshots
+and the internal topics are decoded. Every checksum is verified; corruption is
 reported with its position, and the exit code is then 1.
 
 Examples:
@@ -102,7 +102,7 @@ function* batchesIn(
         let from = position
         while (from < size && isZero(from)) from += 1 << 20
         // A preallocated segment ends with zeros.
-        if (from < size) damaged(position, `the last ${size - position} bytes do not begin with a whole batch`)
+        if (from < size) damaged(position, `the last ${size - position} bytes do not begin with a complete batch`)
         return
       }
       yield { bytes: read(position, length), position }

@@ -72,9 +72,11 @@ export function define(command: Command): void {
       parsed('--partition', parsePartition)
     )
     .addOption(new Option('--json', 'lines are JSON objects').conflicts(['key', 'keySeparator', 'header', 'file']))
-    .option('--same-partitions', 'with --json: write to the partition that a line names')
+    .option('--same-partitions', 'with --json: write to the partition given in each line')
     .addOption(new Option('--file <FILE>', 'write this file as one record').conflicts('keySeparator'))
-    .addOption(new Option('--compression <CODEC>', 'of the batches').choices(CODECS).default('none'))
+    .addOption(
+      new Option('--compression <CODEC>', 'the compression codec for record batches').choices(CODECS).default('none')
+    )
   withSchemaFlags(command)
     .addHelpText('after', HELP)
     .action((topic: string | undefined, flags: Flags) => {

@@ -39,11 +39,11 @@ ${PLACES_HELP}
 
 ${FILTERS_HELP}
 
-Copies get the present time, since retention would soon delete them by their old
-one. The headers moldau.replay.topic, .partition, .offset and .timestamp name the
-original. Copies stay in their partition if both topics have equally many, and
-are placed by their key otherwise. On a terminal, the command shows what it will
-copy, and asks.
+Copies get the current time as their timestamp, so that retention does not delete
+them early. The headers moldau.replay.topic, .partition, .offset and .timestamp
+identify the original record. Copies keep their partition if both topics have the
+same partition count, and are partitioned by key otherwise. On a terminal, the
+command shows what it will copy and prompts for confirmation.
 
 Examples:
   moldau replay orders --from 2h --into orders --filter key=customer-1
@@ -54,15 +54,15 @@ export function define(command: Command): void {
   withOutput(withRegistryFlag(withConnection(command)))
     .argument('<TOPIC>')
     .requiredOption('--from <PLACE>', 'the offset or time of the first record', parsePlaceOf('--from'))
-    .option('--to <PLACE>', 'end before this offset or time (default: the present end)', parsePlaceOf('--to'))
+    .option('--to <PLACE>', 'stop before this offset or time (default: the current end)', parsePlaceOf('--to'))
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('--filter <FILTER>', 'only records that match; may be repeated', addFilter)
-    .option('--rate <RATE>', 'at most 1000/s (records) or 5MB/s', parsed('--rate', parseRate))
-    .option('--keep-timestamps', 'copy the time of each record too')
+    .option('--rate <RATE>', 'a rate limit, such as 1000/s (records) or 5MB/s', parsed('--rate', parseRate))
+    .option('--keep-timestamps', 'keep the original timestamps')
     .option('--create', 'create the target with the partitions and settings of TOPIC, if it is missing')
     .option('--dry-run', 'read the range and show what would be copied')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not prompt for confirmation')
     .addHelpText('after', HELP)
     .action(replay)
 }
@@ -145,7 +145,7 @@ function printPlan(name: string, parts: readonly Part[], flags: Flags, target: T
   }
   process.stdout.write(planText(parts))
   const total = parts.reduce((sum, each) => sum + (each.records ?? 0), 0)
-  const missing = target === null ? `, which does not exist yet${flags.create ? '' : ' (--create makes it)'}` : ''
+  const missing = target === null ? `, which does not exist yet${flags.create ? '' : ' (--create creates it)'}` : ''
   note(`${recordsText(total)} would be copied to ${flags.into}${missing}`)
 }
 

@@ -31,7 +31,11 @@ export function defineCheck(parent: Command): void {
     .argument('<SUBJECT>', 'a subject, or an older file')
     .argument('[FILE...]', 'the last one is the new schema')
     .addOption(
-      wordOption('--compatibility <LEVEL>', 'default: that of the subject; for files, BACKWARD', COMPATIBILITY_LEVELS)
+      wordOption(
+        '--compatibility <LEVEL>',
+        "the compatibility level (default: the subject's level, or BACKWARD for files)",
+        COMPATIBILITY_LEVELS
+      )
     )
     .option('--lenient', 'for JSON Schema: allow new optional properties, as the policy LENIENT does')
     .option('--against <VERSION>', 'compare with this version of the subject alone', parsed('--against', parseVersion))

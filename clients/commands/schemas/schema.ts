@@ -21,7 +21,7 @@ const REFERRERS_NAMED = 10
 
 const HELP = `
 The commands use the broker's registry, with your user and permissions, or the
-one that --registry URL names.
+one given with --registry URL.
 
 Examples:
   moldau schema register orders-value order.avsc
@@ -33,7 +33,7 @@ export function define(command: Command): void {
   command.addHelpText('after', HELP)
   subcommand(command, 'list', 'List the subjects, or the versions of one.')
     .addArgument(subjectArgument('[SUBJECT]'))
-    .option('--deleted', 'also those that are soft-deleted')
+    .option('--deleted', 'include soft-deleted subjects or versions')
     .action((subject: string | undefined, flags: ListFlags) =>
       withRegistry(flags, client =>
         subject === undefined ? list(client, flags) : listVersions(client, subject, flags)
@@ -43,14 +43,14 @@ export function define(command: Command): void {
     .addArgument(subjectArgument('[SUBJECT]', 'with --id, it only selects the context'))
     .argument('[VERSION]', 'a number (default: latest)', parseVersion)
     .option('--id <ID>', 'the id or guid that a record has', parseId)
-    .option('--deleted', 'also if it is soft-deleted')
+    .option('--deleted', 'include soft-deleted versions')
     .action(get)
   withFileFlags(
     subcommand(command, 'register', 'Add a file as the next version of a subject, after the files that it imports.')
   )
     .addArgument(subjectArgument('<SUBJECT>', 'for the values of a topic: TOPIC-value'))
     .argument('<FILE>', '.avsc, .proto or .json')
-    .option('--normalize', 'store the normal form, in which the order of properties makes no difference')
+    .option('--normalize', 'normalize the schema, so that the order of properties does not matter')
     .action(register)
   defineCheck(command)
   defineDiff(command)

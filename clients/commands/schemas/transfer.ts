@@ -31,7 +31,11 @@ export function defineTransfer(parent: Command): void {
   subcommand(parent, 'export', 'Write all versions with their ids, and the configs and modes, as JSON.')
     .argument('[FILE]', 'default: standard output')
     .action(exportAll)
-  subcommand(parent, 'import', 'Add what an export or a running registry has, with the same ids. Can be repeated.')
+  subcommand(
+    parent,
+    'import',
+    'Import schemas from an export or a running registry, preserving their ids. Safe to repeat.'
+  )
     .argument('[FILE]', 'an export; - is standard input')
     .option('--from <URL>', 'copy this registry')
     .option('--from-config <FILE>', `its credentials, and its ${REGISTRY_URL}, as the properties of a client`)

@@ -76,7 +76,7 @@ export function define(command: Command): void {
       .action((principal: string, flags: ChangeFlags) => add(permission, principal, flags))
   }
   withOperations(subcommand('remove'))
-    .description("Remove a user's ACLs on resources. Name operations or addresses to remove only the ACLs for them.")
+    .description("Remove a user's ACLs on resources. Specify operations or addresses to remove only the ACLs for them.")
     .argument('<USER>', USER, parsePrincipal)
     .option('--prefix', PREFIX)
     .option('--host <ADDRESS>', 'only ACLs for this address; may be repeated', collectWords)

@@ -28,8 +28,8 @@ Examples:
   moldau secure --certificates-only --node 1=kafka-1.example.com --node 2=10.0.0.2`
 const PROTECTIONS = {
   PLAINTEXT: 'open to everyone',
-  SASL_PLAINTEXT: 'login without TLS',
-  SASL_SSL: 'TLS and login',
+  SASL_PLAINTEXT: 'authentication without TLS',
+  SASL_SSL: 'TLS and authentication',
   SSL: 'TLS'
 }
 const OVERRIDING = /^KAFKA_(\w*LISTENER\w*|SSL_\w+|SASL_\w+|SUPER_USERS|AUTHORIZER_\w+|ALLOW_EVERYONE_\w+)$/
@@ -42,7 +42,7 @@ export function define(command: Command): void {
       '--dir <DIRECTORY>',
       `directory for keys and the password (default: ${DEFAULT_DIRECTORY} beside the first FILE)`
     )
-    .option('--host <NAME>', 'a further name or IP address for all certificates; may be repeated', collectHosts)
+    .option('--host <NAME>', 'an additional name or IP address for all certificates; may be repeated', collectHosts)
     .option('--node <ID=NAMES>', 'names or IP addresses for the certificate of one node; may be repeated', collectNodes)
     .option('--admin <NAME>', 'the name of the administrator (default: admin)', parseAdmin)
     .option(
@@ -51,7 +51,9 @@ export function define(command: Command): void {
       numberBetween(1, 65_535)
     )
     .option('--days <N>', 'how long new certificates are valid', numberBetween(1, AUTHORITY_DAYS), CERTIFICATE_DAYS)
-    .addOption(new Option('--certificates-only', 'change no settings, and make no administrator').conflicts(ofSettings))
+    .addOption(
+      new Option('--certificates-only', 'change no settings, and create no administrator').conflicts(ofSettings)
+    )
     .addOption(new Option('--renew', 'only replace the certificates of the nodes').conflicts(ofSettings))
     .addHelpText('after', EXAMPLES)
     .action(run)
@@ -72,7 +74,8 @@ function collectNodes(text: string, earlier: readonly NamedNode[] = []): readonl
 }
 
 function parseAdmin(text: string): string {
-  if (text === 'ANONYMOUS') throw new InvalidArgumentError('That name is reserved for clients that do not log in.')
+  if (text === 'ANONYMOUS')
+    throw new InvalidArgumentError('That name is reserved for clients that do not authenticate.')
   if (!/^\w[\w.@-]{0,99}$/.test(text)) throw new InvalidArgumentError('Use letters, digits and . _ - @ only.')
   return text
 }
@@ -95,7 +98,7 @@ async function run(paths: readonly string[], flags: SecureOptions & { certificat
 }
 
 function printCertificates({ secrets, authority, certificates }: Certified): void {
-  printLine(`${authority} the authority ${pathText(secrets.authorityFile)}`)
+  printLine(`${authority} the certificate authority ${pathText(secrets.authorityFile)}`)
   for (const { file, outcome, hosts, notAfter } of certificates) {
     printLine(
       `${outcome} ${pathText(file)} for ${hosts.join(', ')}, valid until ${notAfter.toISOString().slice(0, 10)}`
@@ -149,10 +152,10 @@ function warningsOf({ files, secrets }: Secured): string[] {
     )
   for (const { path, config } of files) {
     if (config.listeners.some(each => each.protocol === 'PLAINTEXT'))
-      warnings.push(`${path} has a listener without TLS and login`)
+      warnings.push(`${path} has a listener without TLS and authentication`)
     if (!config.get('authorizer.class.name')) warnings.push(`${path} has no authorizer.class.name, so ACLs are off`)
     if (config.get('allow.everyone.if.no.acl.found')) {
-      warnings.push(`${path}: allow.everyone.if.no.acl.found gives all users every right for which no ACL exists`)
+      warnings.push(`${path}: allow.everyone.if.no.acl.found gives all users every permission for which no ACL exists`)
     }
     if (config.hasOtherNodes && config.advertisedListeners.some(each => each.host === null)) {
       warnings.push(`${path} advertises no host; if it is for another machine, add --node ${config.nodeId}=NAME`)

@@ -49,7 +49,7 @@ export function define(command: Command): void {
     .action(list)
   withOutput(withConnection(command.command('add')))
     .description('Add a user. By default, a password is generated and printed once.')
-    .argument('<NAME>', 'the name with which the user logs in', parseName)
+    .argument('<NAME>', 'the name with which the user authenticates', parseName)
     .option('--password-stdin', 'read the password from standard input; on a terminal, prompt without echo')
     .option('--replace', 'replace the password if the user already exists')
     .option('--save <FILE>', "write the user's client properties to a new file, instead of printing the password")
@@ -102,7 +102,7 @@ async function add(name: string, flags: AddFlags): Promise<void> {
   if (flags.output === 'json') return printJson({ name, mechanisms, password: shown })
   printLine(existed ? `changed the password of ${name}` : `added the user ${name}`)
   if (shown !== null) printLine(`password, shown only now: ${shown}`)
-  if (save !== undefined) printLine(`saved the login in ${save}, for --config and for Java clients`)
+  if (save !== undefined) printLine(`saved the credentials in ${save}, for --config and for Java clients`)
 }
 
 async function loginText(

@@ -43,13 +43,14 @@ interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
 }
 
 const HELP = `
-The cluster must have no topics, and its brokers read the store with their own
-credentials. If URL is their moldau.remote.store, the cluster takes it over, and
-the old cluster stops writing there. If they have another store, the
-objects are copied to it, and URL is only read. An interrupted restore goes on
-when it is repeated.
+The cluster must have no topics. Its brokers read the object store with their own
+credentials. If URL is their moldau.remote.store, the cluster takes ownership of
+it, and the old cluster stops writing there. If they use another object store,
+the objects are copied to it, and URL is only read. To resume an interrupted
+restore, run the command again.
 
-With --topic, a running cluster gets a new topic from the history in its store.
+With --topic, a running cluster restores one topic from its own backup history
+as a new topic.
 
 Examples:
   moldau restore --from s3://bucket/prod --dry-run
@@ -60,19 +61,19 @@ export function define(command: Command): void {
   withOutput(withConnection(command))
     .option('--from <URL>', 'the moldau.remote.store of the lost cluster')
     .addOption(
-      new Option('--topic <NAME>', "only this topic, from this cluster's history").conflicts([
+      new Option('--topic <NAME>', "restore only this topic, from this cluster's backup history").conflicts([
         'from',
         'takeOver',
         'allRecords'
       ])
     )
-    .option('--as <NAME>', 'the name of the new topic; default: the same')
-    .option('--at <TIME>', 'the newest cut up to a time (2026-12-18T09:00) or an age (2h)')
-    .addOption(new Option('--all-records', 'also the uploads after the newest cut').conflicts('at'))
-    .option('--dry-run', 'only show what would come back')
-    .option('--take-over', 'even if the old cluster has written to the store a moment ago')
+    .option('--as <NAME>', 'the name of the new topic; default: the original name')
+    .option('--at <TIME>', 'use the newest backup snapshot up to a time (2026-12-18T09:00) or an age (2h)')
+    .addOption(new Option('--all-records', 'also restore records uploaded after the newest snapshot').conflicts('at'))
+    .option('--dry-run', 'only show what would be restored')
+    .option('--take-over', 'take ownership of the object store even if the old cluster wrote to it recently')
     .option('--keep-expired', 'set retention.ms=-1 for topics that have expired records')
-    .option('--accept-losses', 'go on although objects are missing or damaged')
+    .option('--accept-losses', 'continue even if objects are missing or corrupt')
     .addOption(yesOption())
     .addHelpText('after', HELP)
     .action(run)
@@ -123,7 +124,7 @@ async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<
     )
     const { cutMs, refusals } = preview
     if (!isJson) {
-      printLine(`${printable(topic)} in the cut of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
+      printLine(`${printable(topic)} in the snapshot of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
       printPartitions([preview.topic])
       for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
     }
@@ -168,7 +169,7 @@ async function carryOut(remote: Remote, options: RestoreOptions): Promise<Restor
   try {
     return await watched(interrupt.signal, watch => restore(remote, options, watch))
   } catch (error) {
-    note('the restore is not finished; repeat the command to go on')
+    note('the restore is not finished; repeat the command to continue')
     if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)
     throw error
   }

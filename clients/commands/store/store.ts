@@ -23,18 +23,21 @@ interface Flags extends ConnectionFlags, OutputFlags {
 }
 
 const HELP = `
-Checks that the store belongs to this cluster, that every object exists with its
-size, and that the backup is recent. This reads one index for each segment.
-Exits with 1 if there is a problem. Leftovers are no problem.`
+Checks that the object store belongs to this cluster, that every object exists
+with the expected size, and that the backup is recent. This reads one index for
+each segment. Exits with 1 if there is a problem. Leftover objects do not count
+as a problem.`
 
 const BACKUP_HELP = `
-A cut is a state of the whole cluster in which each transaction is whole or
-absent. The brokers take one every moldau.remote.backup.interval.ms anyway.`
+A backup snapshot is a consistent state of the cluster: each transaction is
+either complete or absent. The brokers also take a snapshot automatically every
+moldau.remote.backup.interval.ms.`
 
 const CLAIM_HELP = `
-For a cluster that has stopped writing to its store: after a mistaken restore
-with --take-over, or after a start on older disks. The other cluster stops
-writing there, and its backup is deleted when the history has passed.`
+Use this if a cluster has stopped writing to its object store, after a mistaken
+restore with --take-over or after a start on outdated disks. The other cluster
+stops writing there, and its backup is deleted after
+moldau.remote.backup.history.ms.`
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('verify')))
@@ -43,13 +46,13 @@ export function define(command: Command): void {
     .addHelpText('after', HELP)
     .action(run)
   withOutput(withConnection(command.command('backup')))
-    .description('Take a cut now, and wait until the store has it.')
-    .option('--full', 'also replace damaged objects; this reads all that is not tiered')
+    .description('Take a backup snapshot now, and wait until it is in the object store.')
+    .option('--full', 'also replace corrupt objects; this reads all data that is not tiered')
     .addHelpText('after', BACKUP_HELP)
     .action(backUp)
   withOutput(withConnection(command.command('claim')))
-    .description("Make the store this cluster's again.")
-    .option('--accept-losses', 'go on although objects of tiered topics are missing')
+    .description('Reclaim ownership of the object store for this cluster.')
+    .option('--accept-losses', 'continue even if objects of tiered topics are missing')
     .addOption(yesOption())
     .addHelpText('after', CLAIM_HELP)
     .action(claim)
@@ -62,7 +65,7 @@ async function backUp(flags: Flags & { readonly full?: boolean }): Promise<void>
   )
   if (flags.output === 'json') return printJson(cut)
   for (const line of uncoveredLines(cut.uncovered)) printLine(printable(line))
-  printLine(`the store has a whole cut of ${timeText(cut.takenMs)}`)
+  printLine(`the object store has a complete snapshot of ${timeText(cut.takenMs)}`)
 }
 
 async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boolean }): Promise<void> {
@@ -71,7 +74,7 @@ async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boo
       lines: [
         'what another cluster, or a later state of this one, has saved there is deleted after moldau.remote.backup.history.ms'
       ],
-      question: `Claim the store for ${clusterText(remote, flags)}?`
+      question: `Claim the object store for ${clusterText(remote, flags)}?`
     }))
     const request = { action: 'claim', acceptsLosses: flags.acceptLosses ?? false } as const
     return await watched(null, watch => storeJob<{ isChanged: boolean }>(remote, request, watch))
@@ -80,8 +83,8 @@ async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boo
   else
     printLine(
       result.isChanged
-        ? "the store is this cluster's again"
-        : "the store is this cluster's already; nothing was changed"
+        ? 'this cluster owns the object store again'
+        : 'this cluster already owns the object store; nothing was changed'
     )
 }
 
@@ -110,13 +113,13 @@ function printReport({
   printLine(backedUpMs === null ? 'there is no backup' : `the backup is ${ageText(Date.now() - backedUpMs)} old`)
   if (cuts)
     printLine(
-      `the newest whole cut is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${timeText(cuts.oldestMs)}`
+      `the newest complete snapshot is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${timeText(cuts.oldestMs)}`
     )
-  else if (!problems.some(each => each.kind === 'owner')) printLine('there is no whole cut')
+  else if (!problems.some(each => each.kind === 'owner')) printLine('there is no complete snapshot')
   for (const line of uncoveredLines(uncovered)) printLine(printable(line))
   if (leftovers.objects > 0)
     printLine(
-      `${plural(leftovers.objects, 'leftover')} with ${bytesText(leftovers.sizeInBytes)}: of earlier cuts, deleted topics or failed uploads`
+      `${plural(leftovers.objects, 'leftover')} with ${bytesText(leftovers.sizeInBytes)}: of earlier snapshots, deleted topics or failed uploads`
     )
   for (const { partition, message } of problems)
     printLine(printable(partition === null ? message : `${partition}: ${message}`))

@@ -40,9 +40,9 @@ export const BrokerDetails = Type.Object({
     Type.Object(
       {
         syncMs: nullable(
-          count('Median time of a small write with a sync on the slowest disk; null on a single broker')
+          count('Median time of a small write with an fsync on the slowest disk; null on a single broker')
         ),
-        oldestSyncMs: count('For how long the oldest sync has been pending'),
+        oldestSyncMs: count('For how long the oldest fsync has been pending'),
         clockOffsetMs: Type.Number({
           description: 'How far its clock is ahead of the time on which most brokers agree'
         }),
@@ -50,7 +50,7 @@ export const BrokerDetails = Type.Object({
           Type.Object({
             brokerId: count(),
             roundTripMs: count('Median of the last pings'),
-            unansweredMs: count('For how long that broker has not answered')
+            unansweredMs: count('How long that broker has not responded')
           })
         )
       },
@@ -73,11 +73,11 @@ export const BrokerDetails = Type.Object({
   ),
   integrity: nullable(
     Type.Object({
-      damagedCount: count('Ranges of records that are damaged and not repaired'),
+      damagedCount: count('Ranges of records that are corrupt and not repaired'),
       repairedCount: count('Since the start of the broker'),
       isScrubbing: Type.Boolean(),
-      scrubPercent: count('Of the current round; 100 between rounds'),
-      scrubAgeMs: Type.Number({ description: 'Since the end of the last round; -1 if none has ended' })
+      scrubPercent: count('Progress of the current scrub pass; 100 between passes'),
+      scrubAgeMs: Type.Number({ description: 'Time since the last scrub pass finished; -1 if none has' })
     })
   )
 })

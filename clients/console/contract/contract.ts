@@ -56,7 +56,7 @@ export const Broker = Type.Object({
   daysUntilFull: nullable(Type.Number({ description: 'Null if the disk will not be full within 90 days' })),
   version: nullable(Type.String()),
   uptimeMs: nullable(count()),
-  cpu: rate('Processor time as a share of one core'),
+  cpu: rate('CPU time as a share of one core'),
   residentBytes: nullable(count()),
   ...Traffic
 })
@@ -150,7 +150,7 @@ export const Partition = Type.Object({
       {
         localStart: count('The first offset on the disk of the leader'),
         localBytes: count(),
-        remoteEnd: nullable(count('The offset after the last record in the store; null if it has none')),
+        remoteEnd: nullable(count('The offset after the last record in the object store; null if it has none')),
         remoteBytes: count(),
         uploadLagBytes: count('Bytes that are not uploaded yet'),
         uploadLagMs: count('How long the oldest of them have waited'),

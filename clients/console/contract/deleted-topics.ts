@@ -8,7 +8,7 @@ const DeletedTopic = Type.Object({
   partitions: count(),
   bytes: count('Of all replicas on the running brokers'),
   deletedMs: timestamp('The deletion'),
-  expiresMs: timestamp('When it goes at the latest'),
+  expiresMs: timestamp('The latest time at which the topic is purged'),
   deletedBy: Type.Object({ principal: Type.String(), host: Type.String(), clientId: Type.String() })
 })
 export type DeletedTopic = Static<typeof DeletedTopic>

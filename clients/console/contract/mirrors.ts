@@ -7,7 +7,7 @@ const PartitionState = Type.Enum(['copying', 'waiting', 'paused', 'deleted', 'st
 
 const Lag = {
   lagRecords: nullable(count('Offsets that the source has and this cluster lacks; null if that is not known')),
-  lagMs: nullable(count('The longest time since a partition had all that the source had'))
+  lagMs: nullable(count('The longest time since a partition was last caught up'))
 }
 
 const MirrorRow = Type.Object({
@@ -35,8 +35,8 @@ const MirrorRow = Type.Object({
     description: 'At most 20: the partitions that do not copy, by their reason'
   }),
   failures: texts('Why topics or groups do not follow the source at the moment'),
-  obstacles: texts('What the source has and the mirror cannot take'),
-  notes: texts('What does not stand in the way of a promotion')
+  obstacles: texts('Items in the source cluster that cannot be mirrored'),
+  notes: texts('Notes that do not block a promotion')
 })
 
 export const MirrorList = Type.Object({ mirrors: Type.Array(MirrorRow) })

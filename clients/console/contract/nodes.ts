@@ -12,7 +12,7 @@ export const NodeList = Type.Object({
       isBroker: Type.Boolean(),
       isVoter: Type.Boolean({ description: 'False if the voters are not known' }),
       isController: Type.Boolean({ description: 'True for the active controller' }),
-      isReachable: Type.Boolean({ description: 'Whether the broker answers the console' }),
+      isReachable: Type.Boolean({ description: 'Whether the broker responds to the console' }),
       isOwn: Type.Boolean({ description: 'True for the broker that serves this console, if that is known' }),
       condition: Broker.properties.condition,
       consoleUrl: nullable(Type.String({ description: 'Null without a console, or without Describe on the cluster' }))

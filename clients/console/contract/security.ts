@@ -65,7 +65,7 @@ export const AccessAnswer = Type.Object({
   reason: Type.String(),
   acl: nullable(Acl),
   text: Type.String({ description: 'The answer and its reason as one sentence' }),
-  caveats: Type.Array(Type.String({ description: 'Facts that could not be checked and may change the answer' }))
+  caveats: Type.Array(Type.String({ description: 'Facts that could not be checked and may change the result' }))
 })
 
 const EntityName = Type.Optional(orNull(name('Null stands for the default')))

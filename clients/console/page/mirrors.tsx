@@ -48,7 +48,8 @@ export function MirrorsPage({ bootstrap }: { bootstrap: string }) {
         <>
           <Empty title="There are no mirrors.">
             <span>
-              A mirror copies topics from another cluster with their offsets, to move in or to keep a standby.
+              A mirror copies topics from another cluster with their offsets, to migrate or to maintain a standby
+              cluster.
             </span>
           </Empty>
           <Terminal command={create} configFlag="--target-config" />

@@ -145,7 +145,7 @@ function Charts({ traffic }: { traffic: Overview['traffic'] }) {
         format={bytes}
       />
       <Chart
-        title="Time until a write is answered"
+        title="Produce latency"
         atMs={atMs}
         lines={[
           { name: 'median', values: produceMedianMs, color: '--blue' },
@@ -243,7 +243,7 @@ function Largest({ overview }: { overview: Overview }) {
               <span>
                 {each.isInternal && 'internal, '}
                 {bytes(each.bytes)}
-                {each.storeBytes !== undefined && ` + ${bytes(each.storeBytes)} in the store`}
+                {each.storeBytes !== undefined && ` + ${bytes(each.storeBytes)} in the object store`}
               </span>
             </li>
           ))}

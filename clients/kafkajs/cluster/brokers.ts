@@ -49,7 +49,7 @@ export class Brokers {
         .map(broker => () => this.#ask(broker, question))
     const askSeeds = async (): Promise<T> => {
       const others = (await this.#seeds()).map(each => this.#at(each)).filter(each => !known.includes(each))
-      if (others.length === 0) throw new BrokerNotFound('No broker answers')
+      if (others.length === 0) throw new BrokerNotFound('No broker responds')
       return firstOf(inTurn(others))
     }
     return firstOf([...inTurn(known), askSeeds])

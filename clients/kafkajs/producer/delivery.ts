@@ -158,7 +158,7 @@ export class Delivery {
     const { cluster, patience, logger } = this.#with
     const { queue, topic, partition } = batch
     if (!queue.isFailing)
-      logger.warn(`A partition has not confirmed its records: ${error.message}`, { topic, partition })
+      logger.warn(`A partition has not acknowledged its records: ${error.message}`, { topic, partition })
     queue.isFailing = true
     const goesOn = (each: Batch): boolean => {
       const last = patience.count(each, error)

@@ -27,9 +27,9 @@ const WORDS: Readonly<Record<string, 'status' | 'help' | 'quit'>> = {
   exit: 'quit'
 }
 
-export const HELP = `  kill 2    (k2)  end node 2 at once, as a crash would
+export const HELP = `  kill 2    (k2)  kill node 2 immediately, as a crash would
   start 2   (s2)  start node 2 again
-  stop 2          stop node 2 cleanly
+  stop 2          shut down node 2 gracefully
   pause 2   (p2)  pause node 2: it keeps its connections and does not respond
   resume 2  (r2)  let node 2 continue
   status          nodes, controller, leaders

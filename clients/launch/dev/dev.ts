@@ -138,7 +138,7 @@ function endOnSignals(cluster: LocalCluster): Ending {
   })
   onEndSignals(process, ['SIGINT', 'SIGTERM', 'SIGHUP'], code => {
     if (!wasAsked) return ask()
-    say('exits at once')
+    say('exits immediately')
     void cluster.kill().then(() => process.exit(code))
   })
   return { asked, ask: () => ask() }

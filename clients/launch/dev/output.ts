@@ -59,7 +59,7 @@ export function statusLines(cluster: LocalCluster, view: ClusterView | null, con
     ]
     return `  ${nodeName(nodeId)}  ${shown} ${facts.filter(each => each !== '').join(', ')}`
   })
-  if (view === null) return [...lines, '  no node answers']
+  if (view === null) return [...lines, '  no node responds']
   const behind = view.partitions.filter(each => each.isr.length < each.replicas.length).length
   const leaderless = view.partitions.filter(each => each.leaderId < 0).length
   return [

@@ -42,23 +42,23 @@ export interface RunningCluster extends Inspection {
   readonly bootstrap: string
   /** The URL of the cluster's schema registry. It is served by a broker that is running. */
   readonly schemaRegistry: string
-  /** A kafkajs client for the cluster, without log output, and with the login and certificates that the brokers use. `config`
+  /** A kafkajs client for the cluster, without log output, and with the credentials and certificates that the brokers use. `config`
    *  overrides any of this. stop() disconnects its producers, consumers and admins. */
   kafka(config?: Partial<KafkaConfig>): Kafka
   readonly nodes: readonly InProcessNode[]
   node(nodeId: number): InProcessNode
-  /** Ends the broker as kill -9 does: its sockets are reset. Resolves when the broker can be started again. */
+  /** Kills the broker as kill -9 does: its sockets are reset. Resolves when the broker can be started again. */
   kill(nodeId: number): Promise<void>
   /** Pauses the broker as SIGSTOP does, until `resume` is called. */
   pause(nodeId: number): void
   resume(nodeId: number): void
-  /** Stops the broker cleanly if it is running, and starts it again with its existing data. Resolves when the broker is
+  /** Stops the broker gracefully if it is running, and starts it again with its existing data. Resolves when the broker is
    *  in service. Rejects if the cluster is stopped before that. */
   restart(nodeId: number): Promise<void>
-  /** Divides the nodes into groups. Only nodes in the same group reach each other. This replaces the groups of an
+  /** Creates a network partition. Only nodes in the same group reach each other. This replaces the groups of an
    *  earlier call. Connections that were stopped by `cut` stay stopped. */
   partition(...groups: readonly (readonly number[])[]): void
-  /** Stops all data from one node to another. Data in the opposite direction still arrives. */
+  /** Blocks all traffic from one node to another. Data in the opposite direction still arrives. */
   cut(from: number, to: number): void
   /** Ends the effects of `partition` and of every `cut`. Data that was held back is then delivered. */
   heal(): void

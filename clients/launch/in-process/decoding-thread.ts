@@ -14,7 +14,7 @@ export interface DecodedRecord extends TopicRecord {
   readonly decodedValue?: unknown
   readonly keySchema?: SchemaName
   readonly valueSchema?: SchemaName
-  /** Why it was not decoded. */
+  /** Why the key could not be decoded. */
   readonly keyProblem?: string
   readonly valueProblem?: string
 }

@@ -18,7 +18,7 @@ export type RecordToProduce =
         | readonly { readonly key: string; readonly value: Content }[]
       /** By default, the partition is chosen by the key, as Kafka's Java producer and kafkajs do. */
       readonly partition?: number
-      /** A date, or milliseconds since 1970. The default is the present time. */
+      /** A date, or milliseconds since 1970. The default is the current time. */
       readonly timestamp?: Date | number
     }
 

@@ -20,11 +20,11 @@ export type GivenSchema = string | URL | DescribedSchema | object
 export interface DescribedSchema {
   readonly schema: string | URL | object
   readonly schemaType?: SchemaType
-  /** Imports that are earlier subjects. The default version is the latest. */
+  /** References to subjects registered earlier. The default version is the latest. */
   readonly references?: readonly { readonly name: string; readonly subject: string; readonly version?: number }[]
 }
 
-/** By subject. A list has the versions of a subject, oldest first. */
+/** Schemas by subject. An array holds the versions of a subject, oldest first. */
 export type GivenSchemas = Readonly<Record<string, GivenSchema | readonly GivenSchema[]>>
 
 const isUrl = (value: unknown): value is URL => Object.prototype.toString.call(value) === '[object URL]'

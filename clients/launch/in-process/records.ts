@@ -26,13 +26,13 @@ import type { GivenSchemas } from './given-schemas.ts'
 import { KIT_CLIENT_ID } from './request-faults.ts'
 
 export interface Inspection {
-  /** Writes records to an existing topic, and resolves when all are acknowledged. A text or bytes are a value without a
+  /** Writes records to an existing topic, and resolves when all are acknowledged. A string or buffer is a value without a
    *  key. */
   produce(topic: string, records: readonly RecordToProduce[]): Promise<void>
-  /** All records of a topic, by partition and offset. Keys and values that name a schema are also decoded. */
+  /** All records of a topic, by partition and offset. Keys and values with a schema id are also decoded. */
   records(topic: string): Promise<readonly DecodedRecord[]>
   /** Resolves when the committed offsets of a group have reached the end of every partition that the group reads.
-   *  Rejects after the timeout, which is 10 seconds by default. The error names the partitions in which the group is
+   *  Rejects after the timeout, which is 10 seconds by default. The error lists the partitions in which the group is
    *  still behind. */
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>
 }

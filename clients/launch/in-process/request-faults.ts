@@ -16,13 +16,13 @@ export type FaultError = Exclude<ErrorName, 'NONE'>
 export interface FaultOptions {
   /** How many requests are affected; the default is 1. With Infinity, all are until `clear()`. */
   readonly times?: number
-  /** If this is set, only requests that name this topic are affected. */
+  /** If this is set, only requests for this topic are affected. */
   readonly topic?: string
 }
 
 /** Each call throws ERR_USAGE for a name or an option that does not exist. */
 export interface Faults {
-  /** Answers the next requests of an API with an error. The broker does not handle these requests. */
+  /** Responds to the next requests of an API with an error. The broker does not handle these requests. */
   fail(api: ApiName, error: FaultError, options?: FaultOptions): void
   /** Makes the broker handle the next requests of an API later. */
   delay(api: ApiName, ms: number, options?: FaultOptions): void

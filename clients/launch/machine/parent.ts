@@ -47,7 +47,7 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
     await stopAll(brokers)
   }
   const failed = brokers.filter(each => each.exitCode).map(each => each.process.nodeId)
-  if (failed.length > 0) throw new MoldauError('ERR_CLOSED', `broker ${failed.join(', ')} ended with an error`)
+  if (failed.length > 0) throw new MoldauError('ERR_CLOSED', `broker ${failed.join(', ')} exited with an error`)
 }
 
 /** Chooses the HTTP port in the parent. If the first broker chose the port itself, it could take another broker's port,
@@ -85,7 +85,7 @@ async function readinessOf(brokers: readonly Supervised[]): Promise<string> {
   const reasons = await Promise.all(
     brokers.map(async ({ link, process: { nodeId, state } }) => {
       const readiness = state === 'running' ? await link?.ask('readiness', ANSWER_MS.readiness) : state
-      return readiness === 'ready' ? [] : [`broker ${nodeId}: ${readiness ?? 'does not answer'}`]
+      return readiness === 'ready' ? [] : [`broker ${nodeId}: ${readiness ?? 'does not respond'}`]
     })
   )
   return reasons.flat().join('; ') || 'ready'

@@ -157,7 +157,7 @@ export class NodeProcess {
         resolve()
       })
       void this.#ended.then(() =>
-        reject(new MoldauError('ERR_CLOSED', this.#lastWords || `node ${this.nodeId} ended before it was ready`))
+        reject(new MoldauError('ERR_CLOSED', this.#lastWords || `node ${this.nodeId} exited before it was ready`))
       )
     })
   }
@@ -170,6 +170,6 @@ export class NodeProcess {
       return
     }
     this.#state = 'failed'
-    this.#options.onFailed?.(this.#lastWords || `it ended with ${how}`)
+    this.#options.onFailed?.(this.#lastWords || `it exited with ${how}`)
   }
 }

@@ -138,7 +138,7 @@ export class Availability {
       if (ms <= LIMIT_MS) return
       throw new Violation(
         'available',
-        `${name} has ${what} for ${Math.round(ms)} ms, although only node ${sick} is sick ` +
+        `${name} has ${what} for ${Math.round(ms)} ms, although only node ${sick} is unhealthy ` +
           `(${trouble.fault.kind} at ${Math.round(trouble.fromMs)} ms)`
       )
     }
@@ -162,8 +162,8 @@ export class Availability {
     if (nowMs - sinceMs <= LIMIT_MS) return
     throw new Violation(
       'available',
-      `${name}: adding [${addingReplicas}] has not finished for ${Math.round(nowMs - sinceMs)} ms, although only node ` +
-        `${sick} is sick (${trouble.fault.kind})`
+      `${name}: adding [${addingReplicas}] has not finished for ${Math.round(nowMs - sinceMs)} ms, although only ` +
+        `node ${sick} is unhealthy (${trouble.fault.kind})`
     )
   }
 }

@@ -164,9 +164,9 @@ export function countOf(statistics: Statistics): number {
 export function inOneLine(s: Statistics): string {
   const seconds = s.simulatedMs / 1000
   const head = `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, `
-  if (s.disasters > 0) return `${head}${s.transactions} transactions, ${s.cuts} cuts, ${s.disasters} disasters`
+  if (s.disasters > 0) return `${head}${s.transactions} transactions, ${s.cuts} snapshots, ${s.disasters} disasters`
   if (s.mirroredRecords > 0)
-    return `${head}${s.transactions} transactions, ${s.mirrorRemedies} stopped partitions mended`
+    return `${head}${s.transactions} transactions, ${s.mirrorRemedies} stopped partitions repaired`
   return (
     head +
     (s.kafkajsSends > 0 ? `${s.kafkajsSends} sends of kafkajs, ` : '') +
@@ -189,7 +189,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
   const lines = [
     `${s.runs} run${s.runs === 1 ? '' : 's'}, ${(s.simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${s.events} events, ` +
       `${(s.cpuMs / 1000).toFixed(1)} s of CPU (${(s.cpuMs / Math.max(1, s.simulatedMs / 1000)).toFixed(2)} ms per second)`,
-    `${s.ackedRecords} records acked; attempts: ${s.ackedAttempts} acked, ${s.refusedAttempts} refused, ${s.unknownAttempts} unknown`,
+    `${s.ackedRecords} records acked; attempts: ${s.ackedAttempts} acked, ${s.refusedAttempts} rejected, ${s.unknownAttempts} unknown`,
     `under load for ${percent(s.underLoadMs, s.simulatedMs)} of the time; ${s.elections} elections, ` +
       `${s.quorumEpochs} quorum epochs, ${s.generations} group generations, ` +
       `${s.operations} operations`,
@@ -201,9 +201,9 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
-    `${s.remoteSegments} segments uploaded; ${s.leadersFromStore} leaders began from the store, ${s.lostMarkers} lacked markers`,
-    `${s.cuts} cuts written, ${s.disasters} disasters`,
-    `${s.mirroredRecords} mirrored records checked, ${s.mirrorRemedies} stopped partitions mended`,
+    `${s.remoteSegments} segments uploaded; ${s.leadersFromStore} leaders began from the object store, ${s.lostMarkers} lacked markers`,
+    `${s.cuts} snapshots written, ${s.disasters} disasters`,
+    `${s.mirroredRecords} mirrored records checked, ${s.mirrorRemedies} stopped partitions repaired`,
     `${countOf(s)} fault${countOf(s) === 1 ? '' : 's'}:`
   ].filter(line => /[1-9]/.test(line))
   for (const kind of kinds) {

@@ -8,7 +8,7 @@ export const INVARIANTS = {
   'contiguous-log': 'a log has no gap, no overlap, and only valid batches',
   'high-watermark': 'the high watermark never decreases within an epoch, and never exceeds the log end offset',
   'stable-offset': 'the last stable offset never exceeds the high watermark, or passes an open transaction',
-  'enough-copies': 'committed records are synced on at least min.insync.replicas brokers',
+  'enough-copies': 'committed records are fsynced on at least min.insync.replicas brokers',
   'complete-leader': 'a new leader has all committed records',
   'equal-prefix': 'all replicas have the same batches below their high watermarks',
   'kept-prefix': 'a running replica does not truncate committed records',
@@ -19,7 +19,7 @@ export const INVARIANTS = {
   'producer-ids': 'no two producers get the same id',
   'acked-is-committed': 'every acknowledged record is committed at the acknowledged offset',
   'acked-is-readable': 'at the end, every acknowledged record is read once, at its offset',
-  'refused-is-absent': 'a refused record is never in the log',
+  'refused-is-absent': 'a rejected record is never in the log',
   'reads-committed': 'a consumer gets all committed batches and no others, each at its offset',
   'group-offsets': 'committed offsets of a group decrease only by a seek, and responses show only committed offsets',
   'one-owner':
@@ -46,13 +46,13 @@ export const INVARIANTS = {
   'voter-set': 'each node uses the newest voter set in its own log',
   'one-majority': 'while voters change, any two majorities have a voter in common',
   'directory-alone': 'a failed log directory takes only its own partitions offline',
-  'move-complete': 'a log that has moved to another directory has all its synced batches',
+  'move-complete': 'a log that has moved to another directory has all its fsynced batches',
   'moves-end': 'without faults, every move between directories ends in the requested directory',
   placement: 'new or balanced partitions have their replicas on different machines, and their leaders spread evenly',
   operations: 'acknowledged admin requests take effect, and failed requests return a specific error',
   'healthy-broker': 'a broker ends only because of an injected fault, and its log shows no bug',
   available: 'with one faulty node, the others still accept and return records and finish reassignments',
-  timestamps: 'no record is deleted too early or refused for a right timestamp, and a lookup by timestamp finds it',
+  timestamps: 'no record is deleted too early or rejected for a right timestamp, and a lookup by timestamp finds it',
   compaction: 'consumers of a compacted topic get the newest record of each key, and reach the end',
   'committed-views': 'every in-sync replica gives a consumer with read_committed the same records and keys',
   'copy-whole': "a remote log names only objects that have its leader's batches, and only these batches leave a disk",
@@ -61,13 +61,16 @@ export const INVARIANTS = {
   'objects-unchanged': 'no object is written again with other bytes, except a pack with zeros for a purged topic',
   'undelete-whole': 'an undeleted topic has all acknowledged records, and its group has its position',
   'store-settles': 'without faults, closed segments are uploaded, and no object outlives its retention or its topic',
-  'cut-consistent': 'a cut has each transaction whole or not at all, and no group ahead of its input or its output',
-  'cut-complete': 'a cut has all that was acknowledged before its time, or was restored',
-  'cut-restorable': 'the store has all objects of each of its cuts, and a restore brings back exactly the chosen cut',
-  'history-kept': 'a cut is deleted only when a later one is as old as the history is long',
-  'one-writer': 'a cluster whose disks are older than a cut neither writes nor deletes until it claims the store',
+  'cut-consistent':
+    'a snapshot has each transaction completely or not at all, and no group ahead of its input or its output',
+  'cut-complete': 'a snapshot has all that was acknowledged before its time, or was restored',
+  'cut-restorable':
+    'the object store has all objects of each of its snapshots, and a restore brings back exactly the chosen snapshot',
+  'history-kept': 'a snapshot is deleted only when a later one is as old as the history is long',
+  'one-writer':
+    'a cluster whose disks are older than a snapshot neither writes nor deletes until it claims the object store',
   'mirror-prefix': "the committed records of a mirrored topic are a prefix of the source's, at the same offsets",
-  'mirror-stops': 'a mirrored partition stops for good only if its source has lost records, or may have',
+  'mirror-stops': 'a mirrored partition stops permanently only if its source has lost records, or may have',
   'mirror-advances': 'without faults, a copy that is behind gets further, also under a rate or a quota',
   'mirror-view':
     "a copy shows the source's committed records or table, also after an undelete, a restore or a reversal",
@@ -75,12 +78,12 @@ export const INVARIANTS = {
   'send-whole':
     'a resolved send of moldau/kafkajs, or without faults of kafkajs, is stored whole; once if idempotent, unless kafkajs meets a shutdown',
   'send-order': 'awaited sends are stored in order, also across restarts; so are all idempotent ones of moldau/kafkajs',
-  'nothing-skipped': 'a group skips no record; with unchanged kafkajs under faults, none after its first commit',
+  'nothing-skipped': 'a group skips no record; with stock kafkajs under faults, none after its first commit',
   'group-stays': 'through planned changes, a group of kafkajs rebalances only for a new coordinator or new partitions',
   'members-sent-on': 'through planned changes, no consumer of kafkajs runs out of retries or loses its membership',
-  'answered-soon': 'whatever other clients do, a well-behaved client is answered within a second',
+  'answered-soon': 'whatever other clients do, a well-behaved client gets a response within a second',
   'bounded-memory': 'whatever clients do, the memory for requests and responses stays near its limits',
-  'quick-stop': 'a clean stop does not wait for clients that do not read',
+  'quick-stop': 'a graceful shutdown does not wait for clients that do not read',
   progress: 'after all faults have ended, all operations finish'
 } as const
 

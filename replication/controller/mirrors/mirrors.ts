@@ -138,7 +138,7 @@ export function newMirrorRefusal(image: MetadataImage, voters: Rules['voters']):
   const old = nodeWithout(KNOWS_MIRRORS, image, voters)
   return (
     kafkaNodeRefusal(image, voters) ??
-    (old && `${old} has no mirrors; upgrade it first, or unregister it if it is gone`) ??
+    (old && `${old} does not support mirrors; upgrade it first, or unregister it if it is gone`) ??
     (mirrorsOf(image).length < MIRRORS_MAX ? null : `a cluster can have ${MIRRORS_MAX} mirrors`)
   )
 }

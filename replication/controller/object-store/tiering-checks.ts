@@ -53,7 +53,7 @@ export function tieredTopicRefusal(
   if (wasTiered === isTiered(settings)) return null
   if (wasTiered) {
     if (isTrue(settings.get('remote.log.delete.on.disable'))) return null
-    return `turning ${ENABLE} off deletes the topic's records in the store, so it needs remote.log.delete.on.disable=true; to keep them and upload no more, set remote.log.copy.disable=true instead`
+    return `turning ${ENABLE} off deletes the topic's records in the object store, so it needs remote.log.delete.on.disable=true; to keep them and upload no more, set remote.log.copy.disable=true instead`
   }
   const isInternal = INTERNAL_TOPICS.has(topic) || topic === '__remote_log_metadata'
   const refusal = isInternal
@@ -90,7 +90,7 @@ function storeRefusal(image: MetadataImage, settingsOf: (resource: string) => Se
     if (hasMark(broker, REFUSES_TIERING)) return `broker ${id} has remote.log.storage.system.enable=false`
     const dynamic = settingsOf(String(id)).get(STORE) ?? settingsOf('').get(STORE)
     if (dynamic === undefined ? !hasMark(broker, NAMES_STORE) : dynamic.trim() === '')
-      return `broker ${id} names no store; set ${STORE} to s3://BUCKET/PREFIX or file:///DIRECTORY`
+      return `broker ${id} has no object store configured; set ${STORE} to s3://BUCKET/PREFIX or file:///DIRECTORY`
   }
   return null
 }

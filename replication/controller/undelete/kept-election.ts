@@ -50,10 +50,10 @@ function elect(replicas: readonly KeptReplica[]): KeptElection {
   const complete = replicas.filter(each => each.wasComplete)
   const silent = complete.filter(each => !each.hasAnswered).map(each => each.brokerId)
   if (silent.length > 0)
-    return { isr, isClean: false, risk: `its records are on broker ${silent.join(' and ')}, which did not answer` }
+    return { isr, isClean: false, risk: `its records are on broker ${silent.join(' and ')}, which did not respond` }
   const damaged = complete.filter(each => each.isDamaged).map(each => each.brokerId)
   if (damaged.length > 0 && complete.every(each => each.copy === null))
-    return { isr, isClean: false, risk: `its kept files on broker ${damaged.join(' and ')} are damaged` }
+    return { isr, isClean: false, risk: `its retained files on broker ${damaged.join(' and ')} are corrupt` }
   // The only replica of a partition has no files until its first use.
   const isAllThatIsLeft = complete.some(each => each.copy !== null || replicas.length === 1)
   return { isr, isClean: false, risk: isAllThatIsLeft ? null : 'no replica that was in sync still has its files' }

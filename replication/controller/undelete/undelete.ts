@@ -76,7 +76,7 @@ export function decideUndelete(image: MetadataImage, step: Undelete, rules: Rule
   const { topicId, name } = step
   // A broker repeats a step whose answer was lost.
   if (image.topicsById.get(topicId)?.name === name) return { records: [], response: { refusal: null, notes: [] } }
-  if (keptTopicOf(image, topicId)?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is not kept any more')
+  if (keptTopicOf(image, topicId)?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is no longer retained')
   if (image.topicsByName.has(name))
     return refusedStep(
       `a topic ${name} exists; choose another name with --as, or delete that one and add --id ${topicId}`
@@ -95,7 +95,7 @@ export function decideUndelete(image: MetadataImage, step: Undelete, rules: Rule
   const remarks = partitions.flatMap(each => each.remarks)
   const risks = linesOf(remarks.filter(each => each.isRisk))
   if (risks.length > 0 && !step.acceptsLoss)
-    return refusedStep(`${risks.join('; ')}; try again later, or give up those records with --accept-loss`)
+    return refusedStep(`${risks.join('; ')}; try again later, or discard those records with --accept-loss`)
   const make = recordFor(image)
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
   const records = [
@@ -149,7 +149,7 @@ function undeletePartition(
   const remarks: Remark[] = []
   if (risk !== null) remarks.push({ index, text: risk, isRisk: true })
   else if (!leader?.copy) remarks.push({ index, text: WITHOUT_FILES, isRisk: false })
-  else if (!isClean) remarks.push({ index, text: 'a crash may have cost its last records', isRisk: false })
+  else if (!isClean) remarks.push({ index, text: 'its last records may have been lost in a crash', isRisk: false })
   for (const open of leader?.copy?.transactions ?? []) {
     // Every leader aborts those that a mirror has copied.
     if (open.producerId >= MIRRORED_PRODUCER_IDS) continue

@@ -31,18 +31,18 @@ const OPTIONS = {
 
 const HELP = `npm run bench -- half-broken [options]
 
-  --only NAME,NAME      play only these scenes; "faults" selects all but busy
+  --only NAME,NAME      run only these scenarios; "faults" selects all but busy
   --subjects NAME,NAME  moldau, kafka, or a directory with another build of moldau (moldau,kafka)
   --seconds N           duration of a fault (45)
-  --minutes N           duration of the scene busy (10)
+  --minutes N           duration of the scenario busy (10)
   --warm N              seconds of writes before a fault (10)
-  --sync-ms N           added to each sync of a healthy disk in the scenes about disks (2); 0 leaves the disk as it is
+  --sync-ms N           added to each fsync of a healthy disk in the scenarios about disks (2); 0 leaves the disk as it is
   --set KEY=VALUE       a setting of moldau; may be repeated
   --directory DIR       the directory for the brokers' data during the run
   --logs DIR            keep the output of the nodes there
   --json, --markdown    print JSON or Markdown instead of a table
 
-Each scene gets three new nodes with default settings, each in a network namespace. Two clients write to six partitions
+Each scenario gets three new nodes with default settings, each in a network namespace. Two clients write to six partitions
 with acks=all: one that asks all nodes for the metadata every 50 ms, and kafkajs with its defaults.
 
   no writes, kafkajs    each client's longest time without an acknowledgement from one partition
@@ -50,7 +50,7 @@ with acks=all: one that asks all nodes for the metadata every 50 ms, and kafkajs
   lost                  acknowledged records that the logs lack in the end; any makes the exit status 1
   doctor                its first line, 10 s into the fault
 
-The faults of disks delay syncs, and need a C compiler. Apache Kafka syncs only its metadata before it acknowledges.
+Disk faults delay fsyncs, and need a C compiler. Apache Kafka fsyncs only its metadata before it acknowledges.
 `
 
 const NO_NAMESPACES =

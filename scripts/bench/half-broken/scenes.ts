@@ -100,7 +100,7 @@ export const SCENES: readonly Scene[] = [
   ),
   {
     name: 'two-cut',
-    what: 'the two nodes that are not the controller are cut from each other',
+    what: 'the two nodes that are not the controller are disconnected from each other',
     strike: async ({ machines, leader, other }) => ({
       struck: [leader, other],
       heal: all([machines.drop({ to: leader, from: other }), machines.drop({ to: other, from: leader })])

@@ -33,7 +33,7 @@ const TIMES = `Time is stretched ${STRETCH} times: a sync takes ${SYNC_MS} ms, a
 const HELP = `npm run bench -- rented [options]
 
   --only NAME,NAME      run only these rows
-  --subjects NAME,NAME  moldau, page-cache (moldau without syncs), kafka, kafka-flush (flush.messages=1), or a directory
+  --subjects NAME,NAME  moldau, page-cache (moldau without fsyncs), kafka, kafka-flush (flush.messages=1), or a directory
                         with another build of moldau (the first four)
   --disks NAME,NAME     unlimited, gp3 (both); gp3 takes 3,000 operations and 125 MiB in a stretched second
   --warm N              seconds of load before each row (2); ${JVM_FACTOR} times as long for Apache Kafka
@@ -43,11 +43,11 @@ const HELP = `npm run bench -- rented [options]
   --markdown            print Markdown instead of a table
 
 ${TIMES}
-Needs Linux, a C compiler and 4 GB in /dev/shm. A whole run takes about 10 minutes.
+Needs Linux, a C compiler and 4 GB in /dev/shm. A full run takes about 10 minutes.
 
-  floors                the median, divided by the floor: two measured round trips and one sync
+  floors                the median, divided by the floor: two measured round trips and one fsync
   to kafka              the median, divided by that of Apache Kafka with its defaults
-  syncs                 of all three nodes, for each send
+  syncs                 fsyncs of all three nodes, per send
   disk/B                the bytes that a node writes for each byte of the values
 
 ${ROWS.map(({ name, what }) => `  ${name.padEnd(21)} ${what}`).join('\n')}`

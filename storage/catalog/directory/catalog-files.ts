@@ -197,7 +197,7 @@ export class CatalogFiles {
     const what = found ? `partition.metadata names topic ${found}, not ${topicId}` : 'the directory is missing'
     throw new MoldauError(
       'ERR_LOG_CORRUPT',
-      `${name}: ${what}, but ${end > 0 ? `all records below offset ${end}` : 'records'} were synced`
+      `${name}: ${what}, but ${end > 0 ? `all records below offset ${end}` : 'records'} were fsynced`
     )
   }
 

@@ -110,9 +110,10 @@ export class FirstSegments {
     if (isMissing && !isOnlyReplica && !o.isForeign && !o.config.tiering && (await hasEpochBelow(o, first))) {
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
-        `${name}: the segments with offsets ${start} to ${first - 1} are missing; they are fetched again when another ` +
-          `replica leads; if none does although all run, use 'moldau topic elect ${entry.topic}:${entry.partition} --unclean'; ` +
-          `only if no replica has them, stop the broker and delete ${this.#file}, which gives them up on all replicas`
+        `${name}: the segments with offsets ${start} to ${first - 1} are missing; they are fetched again when ` +
+          "another replica leads; if none does although all run, use 'moldau topic elect " +
+          `${entry.topic}:${entry.partition} --unclean'; only if no replica has them, stop the broker and delete ` +
+          `${this.#file}, which discards them on all replicas`
       )
     }
     // Recovery deletes the files that explain the difference.

@@ -54,7 +54,7 @@ export class OffsetCheckpoint {
     const { entries, generation } = offsetsIn(content)
     const isNewer = (generation ?? 0) > this.#generation
     if (isNewer && !this.wasForeign && !isDirectoryForeign) {
-      const message = `${this.#file} is missing, damaged or outdated; its offsets are taken from ${copy}`
+      const message = `${this.#file} is missing, corrupt or outdated; its offsets are taken from ${copy}`
       onDamaged(this.#file, new MoldauError('ERR_STORAGE', message))
       this.#entries = this.#begun = byName(entries)
     }

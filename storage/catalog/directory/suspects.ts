@@ -44,8 +44,8 @@ export class Suspects {
     }
     const emptyMarks = await Promise.all(suspects.#emptyMarks.map(mark => files.stat(mark).catch(() => null)))
     if (emptyMarks.some(mark => mark !== null))
-      await suspects.#markAll(places[0]!, 'a sync failed while the disk was full')
-    else if (isDamaged) await suspects.#markAll(places[0]!, 'the list of failed syncs is damaged')
+      await suspects.#markAll(places[0]!, 'an fsync failed while the disk was full')
+    else if (isDamaged) await suspects.#markAll(places[0]!, 'the list of failed fsyncs is corrupt')
     return suspects
   }
 

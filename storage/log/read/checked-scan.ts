@@ -101,5 +101,5 @@ export async function trustedStartFor(source: OpenSegment, from: Offset): Promis
 export function unreadable({ log, segment }: OpenSegment, position: number): MoldauError {
   if (log.segments.indexOf(segment) < 0 || log.truncation.isRunning)
     return new MoldauError('ERR_CLOSED', `${segment.file.path} was removed during a read`)
-  return new MoldauError('ERR_LOG_CORRUPT', `no whole batch at position ${position} of ${segment.file.path}`)
+  return new MoldauError('ERR_LOG_CORRUPT', `no complete batch at position ${position} of ${segment.file.path}`)
 }

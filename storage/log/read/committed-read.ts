@@ -22,7 +22,7 @@ export function abortedBetween({ segments }: LogState, from: Offset, upto: Offse
   for (let index = Math.max(0, segments.floorIndex(from)); index < segments.count; index++) {
     const aborted = segments.at(index)?.abortedIndex
     if (!aborted) continue
-    if (aborted.isDamaged) throw new MoldauError('ERR_LOG_CORRUPT', `${aborted.path} is damaged; a restart rebuilds it`)
+    if (aborted.isDamaged) throw new MoldauError('ERR_LOG_CORRUPT', `${aborted.path} is corrupt; a restart rebuilds it`)
     if (aborted.collect(from, upto, found)) break
   }
   return found

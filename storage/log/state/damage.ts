@@ -70,7 +70,7 @@ export class Damage {
 
 export function damageFailure(range: DamagedRange): MoldauError {
   const { segment, start, endOffset } = range
-  const what = `offsets ${start.offset} to ${endOffset - 1} are damaged at position ${start.position} of ${segment.file.path}`
+  const what = `offsets ${start.offset} to ${endOffset - 1} are corrupt at position ${start.position} of ${segment.file.path}`
   // Not enumerable, because the logger writes the fields of an error.
   return Object.defineProperty(new MoldauError('ERR_LOG_CORRUPT', what), 'range', { value: range })
 }

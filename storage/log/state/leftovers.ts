@@ -86,7 +86,7 @@ async function endOffsetOf(files: Files, file: string, baseOffset: Offset): Prom
       }
     }
     if (validBytes === fileBytes) return end
-    throw new MoldauError('ERR_LOG_CORRUPT', `${file} is damaged, so the segments that it was to replace are kept`)
+    throw new MoldauError('ERR_LOG_CORRUPT', `${file} is corrupt, so the segments that it was to replace are kept`)
   } finally {
     files.close(fd)
   }

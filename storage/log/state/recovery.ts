@@ -447,7 +447,7 @@ class Recovery {
       if (sizeInBytes > 0 || !next || next.baseOffset > recoveryPoint || next.baseOffset <= cleanerPoint) continue
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
-        `${file.path} is empty, but everything below ${recoveryPoint} was synced`
+        `${file.path} is empty, but everything below ${recoveryPoint} was fsynced`
       )
     }
   }
@@ -458,7 +458,7 @@ class Recovery {
     const { topic, partition } = this.#o.topicPartition
     throw new MoldauError(
       'ERR_LOG_CORRUPT',
-      `${topic}-${partition}: valid batches end at offset ${end}, but everything below ${bound} was synced`
+      `${topic}-${partition}: valid batches end at offset ${end}, but everything below ${bound} was fsynced`
     )
   }
 

@@ -170,7 +170,7 @@ class RecordErrors {
 
   refusal(): Refusal {
     const code = this.#isTimestamp ? ErrorCode.INVALID_TIMESTAMP : ErrorCode.INVALID_RECORD
-    const what = this.#isTimestamp ? 'timestamps that their topic does not allow' : 'records that their topic refuses'
+    const what = this.#isTimestamp ? 'timestamps that their topic does not allow' : 'records that their topic rejects'
     return refuse(code, `the batch has ${what}: ${this.list[0]?.batchIndexErrorMessage}`, this.list)
   }
 }

@@ -101,7 +101,7 @@ const invalid = (message: string): Refusal => refuse(ErrorCode.INVALID_RECORD, m
 function findBatch(records: Buffer, config: LogConfig): Refusal | undefined {
   try {
     const end = endOfBatch(records, 0)
-    if (end < 0) return invalid('a produce request needs one whole record batch for each partition')
+    if (end < 0) return invalid('a produce request needs one complete record batch for each partition')
     if (magic(records, 0) !== MAGIC)
       return invalid(`record batches of magic ${magic(records, 0)} are not supported, only magic 2`)
     if (endOfBatch(records, end) >= 0)

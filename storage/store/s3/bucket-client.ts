@@ -114,7 +114,7 @@ export class BucketClient {
   }
 
   close(): void {
-    this.#closing.abort(new MoldauError('ERR_CLOSED', 'the store was closed'))
+    this.#closing.abort(new MoldauError('ERR_CLOSED', 'the object store was closed'))
     this.#http.close()
     this.#publicHttp.close()
   }
@@ -170,7 +170,7 @@ export class BucketClient {
       InvalidAccessKeyId: `the server does not know the access key from ${credentials.source}`,
       SignatureDoesNotMatch: `the secret is wrong for the access key from ${credentials.source}`,
       AccessDenied: `access is denied to the key from ${credentials.source}, which needs s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket`,
-      '': 'the answer is not that of an S3 server; check the endpoint'
+      '': 'the response is not that of an S3 server; check the endpoint'
     }
     return storeFailure(Object.hasOwn(causes, code) ? `${causes[code]} (${said})` : said)
   }

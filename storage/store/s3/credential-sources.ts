@@ -192,7 +192,7 @@ function inJson(source: string, text: string): Credentials {
 function temporary(source: string, field: (name: string) => string): Credentials {
   const accessKeyId = field('AccessKeyId')
   const secretAccessKey = field('SecretAccessKey')
-  if (accessKeyId === '' || secretAccessKey === '') throw storeFailure(`the answer of ${source} has no credentials`)
+  if (accessKeyId === '' || secretAccessKey === '') throw storeFailure(`the response of ${source} has no credentials`)
   const expiresMs = Date.parse(field('Expiration')) || Infinity
   return { accessKeyId, secretAccessKey, sessionToken: field('Token') || undefined, source, expiresMs }
 }

@@ -145,7 +145,7 @@ export class HttpClient {
 }
 
 function silent({ origin, silenceMs }: HttpRequest): MoldauError {
-  return new MoldauError('ERR_DISCONNECTED', `${origin} was silent for ${silenceMs} ms`)
+  return new MoldauError('ERR_DISCONNECTED', `${origin} did not respond for ${silenceMs} ms`)
 }
 
 function watchSilence(clock: StorageClock, limitMs: number, onSilence: () => void): { note(): void; stop(): void } {
@@ -182,7 +182,7 @@ function writeBody(outgoing: ClientRequest, body: readonly Buffer[], onProgress:
 function readAnswer(incoming: IncomingMessage, request: HttpRequest, onProgress: () => void): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
     const { statusCode: status = 0, headers } = incoming
-    const tooLong = () => reject(new MoldauError('ERR_REMOTE_STORE', `the answer of ${request.origin} is too long`))
+    const tooLong = () => reject(new MoldauError('ERR_REMOTE_STORE', `the response of ${request.origin} is too long`))
     const length = Number(headers['content-length'] ?? -1)
     incoming.on('error', reject)
     if (length > request.answerBytesMax) return tooLong()
@@ -204,7 +204,7 @@ function readAnswer(incoming: IncomingMessage, request: HttpRequest, onProgress:
 function failureOf({ code = '', message }: NodeJS.ErrnoException, origin: string): MoldauError {
   const final = (why: string) => new MoldauError('ERR_REMOTE_STORE', `${origin} ${why}`)
   if (UNTRUSTED.test(code))
-    return final(`has a certificate of an unknown authority; see moldau.remote.store.ssl.truststore.location`)
+    return final('has a certificate from an unknown CA; see moldau.remote.store.ssl.truststore.location')
   if (/CERT/.test(code)) return final(`has a certificate that is not valid: ${message}`)
   if (/wrong version number|packet length too long/.test(message)) return final('does not use TLS; try http://')
   if (code === 'ERR_INVALID_CHAR') return final('cannot be sent a key or token with such characters')

@@ -39,7 +39,7 @@ test('the late claim of a failed command does not lock the cluster out', async t
   const { store, world, services } = cluster
   store.objects.set(RIVAL, BYTE)
   Object.assign(store.faults, { lateWrites: 1, lateMs: 5000, only: (_: string, key: string) => /^owners\/3/.test(key) })
-  await t.rejects(claim(cluster), /no answer in time/)
+  await t.rejects(claim(cluster), /no response in time/)
   store.faults.lateWrites = 0
   await claim(cluster)
   t.equal(store.lateWrites, 1)

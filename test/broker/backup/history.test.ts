@@ -51,7 +51,10 @@ for (const [where, settings] of [
         topic
       )
     }
-    await t.rejects(site.restoreTopic('plain', 'other', 1), /no cut from that time or earlier; its history begins at/)
+    await t.rejects(
+      site.restoreTopic('plain', 'other', 1),
+      /no snapshot from that time or earlier; its history begins at/
+    )
     await t.rejects(site.restoreTopic('never', 'other'), /has no topic never$/)
     await t.rejects(site.restoreTopic('plain', 'a/b'), /a\/b/)
     await site.cut()
@@ -163,7 +166,7 @@ test('a missing pack or cut is a loss, and the next back-up that is asked for re
   t.strictSame(coverageOf(await site.preview(bucket)), ['plain copied 0-2'], 'the owner sees its own cut')
   for (const key of bucket.keysWith('first')) rmSync(bucket.path(key))
   t.strictSame((await drill.preview(bucket)).losses, [
-    'plain-0: objects are missing or damaged, so offsets 0 to 1 are lost'
+    'plain-0: objects are missing or corrupt, so offsets 0 to 1 are lost'
   ])
   shows(t, (await verify(site.remote, false)).problems, [
     { kind: 'missing', partition: 'plain-0', message: /backup --full/ }

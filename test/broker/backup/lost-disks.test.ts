@@ -132,7 +132,7 @@ test('a lost partition waits for a missing pack, and doctor says so', async t =>
   })
   await until(() => site.services.partitions.preparationFailure !== null, 'a failed attempt')
   const [finding] = storeFindings([{ nodeId: 1, store: await storeStatusOf(site.services, false) }])
-  t.match(finding?.text, /cannot fill .* plain-0: .* is missing; put it back/)
+  t.match(finding?.text, /cannot fill .* plain-0: .* is missing; restore the object/)
   cpSync(saved.directory, bucket.directory, { recursive: true })
   t.strictSame(await site.read('plain'), ['0 a=first', '1 b=2'])
 })

@@ -102,7 +102,7 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
   t.strictSame(coverageOf(preview), ['orders tiered 0-8', 'orders tiered 0-0', 'plain none 0-0', 'table compacted 0-8'])
   t.strictSame(preview.notes, [
     'orders, plain, table: retention.ms=-1 is set, because the old brokers had that default',
-    'plain: not covered by the backup, so the records are not in the store',
+    'plain: not covered by the backup, so the records are not in the object store',
     'producers have used this cluster; restart them before they write to the restored topics'
   ])
   t.strictSame([preview.refusals, preview.losses], [[], []])
@@ -175,7 +175,7 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
   const site = await Site.start(t, bucket, { 'moldau.cluster.id': clusterIdOf(old.services.metadata.image)! })
   await t.rejects(
     site.restore(bucket, { takesOver: false }),
-    /may still be running; if it is gone for good, wait \d+ s or add --take-over/
+    /may still be running; if it is permanently gone, wait \d+ s or add --take-over/
   )
   t.strictSame(
     bucket.lasting().filter(key => key.startsWith('owners/')),
@@ -193,8 +193,8 @@ test('a restore is refused without a store, without a back-up, and in a cluster 
   const bucket = await copyOfLost(t)
   const own = new Bucket()
   const site = await Site.start(t, null)
-  await t.rejects(site.preview(bucket), /this cluster has no store; start the brokers with moldau.remote.store=/)
-  await t.rejects(verify(site.remote, false), /this cluster has no store/)
+  await t.rejects(site.preview(bucket), /this cluster has no object store; start the brokers with moldau.remote.store=/)
+  await t.rejects(verify(site.remote, false), /this cluster has no object store/)
   t.equal(site.services.backup.status, null)
   await site.set(ALL_BROKERS, { 'moldau.remote.store': own.url })
   await until(() => own.keys('backup/cluster').length > 0, 'a backup')
@@ -232,7 +232,7 @@ test('lost and damaged objects stop a restore until their loss is accepted', asy
   bucket.flipBit(bucket.keys('compacted/').filter(key => key.endsWith('.log'))[1]!)
   const site = await Site.start(t, bucket)
   const preview = await site.preview(bucket)
-  t.strictSame(preview.losses, ['orders-0: objects are missing or damaged, so offsets 0 to 1 are lost'])
+  t.strictSame(preview.losses, ['orders-0: objects are missing or corrupt, so offsets 0 to 1 are lost'])
   t.match(preview.refusals.join(), /add --accept-losses/)
   await t.rejects(site.restore(bucket), /add --accept-losses/)
   t.equal(bucket.keys('topics/').length, 5, 'nothing is swept')
@@ -262,9 +262,9 @@ test('a damaged copy is named, and the restore goes on when the object is put ba
   const key = bucket.keys('compacted/').filter(key => key.endsWith('.log'))[1]!
   bucket.flipBit(key)
   const drill = await Site.start(t, new Bucket())
-  await t.rejects(drill.restore(bucket), /is damaged in the \d+ bytes from byte 0 on; .* add --accept-losses/)
+  await t.rejects(drill.restore(bucket), /is corrupt in the \d+ bytes from byte 0 on; .* add --accept-losses/)
   const site = await Site.start(t, bucket)
-  await t.rejects(site.restore(bucket), /table-0: compacted\/.* is damaged .* put the object back/)
+  await t.rejects(site.restore(bucket), /table-0: compacted\/.* is corrupt .* put the object back/)
   bucket.flipBit(key)
   await until(() => site.services.backup.report.damagedCopies.length === 0, 'the partition is filled')
   await site.restore(bucket)

@@ -102,7 +102,7 @@ test('a wrong URL is refused with its cause, and is not quoted', async t => {
     's3://b?SECRET': /keys belong in/,
     's3://b?regoin=x': /its only parameters/,
     's3://host:9000/b': /the bucket comes first/,
-    's3://b/a/../c': /the folders/,
+    's3://b/a/../c': /the directories/,
     's3:///p': /a bucket has a name/,
     'gs://b': /neither s3: nor file:/,
     'file:cold': /absolute path/,

@@ -49,7 +49,7 @@ test('a value without effect stops the start if the broker would be more open', 
     [SASL, 'sasl.oauthbearer.expected.audiences=shop']
   ] as const) {
     const origin = /^[A-Z]/.test(line) ? line.replace(/=.*/, '') : 'file:\\d'
-    t.throws(() => load(base, line), new RegExp(`^${origin}: .* has no effect .*more open than asked for`), line)
+    t.throws(() => load(base, line), new RegExp(`^${origin}: .* has no effect .*less secure than configured`), line)
   }
 })
 

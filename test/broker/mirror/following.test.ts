@@ -179,7 +179,7 @@ test('what cannot be a mirror is refused, and stores nothing', async t => {
   const own = parseAddresses(pair.target.cluster.bootstrap, 'test')
   await t.rejects(pair.create({ from: own }), /the source is this cluster itself/)
   await t.rejects(pair.create({}, {}, 'a/b'), /a mirror's name has/)
-  await t.rejects(pair.create({ topics: 'a(' }), /the pattern a\( is refused/)
+  await t.rejects(pair.create({ topics: 'a(' }), /the pattern a\( is rejected/)
   await t.rejects(pair.create({ rate: 0 }), /rate: expected/)
   await t.rejects(pair.create({ from: [] }), /from: expected/)
   await t.rejects(pair.create({ copiesAcls: true }), /the source has no authorizer/)

@@ -107,7 +107,7 @@ test('an error for the settings of one topic keeps only that one out', async t =
   const { topics, topicRound } = await pair.refreshed()
   t.strictSame(
     [topics.map(each => each.name), topicRound?.obstacles],
-    [['orders'], ['the settings of topic broken: the source answers UNKNOWN_SERVER_ERROR']]
+    [['orders'], ['the settings of topic broken: the source responds with UNKNOWN_SERVER_ERROR']]
   )
   relay.change(describeConfigs, body => body)
   await pair.copied('broken', 0)

@@ -153,7 +153,7 @@ test('a record that arrives during a reversal stops the partition', async t => {
     ends: [0]
   })
   t.equal((await pair.stopped('orders')).stop?.reason, 'diverged')
-  await t.rejects(pair.promote(), /has got records from offset 0 on/)
+  await t.rejects(pair.promote(), /has received records from offset 0 on/)
   t.strictSame(await target.read('orders'), ['0 a=late'])
 })
 

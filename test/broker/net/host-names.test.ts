@@ -104,14 +104,14 @@ test('a slow look-up outlives the connection that began it, and later ones do no
   const { names, open, pass, answer, events } = world(t)
   const first = await open('a')
   await pass(2000)
-  t.equal(names.troubleOf('a'), 'the look-up of a takes over 2.0 s')
+  t.equal(names.troubleOf('a'), 'the lookup of a takes over 2.0 s')
   first.destroy(failure('ETIMEDOUT'))
   const second = await open('a')
   await pass(3000)
   await answer('a', ['10.0.0.1'])
   t.strictSame(second.addresses, ['10.0.0.1'])
   t.strictSame((await open('a')).addresses, ['10.0.0.1'])
-  shows(t, names.troubles[0], { host: 'a', nodeId: 2, text: 'the look-up of a takes 5.0 s', hasAddress: true })
+  shows(t, names.troubles[0], { host: 'a', nodeId: 2, text: 'the lookup of a takes 5.0 s', hasAddress: true })
   await answer('a', ['10.0.0.1'])
   t.strictSame(
     events.filter(each => each.endsWith(' a')),

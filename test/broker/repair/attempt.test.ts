@@ -90,7 +90,7 @@ test('a replica with another history, or with the same damage, is no source', as
   t.strictSame(await repair(one.log, [same.log, diverged.log]), {
     repaired: [],
     isFetchedAgain: false,
-    left: ['this replica is damaged there too; this replica has other records']
+    left: ['this replica is corrupt there too; this replica has other records']
   })
 })
 

@@ -57,7 +57,7 @@ test('a thread is stuck when it has had a job for the whole limit', async t => {
   const second = thread.run('ignore')
   t.strictSame(failures, [])
   clock.advance(1)
-  t.strictSame(failures, [`no answer for ${STUCK_MS} ms`])
+  t.strictSame(failures, [`no response for ${STUCK_MS} ms`])
   t.strictSame([await first, await second], [new NoResult('failed'), new NoResult('failed')])
   t.equal(await thread.run('count'), 1)
 })

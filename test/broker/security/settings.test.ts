@@ -119,7 +119,9 @@ test('PLAIN without users starts with a warning, and admits nobody', async t => 
     'sasl.enabled.mechanisms': 'PLAIN',
     'listener.name.secure.plain.sasl.jaas.config': `${PLAIN_MODULE} username="a" password="1";`
   })
-  shows(t, linesOf(world, 'settings'), [{ warning: /nobody can log in with PLAIN; .*secure.plain.sasl.jaas.config/ }])
+  shows(t, linesOf(world, 'settings'), [
+    { warning: /nobody can authenticate with PLAIN; .*secure.plain.sasl.jaas.config/ }
+  ])
   await t.rejects(connectWith(world, passwordLogin('PLAIN', 'a', '1')), { code: 'ERR_AUTHENTICATION' })
 })
 

@@ -58,7 +58,11 @@ test('a topic in the list can have both cleanup policies, lists as values, and u
   }
   for (const [text, topics] of Object.entries(forms)) t.strictSame(parse(text), topics, text)
   for (const text of ['orders,3,1', 'orders:3,1', 'orders; 3', 'orders:3,compact', 'a:1,retention.ms=1']) {
-    t.throws(() => parse(text), { code: 'ERR_CONFIG', message: /is not taken as a topic; separate the fields/ }, text)
+    t.throws(
+      () => parse(text),
+      { code: 'ERR_CONFIG', message: /is not accepted as a topic; separate the fields/ },
+      text
+    )
   }
   t.throws(() => parse('a:retention.ms=7 days'), /x: topic a: retention\.ms/)
   t.throws(() => parse('a:retension.ms=7d'), /did you mean retention\.ms/)

@@ -15,7 +15,7 @@ const SASL = {
   listeners: 'PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0',
   'sasl.enabled.mechanisms': 'SCRAM-SHA-512'
 }
-const REFUSAL = /it was secured with logins, and this start has none; .* --set moldau\.allow\.unsecured=true/
+const REFUSAL = /it was secured with authentication, and this start has none; .* --set moldau\.allow\.unsecured=true/
 
 /** Starts a broker and ends it. Returns 'ready', or the message of its refusal. */
 async function outcomeOf(t: Test, options: ProcessOptions): Promise<string> {

@@ -126,7 +126,7 @@ test('a command with an unusable broker address prints a one-line error', async 
   shows(t, refused, [
     {
       code: 1,
-      err: /^moldau: .*: a login with PLAIN needs username and password in sasl\.jaas\.config\n$/
+      err: /^moldau: .*: authentication with PLAIN needs username and password in sasl\.jaas\.config\n$/
     },
     { code: 1, err: /^moldau: .* has no bootstrap\.servers, but bootstrap\.server; write bootstrap\.servers=.*\n$/ },
     { code: 1, err: /^moldau: --config .*missing: there is no such file\n$/ },

@@ -46,7 +46,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
     '        1     3   5        2  1970-01-01T00:00:01.007Z  1970-01-01T00:00:01.009Z\n'
   ].join('\n')
   t.equal(plan.out, table)
-  t.equal(plan.err, '4 records would be copied to copy, which does not exist yet (--create makes it)\n')
+  t.equal(plan.err, '4 records would be copied to copy, which does not exist yet (--create creates it)\n')
   shows(t, await run(broker, [...args, '--create']), {
     code: 0,
     err: `${table.replace('RECORDS', 'OFFSETS')}created copy with the partitions and settings of orders\n4 records copied\n`

@@ -65,7 +65,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
   await t.test('a password is replaced only on request, and the change applies to all SCRAM mechanisms', async t => {
     shows(t, await withLogin(admin, 'user add alice'), { code: 1, err: /exists; --replace/ })
     t.match((await withLogin(admin, 'user add alice --replace --mechanism SCRAM-SHA-256')).out, /: \w{32}\n$/)
-    shows(t, await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: the login at .* failed.*\n$/ })
+    shows(t, await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: authentication at .* failed.*\n$/ })
     await withLogin(admin, 'user delete alice')
     t.equal((await withLogin(admin, 'user list')).out, 'USER   MECHANISMS\nadmin  SCRAM-SHA-512\n')
   })
@@ -87,7 +87,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
     const ofTarget = await run({ bootstrap: `localhost:${port}` }, ['mirror', 'status'])
     t.match(ofTarget.err, /speaks TLS; give --target-config FILE/)
     writeFileSync(alice, readFileSync(admin, 'utf8').replace('SASL_SSL', 'SSL'))
-    t.match((await withLogin(alice, 'cluster')).err, /^.*requires a login with SCRAM-SHA-512.*\n$/)
+    t.match((await withLogin(alice, 'cluster')).err, /^.*requires authentication with SCRAM-SHA-512.*\n$/)
     const open = await brokerWith(t, {})
     t.match((await withLogin(admin, `cluster -b ${open.broker.bootstrap}`)).err, /^.*without TLS.*\n$/)
   })

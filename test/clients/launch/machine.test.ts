@@ -129,7 +129,7 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
   // Only the parent can pause a process on Windows.
   if (!isWindows) {
     process.kill(pidsOf(machine, 1001)[0]!, 'SIGSTOP')
-    t.match(await get('/readyz'), 'broker 1001: does not answer')
+    t.match(await get('/readyz'), 'broker 1001: does not respond')
   }
   for (const node of [1001, 1]) {
     process.kill(pidsOf(machine, node)[0]!, 'SIGKILL')

@@ -86,7 +86,7 @@ test('a promotion waits for producers, survives Ctrl-C, and then loses no record
   await interrupted.logs(/waiting: .*(still gets records in orders|of orders still to copy)/)
   shows(t, await interrupted.stop('SIGINT'), {
     code: 130,
-    err: /interrupted; mirror old is not promoted, and goes on\n$/
+    err: /interrupted; mirror old is not promoted, and continues\n$/
   })
   isWriting = false
   await writing
@@ -134,9 +134,9 @@ test('a stopped partition is named by status, doctor and promote, and its remedy
     { code: 0, out: /MIRROR\norders .* old\n/ },
     { code: 1, err: /trim it at the source, and mirror old follows/ }
   ])
-  shows(t, await moldau('mirror resume old --accept-losses'), { code: 0, out: /goes on with a loss: orders-0/ })
+  shows(t, await moldau('mirror resume old --accept-losses'), { code: 0, out: /continues with a loss: orders-0/ })
   await until(target.remote, has(6))
-  shows(t, await moldau('topic delete orders'), { out: /mirror old copies it anew/ })
+  shows(t, await moldau('topic delete orders'), { out: /mirror old copies it again/ })
   await until(target.remote, has(6))
   shows(t, await moldau('mirror delete old --with-topics'), { code: 0, out: /^deleted mirror old/ })
   t.strictSame(
@@ -158,7 +158,7 @@ test('with the source gone and a node of the target down, only --now promotes', 
   await target.kill(1)
   const late = await moldau('mirror promote old --timeout 0')
   const forced = await moldau('mirror promote old --now')
-  shows(t, late, { code: 1, err: /the time is over: .*; mirror old is not promoted, and goes on\n$/ })
+  shows(t, late, { code: 1, err: /timed out: .*; mirror old is not promoted, and continues\n$/ })
   shows(t, forced, { code: 0, out: /^what may be missing:\n.*\npromoted mirror old/s })
   await target.produce(
     'orders',

@@ -103,7 +103,7 @@ test('the topics stay closed while anything is unknown, missing or changing', as
   for (const [waitsFor, script] of HINDRANCES) {
     const endless = new Brokers(script)
     const failure = await endless.promote().catch(error => error)
-    shows(t, failure, { code: 'ERR_TIMEOUT', message: /mirror old is not promoted, and goes on$/ }, `${waitsFor}`)
+    shows(t, failure, { code: 'ERR_TIMEOUT', message: /mirror old is not promoted, and continues$/ }, `${waitsFor}`)
     t.match([...endless.waits].at(-1), waitsFor)
     const passing = new Brokers((id, ms, request) => (ms < 5000 ? script(id, ms, request) : {}))
     await passing.promote()
@@ -186,7 +186,7 @@ test('a forced promotion does not ask the source, and says what may be missing',
   brokers.live = [1]
   t.strictSame((await brokers.promote({ isForced: true })).risks, [
     'orders: 4 records of the source are missing',
-    'the source was last heard 1m5s ago; records written since then are missing',
+    'the source was last reached 1m5s ago; records written since then are missing',
     'it is unknown how much is missing in orders-1',
     'topics and settings were last compared at an unknown time',
     "the groups' offsets were last copied 1m6s ago; consumers read again what they have committed since",

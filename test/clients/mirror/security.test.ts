@@ -46,7 +46,7 @@ test('each cluster gets its own login, and nothing shows the password of the sou
     moldau('mirror create old --topics orders --config', ofSource, '--target-config', ofTarget)
   const refused = await Promise.all([create(wrong, admin), create(right, viewer)])
   shows(t, refused, [
-    { code: 1, err: new RegExp(`login at ${source.bootstrap} failed`) },
+    { code: 1, err: new RegExp(`authentication at ${source.bootstrap} failed`) },
     { code: 1, err: /lacks one of the permissions ALTER, ALTER_CONFIGS and CREATE on the cluster/ }
   ])
   const created = await create(right, admin)
@@ -91,7 +91,7 @@ test(
       { code: 1, err: /^moldau: .*127\.0\.0\.1:\d+.*\n$/ },
       { code: 1, err: /^moldau: .*127\.0\.0\.1:\d+.*\n$/ },
       { code: 1, err: /the source is this cluster itself/ },
-      { code: 2, err: 'moldau: --from: write only HOST:PORT; a login belongs into the file of --config\n' },
+      { code: 2, err: 'moldau: --from: write only HOST:PORT; credentials belong in the file of --config\n' },
       { code: 0, out: /^TOPIC +PARTITIONS\norders +2\nwould create/ }
     ])
     shows(t, await moldau('mirror list --json'), { out: '[]\n' })

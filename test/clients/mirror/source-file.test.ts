@@ -110,13 +110,13 @@ test('a file that cannot be used gets a message with the cause, and without a se
     ['', /expected a Kafka client's lines/],
     [
       `${ssl}ssl.keystore.location=chain.p12|ssl.keystore.password=hunter2`,
-      /chain.p12: the password of the store is wrong/
+      /chain.p12: the password of the key or trust store is wrong/
     ],
     [`${ssl}ssl.truststore.location=missing.jks`, /ssl.truststore.location missing.jks: there is no such file/],
     [`${ssl}ssl.key.location=-----BEGIN PRIVATE KEY-----hunter2`, /must name a file/],
     [`${ssl}ssl.key.location=ec.key`, /a private key, but no certificate/],
     [`${ssl}ssl.ca.location=root.pem|ssl.truststore.location=root.pem`, /are both set/],
-    [`${ssl}enable.ssl.certificate.verification=false`, /name the source's authority/]
+    [`${ssl}enable.ssl.certificate.verification=false`, /name the source's CA certificate/]
   ] as const) {
     const failure = await read(lines.replaceAll('|', '\n')).catch(error => error)
     shows(t, failure, { code: 'ERR_CONFIG', message }, `${message}`)

@@ -83,7 +83,7 @@ test('separate controllers change last, and first on the way back', async t => {
   t.equal(status(cluster({ nodes: nodesOf('moldau') }), 'kafka').next, 2)
   shows(t, status(cluster({ nodes: nodesOf('kafka', 'unknown') }), 'kafka'), {
     isDone: true,
-    warnings: [{ text: 'cannot find out the program of controllers 1, 2, 3' }]
+    warnings: [{ text: 'cannot determine whether Kafka or moldau runs on controllers 1, 2, 3' }]
   })
 })
 
@@ -109,7 +109,7 @@ test('a low metadata.version stands in the way of several directories and of sep
   t.strictSame(obstaclesOf({ levels }), [])
   const nodes = [node(1, { directories: { ...DIRECTORIES, count: 2 } }), node(2), node(3, CONTROLLER)]
   shows(t, obstaclesOf({ levels, nodes }), [
-    /Kafka 3\.6, too low for the several directories of node 1/,
+    /Kafka 3\.6, too low for the multiple log directories of node 1/,
     /separate controllers/
   ])
 })
@@ -219,7 +219,7 @@ test("the way back names moldau's own features, and the oldest Kafka that can jo
     obstacles: [{ text: 'topic a is tiered' }],
     warnings: [{ text: /Kafka 4\.4 or later/ }]
   })
-  t.match(status({ ...mixed, ownsStore: true }, 'kafka').warnings[1]?.text, /^backups to the object store end/)
+  t.match(status({ ...mixed, ownsStore: true }, 'kafka').warnings[1]?.text, /^backups to the object store stop when/)
   shows(t, status(mixed, 'moldau'), { next: 1, obstacles: [] })
   const oldest = (levels: Record<string, number>) => oldestReleaseFor(new Map(Object.entries(levels)))
   t.equal(oldest({ 'metadata.version': 14 }), '3.9')

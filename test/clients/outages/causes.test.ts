@@ -106,7 +106,7 @@ const TWO_REFUSED = { 2: 'refused', 3: 'refused' } as const
 const FULL = { fullDirectories: [{ directory: '/data', freeBytes: 0, reserveBytes: 1024 }] }
 
 const nameTrouble = (nodeId: number, hasAddress: boolean) => ({
-  nameTroubles: [{ host: `kafka-${nodeId}`, nodeId, text: `the look-up of kafka-${nodeId} takes 5.0 s`, hasAddress }]
+  nameTroubles: [{ host: `kafka-${nodeId}`, nodeId, text: `the lookup of kafka-${nodeId} takes 5.0 s`, hasAddress }]
 })
 
 const WELL = { oldestSyncMs: 0, disks: [], forwardedProducers: [], links: [], degraded: [] }
@@ -126,7 +126,7 @@ const THIRD_DOWN: Scene = { reach: { 3: 'refused' }, fenced: [3], unheard: { 3: 
 const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'a degraded broker is named with its hung disk': [
     withHealth({ ...WELL, degraded: verdict('disk-hangs') }, HUNG),
-    /^problem the disk of broker 2 hangs: a sync in \/data has not ended for 4s; it leads only [^\n]*$/
+    /^problem the disk of broker 2 hangs: an fsync in \/data has been pending for 4s; it leads only [^\n]*$/
   ],
   'the producers that stay on a slow broker are named': [
     withHealth({ ...WELL, degraded: verdict('slow', [1, 3]) }, { ...WELL, forwardedProducers: ['shop'] }),
@@ -160,7 +160,7 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   ],
   'a degraded broker that is well again is named with its wait': [
     withHealth({ ...WELL, degraded: verdict('disk-slow', [], 20_000) }),
-    /^warning broker 2 has had trouble with its disk, and is well again.* -> it returns in 20s[^\n]*$/
+    /^warning broker 2 has had trouble with its disk, and is healthy again.* -> it returns in 20s[^\n]*$/
   ],
   'a healthy cluster has no cause': [{ unheard: {}, probes: {} }, /^$/],
   'a controller that has not yet noticed the loss of its majority is not believed': [
@@ -205,7 +205,7 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   ],
   'slow look-ups are named while the last addresses serve': [
     { unheard: {}, probes: {}, status: { 1: nameTrouble(2, true), 2: nameTrouble(1, true) } },
-    /^warning brokers 1, 2 have trouble with host names: on broker 1, the look-up of kafka-2 takes 5.0 s -> check the name servers[^\n]*$/
+    /^warning brokers 1, 2 have trouble with host names: on broker 1, the lookup of kafka-2 takes 5.0 s -> check the name servers[^\n]*$/
   ],
   'slow look-ups come before the lack of a controller, and no firewall is blamed': [
     { leader: -1, probes: { 2: ['silent'] }, status: { 1: nameTrouble(2, false) } },

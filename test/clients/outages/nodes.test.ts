@@ -77,7 +77,7 @@ test('a node is cut off from the others, but not from clients', longOnly, async 
   await allBeginWith(
     t,
     from(1, 3),
-    /warning broker 3 (is cut off: it answers here, but has no contact with the controller|does not respond)/,
+    /warning broker 3 (is cut off: it responds here, but has no contact with the controller|does not respond)/,
     ({ doctor, cluster }) =>
       doctor.text.startsWith('warning broker 3 is cut off') &&
       cluster.text.includes('3 partitions with a replica out of sync, 0 without a leader')

@@ -18,7 +18,7 @@ test('a disk is full', longOnly, async t => {
   const { doctor } = await allBeginWith(
     t,
     { bootstrap, console: address },
-    /problem the disk of broker 1 is full, so it takes no records: .*\n-> enlarge the disk.*never delete files/
+    /problem the disk of broker 1 is full, so it accepts no records: .*\n-> enlarge the disk.*never delete files/
   )
   t.equal(doctor.code, 1)
   t.notMatch(doctor.text, /no disk/)

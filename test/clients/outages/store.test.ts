@@ -38,7 +38,7 @@ test('the store is not mounted', options, async t => {
   const { doctor } = await allBeginWith(
     t,
     viewpoint,
-    /problem the store has been unusable .* present rate .* is it mounted/
+    /problem the object store has been unusable .* current throughput .* is it mounted/
   )
   t.equal(doctor.code, 1)
   t.notMatch(doctor.text, /no disk will/)
@@ -53,6 +53,6 @@ test('the store is not mounted', options, async t => {
   await uploaded(2)
   await eventually(
     () => run(broker, ['doctor']),
-    each => /^ok +the store file:/m.test(each.out)
+    each => /^ok +the object store file:/m.test(each.out)
   )
 })

@@ -22,11 +22,11 @@ test('the reader finishes even if compaction has removed the last offsets of the
 })
 
 for (const [what, damage, message] of [
-  ['a wrong checksum', {}, /orders, partition 0: broker 1 has sent a damaged batch for offset 1\..* at offset 2$/],
+  ['a wrong checksum', {}, /orders, partition 0: broker 1 has sent a corrupt batch for offset 1\..* at offset 2$/],
   [
     'damage that the broker reports',
     { errorCode: 56, records: null, damageStartOffset: 1, damageEndOffset: 2 },
-    /offsets 1 to 1 are damaged on broker 1.*give\.up\.damaged=orders:0@1-1\/q1Sh-9_I$/
+    /offsets 1 to 1 are corrupt on broker 1.*give\.up\.damaged=orders:0@1-1\/q1Sh-9_I$/
   ]
 ] as const) {
   test(`the reader yields the records before ${what}, and then names the offsets`, async t => {

@@ -62,7 +62,7 @@ test('of several URLs, the one that answers is kept, and a deletion that may hav
 
 test('an error says what is wrong, and has no secret', async t => {
   for (const [listener, expected] of [
-    [answering(401, '{"error_code":401,"message":"wrong: s3cret"}'), /at http:\S+ has refused the login$/],
+    [answering(401, '{"error_code":401,"message":"wrong: s3cret"}'), /at http:\S+ has rejected the credentials$/],
     [answering(404, '<html>s3cret'), /status 404, and not as a registry does; check the URL$/],
     [answering(302, ''), /a redirect, which is not followed/],
     [answering(200, '<html>s3cret'), /^expected JSON from the schema registry/],
@@ -76,7 +76,7 @@ test('an error says what is wrong, and has no secret', async t => {
   }
   const silent = await serve(t, () => {})
   const client = await clientAt(`http://ann:s3cret@${silent.host}`, { 'http.read.timeout.ms': '20' })
-  t.equal(await messageOf(client.subjects()), `the schema registry at http://${silent.host}: no answer within 20 ms`)
+  t.equal(await messageOf(client.subjects()), `the schema registry at http://${silent.host}: no response within 20 ms`)
 })
 
 test('settings that cannot be used are refused without being quoted', async t => {

@@ -43,7 +43,7 @@ test('tiering needs brokers that know it, allow it and have a store', async t =>
   restart(2, { ...WITH_STORE, refusesTiering: true })
   t.match(topic(ON), /broker 2 has remote\.log\.storage\.system\.enable=false/)
   restart(2)
-  t.match(topic(ON), /broker 2 names no store; set moldau\.remote\.store/)
+  t.match(topic(ON), /broker 2 has no object store configured; set moldau\.remote\.store/)
   t.equal(brokers({ 'moldau.remote.store': 's3://b' }), null)
   t.equal(topic(ON), null)
   t.match(brokers({ 'moldau.remote.store': null }), /cannot be removed while topics are tiered, such as a/)

@@ -99,7 +99,7 @@ test('a purge reaches the store also when the topic is not kept any more', async
   run(on, decideKeptStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 7 }] }, on.rules))
   t.ok(isKept(image, topicId), 'a step for another deletion is ignored')
   run(on, decideKeptStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 0 }] }, on.rules))
-  t.match(undelete([report(1, 5)]), /not kept any more/)
+  t.match(undelete([report(1, 5)]), /no longer retained/)
   t.equal(storeDeletionOf(image, topicId)?.isPurged, false)
   run(on, decideKeptStep(image, { kind: 'purge', name: 'a', topicIds: [topicId] }, on.rules))
   t.equal(storeDeletionOf(image, topicId)?.isPurged, true)

@@ -15,7 +15,7 @@ const changedAfter =
 
 const CASES: [file: string, damage: Damage, refusal?: RegExp][] = [
   ['quorum-state', missing],
-  ['quorum-state', truncated, /quorum-state is not JSON; if it is damaged, delete it/],
+  ['quorum-state', truncated, /quorum-state is not JSON; if it is corrupt, delete it/],
   ['quorum-state', changedAfter('"leaderEpoch":'), /does not match its checksum/],
   ['meta.properties', missing, /no meta.properties/],
   ['meta.properties', truncated, /version is missing/],

@@ -10,13 +10,13 @@ const withBug = (t: Test, ...change: Parameters<typeof one>) =>
 
 test('a replica without its kept files does not lead, and fetches the records again', async t => {
   const [without, ...rest] = await stories.leaderLosesItsCopy()
-  t.match(without, /^partition 0: its records are on broker 2, which did not answer; .* --accept-loss$/)
+  t.match(without, /^partition 0: its records are on broker 2, which did not respond; .* --accept-loss$/)
   t.strictSame(rest, ['done', 3, 3])
 })
 
 test('damaged files of the only replica are given up only on request, and stay until a purge', async t => {
   const [refusal, ...rest] = await stories.onlyCopyIsDamaged()
-  t.match(refusal, /^partition 0: its kept files on broker 1 are damaged; .* --accept-loss$/)
+  t.match(refusal, /^partition 0: its retained files on broker 1 are corrupt; .* --accept-loss$/)
   t.strictSame(rest, ['done', 0, 1, 0])
 })
 

@@ -34,7 +34,7 @@ test('an emptied segment is reported as corruption, not accepted as a gap', asyn
   const refused = catalog.getOrCreate(orders(0), topicId(1), small)
   await t.rejects(refused, {
     code: 'ERR_LOG_CORRUPT',
-    message: /00002.log is empty, but everything below 5 was synced/
+    message: /00002.log is empty, but everything below 5 was fsynced/
   })
   await catalog.close({ brokerEpoch: 1 })
 })

@@ -150,7 +150,7 @@ test('a log that ends below its synced offset is corrupt: it is not opened, and 
     fixture.files.onOperation = (operation, path) => changes.push(`${operation} ${path}`)
     await t.rejects(reopen(fixture, fixture.files, { recoveryPoint: 0, syncedEnd: 40 }), {
       code: 'ERR_LOG_CORRUPT',
-      message: 't-0: valid batches end at offset 39, but everything below 40 was synced'
+      message: 't-0: valid batches end at offset 39, but everything below 40 was fsynced'
     })
     t.strictSame(await fixture.files.readdir('/data/t-0'), before)
     t.strictSame(changes, [])
@@ -212,7 +212,7 @@ test('a damaged .swap file replaces nothing', async t => {
   const before = files.filesUnder('/data')
   await t.rejects(reopen(fixture, files, { recoveryPoint: 40 }), {
     code: 'ERR_LOG_CORRUPT',
-    message: /swap is damaged/
+    message: /swap is corrupt/
   })
   t.strictSame(files.filesUnder('/data'), before)
 })

@@ -49,7 +49,7 @@ test('ranges arrive in the given memory over one connection, also with TLS', asy
     for (const length of [1, 2_900_000, 256 * 1024, 70_000]) t.equal(await get(7, length), 'direct')
     t.equal(sockets.size, 1)
   }
-  await t.rejects((await served(t, { tls })).get(), /unknown authority/)
+  await t.rejects((await served(t, { tls })).get(), /unknown CA/)
 })
 
 test('an answer may come byte by byte, and may end its connection', async t => {

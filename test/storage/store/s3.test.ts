@@ -187,7 +187,7 @@ test('a silent attempt is repeated, and the time limit covers a body that never 
   const closed = new Promise(resolve => response.on('close', resolve))
   await new Promise(resolve => response.writeHead(200, { 'content-length': 10 }).write('01', resolve))
   clock.advance(40_000)
-  t.match(await call, /cannot read a: no answer within 60000 ms \(.* was silent for 20000 ms\)$/)
+  t.match(await call, /cannot read a: no response within 60000 ms \(.* did not respond for 20000 ms\)$/)
   await closed
   t.equal(clock.timerCount, 0)
 })
@@ -220,7 +220,7 @@ test('the region and the time are learned from the server, but a region that was
 test('an own authority is trusted only if it is named, and its file is read again after a failure', async t => {
   const own = makeCertificate('localhost', { extensions: [LOOPBACK] })
   const s3 = await served(t, { tls: { key: own.key, cert: own.certificate } })
-  await t.rejects((await opened(t, s3.settings())).get('a'), /unknown authority; see .*truststore\.location/)
+  await t.rejects((await opened(t, s3.settings())).get('a'), /unknown CA; see .*truststore\.location/)
   const file = join(temporaryDirectory(), 'ca.pem')
   const store = await opened(t, { ...s3.settings(), 'moldau.remote.store.ssl.truststore.location': file })
   await t.rejects(store.get('a'), /ca\.pem does not exist/)

@@ -60,7 +60,11 @@ test('the faults of the store in memory', async t => {
 
 test('a directory that is missing or not mounted is no empty store, and is not written to', async t => {
   const home = temporaryDirectory({ bare: {}, file: 'x' })
-  const cases = { missing: /does not exist/, bare: /lacks the cluster's folder owners; is it mounted/, file: /a file/ }
+  const cases = {
+    missing: /does not exist/,
+    bare: /lacks the cluster's subdirectory owners; is it mounted/,
+    file: /a file/
+  }
   for (const [name, message] of Object.entries(cases)) {
     const store = await inDirectory(t, join(home, name), { knownFolder: () => 'owners' })
     for (const call of [
@@ -101,7 +105,7 @@ test('calls on a hanging mount end in time and leave threads for others', {
   const calls = Array.from({ length: 200 }, () => store.get('pipe').catch(error => error.message))
   await (await inDirectory(t, join(home, 'works'))).put('a', X)
   clock.advance(60_000)
-  t.strictSame([...new Set(await Promise.all(calls))], [`${store.url}: cannot read pipe: no answer within 60000 ms`])
+  t.strictSame([...new Set(await Promise.all(calls))], [`${store.url}: cannot read pipe: no response within 60000 ms`])
   const writer = fs.openSync(pipe, 'r+')
   t.equal(await store.get('none'), null, 'it works again when the mount does')
   fs.unlinkSync(pipe)

@@ -105,7 +105,7 @@ async function rowOf(
     outOfSync: hasController ? held.filter(each => !each.isrNodes.includes(id)).length : null
   }
   const { condition: state = 'unknown', isReachable = false } = nodes.find(each => each.id === id) ?? {}
-  if (!isReachable) return { ...known, ...UNKNOWN, state, problem: `broker ${id} does not answer at ${known.address}` }
+  if (!isReachable) return { ...known, ...UNKNOWN, state, problem: `broker ${id} does not respond at ${known.address}` }
   // The metadata has no address of a fenced broker, so no request can be sent to it.
   if (isFenced) return { ...known, ...UNKNOWN, state, problem: `the controller has fenced broker ${id}` }
   try {

@@ -32,7 +32,7 @@ export async function promptly<T>(
     await pause(lacksController ? WITHOUT_CONTROLLER_MS : limitMs, null, { signal: ended.signal })
     throw new MoldauError(
       'ERR_TIMEOUT',
-      lacksController ? NO_CONTROLLER : 'the controller or a broker does not answer in time'
+      lacksController ? NO_CONTROLLER : 'the controller or a broker does not respond in time'
     )
   }
   try {

@@ -23,7 +23,7 @@ export const deletedTopicRoutes: readonly Route[] = [
   route({
     method: 'POST',
     url: '/api/deleted-topics/:topic/undelete',
-    summary: 'Bring a deleted topic back',
+    summary: 'Recover a soft-deleted topic',
     needs: 'Delete on topic {topic} and Create on its name; for another name, also Read on topic {topic}',
     params: Type.Object({ topic: Type.String() }),
     body: Undeletion,

@@ -12,7 +12,7 @@ export const mirrorRoutes: readonly Route[] = [
   route({
     method: 'GET',
     url: '/api/mirrors',
-    summary: 'Mirrors with their lag, and what holds them up',
+    summary: 'Mirrors with their lag, and what blocks them',
     needs: 'Describe on the cluster',
     response: MirrorList,
     handle: async (_, cluster) => ({ mirrors: (await cluster.mirrors.get()).map(rowOf) })

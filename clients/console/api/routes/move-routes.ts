@@ -63,7 +63,7 @@ export const moveRoutes: readonly Route[] = [
   route({
     method: 'POST',
     url: '/api/moves',
-    summary: 'Begin exactly the moves of a preview. The status is 409 if they no longer fit the cluster',
+    summary: 'Start exactly the moves of a preview. The status is 409 if they no longer fit the cluster',
     needs: TO_MOVE,
     body: MoveStart,
     response: MoveRun,

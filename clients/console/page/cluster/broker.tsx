@@ -73,11 +73,11 @@ function healthFacts({ syncMs, oldestSyncMs, clockOffsetMs, links }: NonNullable
   const offset = `${duration(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
   const ofLinks = links.map(({ brokerId, roundTripMs, unansweredMs }): [string, ComponentChildren] => [
     `Link to broker ${brokerId}`,
-    unansweredMs >= LATE_MS ? late(`no answer for ${duration(unansweredMs)}`) : short(roundTripMs)
+    unansweredMs >= LATE_MS ? late(`no response for ${duration(unansweredMs)}`) : short(roundTripMs)
   ])
   return {
-    ...(syncMs !== null && { 'Sync time': short(syncMs) }),
-    ...(oldestSyncMs >= LATE_MS && { 'Oldest pending sync': late(duration(oldestSyncMs)) }),
+    ...(syncMs !== null && { 'Fsync latency': short(syncMs) }),
+    ...(oldestSyncMs >= LATE_MS && { 'Oldest pending fsync': late(duration(oldestSyncMs)) }),
     ...(links.length > 0 && { Clock: Math.abs(clockOffsetMs) < LATE_MS ? 'agrees' : late(offset) }),
     ...Object.fromEntries(ofLinks)
   }

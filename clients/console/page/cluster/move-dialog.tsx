@@ -55,7 +55,7 @@ export function MoveDialog({ drain, bootstrap, onClose }: Props) {
           {drain === null
             ? 'Spreads replicas and leaders evenly over the brokers, by size and load.'
             : 'Moves all replicas to other brokers. The broker then gets no new ones, and stays a voter if it is one.'}{' '}
-          Clients go on working.
+          Clients are not interrupted.
         </p>
         <div class="fields">
           <TextField

@@ -131,7 +131,7 @@ function OtherRun() {
   return (
     <div class="notice" role="status">
       <strong>A command or another broker's console has begun moves</strong>
-      <span>If that process has ended, no further move begins. Stop the run then, or begin it again.</span>
+      <span>If that process has exited, no more moves will start. In that case, stop the run or start it again.</span>
     </div>
   )
 }

@@ -284,8 +284,8 @@ function Delete({ group, bootstrap, onClose }: { group: string; bootstrap: strin
     <Dialog title={`Delete ${group}`} onClose={onClose}>
       <form onSubmit={submit}>
         <p>
-          This deletes the group with its committed offsets. Consumers that start again with this group id begin anew.
-          No record is deleted.
+          This deletes the group with its committed offsets. Consumers that start again with this group id have no
+          committed offsets. No record is deleted.
         </p>
         {error !== null && <Problem text={error} />}
         <Terminal command={commandLine(bootstrap, ['group', 'delete', group])} />

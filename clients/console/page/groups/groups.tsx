@@ -67,9 +67,9 @@ function Name({ row: { group, troubles, withoutLeader } }: { row: GroupRow }) {
 const STATES: Readonly<Record<string, string>> = {
   Stable: 'Every member has its partitions.',
   Empty: 'No member runs. The committed offsets are kept.',
-  PreparingRebalance: 'The partitions are about to be assigned anew. Members are joining.',
+  PreparingRebalance: 'The partitions are about to be reassigned. Members are joining.',
   CompletingRebalance: 'The partitions are being assigned.',
-  Assigning: 'The coordinator computes a new assignment. The members go on reading.',
+  Assigning: 'The coordinator computes a new assignment. The members continue reading.',
   Reconciling: 'Some partitions are moving to other members.',
   NotReady: 'Topics that the Streams application needs are missing or have the wrong number of partitions.'
 }

@@ -47,7 +47,7 @@ export function CopyDialog({ topic, bootstrap, original, onClose }: CopyProps) {
       command={commandOf(topic, bootstrap, original, changes)}
       onClose={onClose}
     >
-      <p class="muted">What you do not change keeps its bytes. The copy gets the present time.</p>
+      <p class="muted">What you do not change keeps its bytes. The copy gets the current time.</p>
       <PartFields {...key} />
       <PartFields {...value} />
       <KeptHeaders original={original} dropped={dropHeaders} setDropped={setDropHeaders} />

@@ -141,8 +141,8 @@ function Preview({ replay, into, hasFilter }: { replay: Replay; into: string; ha
     : `up to ${plural(replay.offsets, 'record')}`
   return (
     <p class="notice" role="status">
-      This copies {amount} from {time(replay.first)} to {time(replay.last)} into {into}. The copies get the present
-      time, and headers that name the original.
+      This copies {amount} from {time(replay.first)} to {time(replay.last)} into {into}. The copies get the current
+      time, and headers that identify the original.
     </p>
   )
 }

@@ -25,7 +25,7 @@ export function LoginPage({ isOptional = false }: { isOptional?: boolean }) {
       <h1 class="brand">
         <img src="console.svg" alt="" width="28" height="28" /> Log in to moldau
       </h1>
-      <p class="muted">The console has the same users and rights as the Kafka clients of this cluster.</p>
+      <p class="muted">The console has the same users and permissions as the Kafka clients of this cluster.</p>
       {!isSecureContext && (
         <p class="notice warning">This connection is not encrypted. Others on the network can read your password.</p>
       )}

@@ -38,7 +38,7 @@ export function SecurityPage({ place, bootstrap }: { place: Place; bootstrap: st
 function OpenCluster() {
   return (
     <div class="notice warning open-cluster">
-      <strong>This broker has no encryption, no logins and no ACLs.</strong>
+      <strong>This broker has no encryption, no authentication and no ACLs.</strong>
       <span>
         Everyone who can reach it can read and change everything. One command creates certificates and an administrator,
         and turns on TLS, SCRAM and ACLs in the settings file. Restart the brokers afterwards. To try it first, run{' '}

@@ -81,7 +81,7 @@ export async function request<T>(method: string, path: string, body?: unknown, s
   if (response.status === 401 && path !== 'session') dispatchEvent(new Event(SESSION_CHANGED))
   const text = await response.text()
   if (response.ok) return JSON.parse(text) as T
-  const { error = `the broker answered with status ${response.status}`, filter, position } = failureIn(text)
+  const { error = `the broker responded with status ${response.status}`, filter, position } = failureIn(text)
   const mistake = filter === undefined || position === undefined ? null : { error, filter, position }
   throw new ApiError(error, response.status, mistake)
 }

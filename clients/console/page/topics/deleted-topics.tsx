@@ -26,7 +26,7 @@ const COLUMNS: readonly Column<DeletedTopic>[] = [
       </>
     )
   },
-  { name: 'Kept until', isMinor: true, cell: each => time(each.expiresMs) }
+  { name: 'Retained until', isMinor: true, cell: each => time(each.expiresMs) }
 ]
 
 export function DeletedTopics({ search, bootstrap }: { search: string; bootstrap: string }) {
@@ -110,7 +110,7 @@ function Undelete({
   return (
     <Dialog title={`Undelete ${topic}`} onClose={onClose}>
       <form onSubmit={submit}>
-        <p>The topic comes back with its records, its settings and the positions of its groups.</p>
+        <p>The topic is recovered with its records, settings and group offsets.</p>
         <Field label="Name" hint="Choose another one if a new topic has taken it">
           <input required autofocus spellcheck={false} value={name} onInput={inputOf(setName)} />
         </Field>

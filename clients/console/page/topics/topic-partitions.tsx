@@ -13,7 +13,7 @@ const SIZE_COLUMN: Column<Partition> = { name: 'Size of one replica', isNumber: 
 
 const TIER_COLUMNS: readonly Column<Partition>[] = [
   {
-    name: 'In the store',
+    name: 'In the object store',
     isNumber: true,
     cell: ({ tiers }) => (tiers?.remoteEnd ? `${bytes(tiers.remoteBytes)}, before ${count(tiers.remoteEnd)}` : NONE)
   },

@@ -151,7 +151,7 @@ function Tiers({ tiers }: Parameters<typeof UploadLag>[0]) {
   return (
     <>
       <div>
-        <dt>In the store</dt>
+        <dt>In the object store</dt>
         <dd>{bytes(tiers.reduce((sum, each) => sum + each.remoteBytes, 0))}</dd>
       </div>
       <div>

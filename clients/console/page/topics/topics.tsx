@@ -36,7 +36,7 @@ function Size({ row }: { row: TopicRow }) {
   return (
     <>
       {bytes(row.bytes)}
-      {row.storeBytes !== undefined && <small>+ {bytes(row.storeBytes)} in the store</small>}
+      {row.storeBytes !== undefined && <small>+ {bytes(row.storeBytes)} in the object store</small>}
     </>
   )
 }

@@ -48,8 +48,8 @@ const WORDING: readonly (readonly [RegExp, Sentences, Sentences])[] = [
   ],
   [
     /^ITEM_REMOVED_FROM_CLOSED/,
-    ['was removed from a tuple that allows no further items', 'keep it, or allow further items'],
-    ['was added, but the old schema allows no further items', 'leave it out']
+    ['was removed from a tuple that allows no additional items', 'keep it, or allow additional items'],
+    ['was added, but the old schema allows no additional items', 'leave it out']
   ],
   [
     /_ADDED_NOT_COVERED/,
@@ -78,7 +78,11 @@ const WORDING: readonly (readonly [RegExp, Sentences, Sentences])[] = [
     ['lost its dependency on %', 'keep the dependency']
   ],
   [/^DEPENDENCY_SCHEMA/, ['got a dependent schema', 'remove it'], ['lost its dependent schema', 'keep it']],
-  [/^PRODUCT_TYPE_EXTENDED/, ['got a further condition in "%"', 'remove it'], ['lost a condition in "%"', 'keep it']],
+  [
+    /^PRODUCT_TYPE_EXTENDED/,
+    ['got an additional condition in "%"', 'remove it'],
+    ['lost a condition in "%"', 'keep it']
+  ],
   [
     /^NOT_TYPE_EXTENDED/,
     ['excludes more values with "not"', 'exclude no more than the old schema'],
@@ -102,11 +106,11 @@ const WORDING: readonly (readonly [RegExp, Sentences, Sentences])[] = [
   [
     /^ONE_OF_BRANCHES_OVERLAP/,
     [
-      'has a oneOf whose branch % may also fit old values of another branch, and oneOf refuses a value that fits two',
+      'has a oneOf whose branch % may also fit old values of another branch, and oneOf rejects a value that fits two',
       `use anyOf, or tell the branches apart by a required property with a const, or ${LENIENT}`
     ],
     [
-      'allows values that may fit branch % of the old oneOf and another one, and oneOf refuses a value that fits two',
+      'allows values that may fit branch % of the old oneOf and another one, and oneOf rejects a value that fits two',
       `keep the branches as they were, or ${LENIENT}`
     ]
   ]

@@ -104,7 +104,7 @@ test('a broker', async t => {
       [errorName(errorCode), errorMessage, recordErrors],
       [
         'INVALID_RECORD',
-        `topic named refuses record 1 of the batch: ${reason}`,
+        `topic named rejects record 1 of the batch: ${reason}`,
         [{ batchIndex: 1, batchIndexErrorMessage: reason }]
       ]
     )

@@ -174,7 +174,7 @@ test('a registry that cannot log in, or may not use its topic, says what to set'
     'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
     'moldau.first.users': 'SCRAM-SHA-512=[name=admin,password=password]'
   }
-  t.match(await messageWith(sasl), 'cannot log in to the inter-broker listener')
+  t.match(await messageWith(sasl), 'cannot authenticate to the inter-broker listener')
 })
 
 test('HTTP has the media types of the interface, and refuses foreign web pages', async t => {

@@ -94,8 +94,8 @@ test('if a key store has several keys, the non-CA key whose certificate expires 
 
 test("an unusable store causes a one-line error with the store's name and the reason, but no secret", async t => {
   const cases: [Store, RegExp][] = [
-    [store(testFile('unencrypted.p12'), 'hunter2'), /password of the store is wrong/],
-    [store(testFile('keytool.jks'), 'hunter2', 'schlüssel'), /password of the store is wrong/],
+    [store(testFile('unencrypted.p12'), 'hunter2'), /password of the key or trust store is wrong/],
+    [store(testFile('keytool.jks'), 'hunter2', 'schlüssel'), /password of the key or trust store is wrong/],
     [store(testFile('keytool.jks')), /password of the private key is wrong/],
     [store(testFile('chain.p12'), 'secret', 'hunter2'), /password of the private key is wrong/],
     [store(testFile('chain.p12'), null), /no password is set/],
@@ -109,7 +109,7 @@ test("an unusable store causes a one-line error with the store's name and the re
     [store('hunter2'), /not in one of the formats/],
     [store(EC.key.slice(0, 100) + LEAF), /END PRIVATE KEY----- is missing/],
     [store(EC.key.replace('\n', '\n?') + LEAF), /not Base64/],
-    [store(testFile('chain.p12').subarray(0, 500)), /damaged or incomplete/],
+    [store(testFile('chain.p12').subarray(0, 500)), /corrupt or incomplete/],
     [store(createPrivateKey(EC.key).export({ type: 'pkcs8', format: 'der' })), /in DER/],
     [{ ...store(LEAF), type: 'PKCS11' }, /type PKCS11/]
   ]

@@ -42,7 +42,7 @@ test('a broker tells what is local and what is remote, and during an outage how 
   await offload('cold')
   const uploaded = { localStart: 1, remoteEnd: 1, remoteBytes }
   t.strictSame(await tiers(), { ...uploaded, localBytes: 0, uploadLagBytes: 0, uploadLagMs: 0, failure: null })
-  t.strictSame(await findings(), [{ level: 'ok', text: 'the store file:///unused works' }])
+  t.strictSame(await findings(), [{ level: 'ok', text: 'the object store file:///unused works' }])
   const sizes = [`${KAFKAS}remotecopybytes_total{topic="cold"}`, `${KAFKAS}remotelogsizebytes`]
   t.strictSame(await metrics(...sizes, 'moldau_store_up'), [remoteBytes, remoteBytes, 1])
 
@@ -54,7 +54,7 @@ test('a broker tells what is local and what is remote, and during an outage how 
   await tiering.uploads.round()
   shows(t, await tiers(), { ...uploaded, localBytes, uploadLagBytes: localBytes })
   const text =
-    /^the store has been unusable for 0s on broker 1, and at the present rate the disk of broker 1 is full in \d.*is down$/
+    /^the object store has been unusable for 0s on broker 1, and at the current throughput the disk of broker 1 is full in \d.*is down$/
   shows(t, await findings(), [{ level: 'problem', text }])
   const [up, lag, seconds = 0, free = 0, reserve = 0] = await metrics(
     'moldau_store_up',
@@ -116,18 +116,18 @@ test('each trouble with the store is one finding', async t => {
       .map(({ level, text }) => `${level} ${text}`)
       .join('\n')
   t.equal(said(null), '')
-  t.equal(said({}, {}), 'ok the store file:///a works; 4.0 KB not uploaded yet, for up to 1m')
-  t.match(said({}, { isBeingChecked: true }), /is slow to answer a check/)
-  t.equal(said({}, null), 'warning the store file:///a is not named on broker 1')
+  t.equal(said({}, {}), 'ok the object store file:///a works; 4.0 KB not uploaded yet, for up to 1m')
+  t.match(said({}, { isBeingChecked: true }), /is slow to respond to a check/)
+  t.equal(said({}, null), 'warning the object store file:///a is not configured on broker 1')
   const down = { failure: 'why', failedMs: 5000, isBackupLate: true, failingPartitions: 1 }
-  t.equal(said(down, down), 'warning the store has been unusable for 5s on brokers 0, 1: why')
+  t.equal(said(down, down), 'warning the object store has been unusable for 5s on brokers 0, 1: why')
   t.match(
     said({ ...down, fullInMs: 9e6 }, { ...down, tieredReplicas: 1, fullInMs: 6e4 }),
     /^problem .* broker 1 is full in 1m/
   )
   t.match(
     said({ failingPartitions: 2, uploadFailure: 'why' }),
-    /^warning .* of 2 partitions fail, .* fill no disk: why$/
+    /^warning .* of 2 partitions fail, .* fill any disk: why$/
   )
   t.equal(said({}, { isBackupLate: true, backupFailure: 'why' }), 'warning broker 1 completed no backup for 10m: why')
   t.match(said({ isRestoring: true, isBackupLate: true }), /^warning a restore is not finished[^\n]*$/)

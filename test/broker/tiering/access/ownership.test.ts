@@ -212,7 +212,7 @@ test('a store that hangs from the start is reported before the time limit of its
   broker.start()
   const refusal = broker.tieringRefusal()
   await world.clock.advance(10_000)
-  t.match(await refusal, /no answer within 10000 ms/)
+  t.match(await refusal, /no response within 10000 ms/)
   t.match(broker.health?.failure?.message, /a check has not ended/)
 })
 
