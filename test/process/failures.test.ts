@@ -23,6 +23,7 @@ import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts
 import { temporaryDirectory } from '../harness/directories.ts'
 import { shows } from '../harness/shows.ts'
 import { until } from '../harness/waiting.ts'
+import { missingTool } from '../missing-tools.ts'
 import { needsLinux, needsUnix } from '../systems.ts'
 import type { Fault } from './faults.ts'
 import { batchFor, createTopic, Refused, readAll, send } from './load.ts'
@@ -103,7 +104,7 @@ test(
     const ended = await broker.ended
     // The user `nobody` may not be able to read the program itself. Then this test says nothing about the directory.
     if (/Cannot find module|EACCES.*node_modules/.test(ended.err))
-      t.comment('not tested: the user nobody cannot read the program')
+      t.pass('the error message', { skip: missingTool('nobody', 'this user cannot read the program') })
     else endedInOneLine(t, ended, /^moldau: log directory \S+: permission denied \(.*EACCES\)$/)
     chmodSync(directory, 0o755)
   }
@@ -225,7 +226,7 @@ async function onSmallDisk(t: Test, sizeInMiB: number, work: (mount: string) => 
   try {
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${sizeInMiB}m`, 'tmpfs', mount], { stdio: 'ignore' })
   } catch {
-    t.comment('not tested: no file system can be mounted here')
+    t.pass('on a small disk', { skip: missingTool('mounts') })
     return
   }
   try {

@@ -27,6 +27,7 @@ import { NodeFiles, shortPathTo } from '../../../storage/files/files-node.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { TestProgram } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
+import { missingTool } from '../../missing-tools.ts'
 import { isWindows, needsUnix } from '../../systems.ts'
 
 const files = new NodeFiles()
@@ -164,7 +165,8 @@ test(
     // Root has all permissions, so the attempt runs as an unprivileged user.
     const asRoot = process.getuid?.() === 0
     for (let up = directory; asRoot && up !== '/'; up = join(up, '..'))
-      if (!world(up)) return t.pass('an unprivileged user cannot reach the directory at all')
+      if (!world(up))
+        return t.pass('the error message', { skip: missingTool('nobody', `this user cannot enter ${up}`) })
     const script = `${imports()}
     const options = { files: new NodeFiles(), directory: ${JSON.stringify(join(directory, 'closed'))}, nodeId: 1, clusterId: null,
       random: { uuid: () => 'u' }, clock: { nowMs: () => 0 }, openKeyStore: openLevelStore, bootstrapCheckpoint: () => Buffer.alloc(0) }
