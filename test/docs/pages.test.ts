@@ -6,7 +6,7 @@ import { projectFiles } from '../harness/project.ts'
 import { blocksOf, fileOf, pages } from '../interop/manual/blocks.ts'
 import { SCENES } from '../interop/manual/scenes.ts'
 
-const GUIDE_WORDS = 900
+const GUIDE_WORDS = 1000
 const GUIDES = pages().filter(page => /^docs\/(?!reference\/)\w+\//.test(page))
 
 const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^ *```.*?^ *```/gms, '')

@@ -19,8 +19,7 @@ import { TROUBLESHOOTING } from './troubleshooting.ts'
 export const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/running/docker.md': 'the suite container runs the entry of the image',
   'docs/reference/helm-chart.md': 'the suite chart runs the pods',
-  'docs/running/kubernetes.md': 'the suite chart runs the pods',
-  'docs/reference/performance.md': 'test/scripts runs the benchmark'
+  'docs/running/kubernetes.md': 'the suite chart runs the pods'
 }
 
 export const SCENES: Readonly<Record<string, Scene>> = {
