@@ -90,10 +90,46 @@ test('each program in a guide is a file that the suite `manual` writes', async t
   t.strictSame(found(GUIDES, unused), [])
 })
 
+/** Each pattern has no legitimate use in the manual, and maps to the term to write instead. */
+const STANDARD_TERMS = {
+  'back-ups?': 'backup',
+  rights: 'permissions',
+  'move in': 'migrate',
+  'ways? back': 'rollback',
+  'mend(s|ed|ing)?': 'fix',
+  '(unchanged|plain) kafkajs': 'stock kafkajs',
+  'syncs|(un)?synced': 'fsync',
+  '(clean|orderly) (stop|restart)s?': 'graceful shutdown',
+  'power cuts?': 'power failure',
+  'cut links?': 'network partition',
+  'take-overs?': 'takeover',
+  rented: 'simulated cloud latency',
+  'sick(ness)?': 'unhealthy',
+  'in-sync sets?': 'in-sync replicas',
+  'processor time': 'CPU time',
+  'kept topics?': 'soft-deleted topic',
+  'confirmed records?': 'acknowledged record',
+  'look-ups?': 'lookup',
+  'time-outs?': 'timeout',
+  lone: 'single',
+  'dear(er|est)?': 'expensive'
+}
+
+function nonstandardTermsIn(prose: string): string[] {
+  // Released names may contain any word, and appear in code spans, link targets and the marks of generated tables.
+  const text = prose.replace(/`[^`]*`|\]\([^)]*\)|<!--.*?-->/g, '|').replace(/\s+/g, ' ')
+  return Object.entries(STANDARD_TERMS).flatMap(([pattern, term]) => {
+    const words = text.match(new RegExp(`\\b(${pattern})\\b`, 'gi')) ?? []
+    return words.map(word => `${word} -> ${term}`)
+  })
+}
+
 test('the manual has the words that people search for', async t => {
-  const OWN_WORDS = /\b(back-ups?|rights(?! -->)|move in)\b/gi
+  t.strictSame(nonstandardTermsIn('A clean\n  stop fsyncs `synced` [files](rented/README.md).'), [
+    'clean stop -> graceful shutdown'
+  ])
   t.strictSame(
-    found(pages(), page => proseOf(page).match(OWN_WORDS)),
+    found([...pages(), 'CHANGELOG.md', 'ARCHITECTURE.md'], page => nonstandardTermsIn(proseOf(page))),
     []
   )
 })
