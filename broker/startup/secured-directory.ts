@@ -47,7 +47,8 @@ export function checkRegisteredLogins(config: BrokerConfig, image: MetadataImage
   if (hasLogins(config) || config.get(ALLOW)) return
   const last = image.brokers.get(config.nodeId)
   if (last === undefined || !catalog.online.some(each => last.logDirs.includes(each.directoryId))) return
-  if (last.endPoints.some(each => PROTOCOLS[each.securityProtocol]?.startsWith('SASL_'))) refuse(config, 'authentication')
+  if (last.endPoints.some(each => PROTOCOLS[each.securityProtocol]?.startsWith('SASL_')))
+    refuse(config, 'authentication')
 }
 
 /** The content of SECURITY_FILE for these settings. */

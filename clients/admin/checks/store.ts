@@ -119,7 +119,7 @@ function backupFindings(stores: readonly Store[], working: readonly Store[]): Fi
 
 function disksText(stores: readonly Store[]): string {
   const [soonest] = stores.filter(each => each.fullInMs >= 0).toSorted((a, b) => a.fullInMs - b.fullInMs)
-  if (soonest === undefined) return 'at the current throughput, tiered topics will not fill any disk'
+  if (soonest === undefined) return 'at the current throughput the tiered topics will not fill any disk'
   const { nodeId, fullInMs, roomBytes } = soonest
   return (
     `at the current throughput the disk of broker ${nodeId} is full in ${ageText(fullInMs)} ` +
