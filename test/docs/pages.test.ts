@@ -124,12 +124,17 @@ function nonstandardTermsIn(prose: string): string[] {
   })
 }
 
-test('the manual has the words that people search for', async t => {
+/** The pages next to the code, except for those that describe the test sets and the released versions. */
+const FOLDER_PAGES = projectFiles()
+  .filter(path => /^(broker|chart|clients|container|protocol|replication|scripts|storage|test)\/.*\.md$/.test(path))
+  .filter(path => !/^test\/((interop\/|simulate\/)?README\.md$|releases\/)/.test(path))
+
+test('the documentation has the words that people search for', async t => {
   t.strictSame(nonstandardTermsIn('A clean\n  stop fsyncs `synced` [files](rented/README.md).'), [
     'clean stop -> graceful shutdown'
   ])
   t.strictSame(
-    found([...pages(), 'CHANGELOG.md', 'ARCHITECTURE.md'], page => nonstandardTermsIn(proseOf(page))),
+    found([...pages(), ...FOLDER_PAGES, 'CHANGELOG.md', 'ARCHITECTURE.md'], page => nonstandardTermsIn(proseOf(page))),
     []
   )
 })
