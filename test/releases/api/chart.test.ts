@@ -1,0 +1,78 @@
+// The Helm chart still accepts the released values, and keeps the names of the objects that it creates.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Ajv } from 'ajv'
+import { test } from 'tap'
+import { PROJECT, temporaryDirectory } from '../../harness/directories.ts'
+import { outputOf } from '../../harness/processes.ts'
+import { folderOf } from '../released-files.ts'
+import { needsTool } from '../tools.ts'
+import { checkNames } from './name-lists.ts'
+
+interface Schema {
+  readonly $ref?: string
+  readonly properties?: Readonly<Record<string, Schema>>
+  readonly items?: Schema
+  readonly enum?: readonly unknown[]
+}
+
+const CHART = join(PROJECT, 'chart')
+const SCHEMA: Schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
+const VALUES = join(folderOf('0.3.0'), 'values.json')
+
+/** Text that the values must produce in the manifests. */
+const EFFECTS =
+  `images.example.com/moldau:trial pull-login 640Mi 750m 77Gi quick-disks log.retention.hours=24 shop-login
+  own-certificate own-passwords kafka-3.example.com 192.0.2.0/24 moldau.remote.store=s3://records/shop store-login
+  store-authority store-writer 45s by-us to-us inner.example pod-note pod-team log-pool log-taint first-class 4321
+  Europe/Prague shared-bucket billing 8081 9092`.split(/\s+/)
+
+/** Kind, name and volume claim. Existing volumes and clients depend on these names. */
+const OBJECTS = [
+  'StatefulSet shop-moldau data',
+  'StatefulSet shop-moldau-controller data',
+  'Service shop-moldau',
+  'Service shop-moldau-brokers',
+  'Service shop-moldau-external-bootstrap'
+]
+
+function resolved(schema: Schema): Schema {
+  if (schema.$ref === undefined) return schema
+  const keys = schema.$ref.split('/').slice(1)
+  return keys.reduce<Schema>((parent, key) => Reflect.get(parent, key), SCHEMA)
+}
+
+function valueNames(schema: Schema, path = ''): string[] {
+  const { properties = {}, items, enum: choices = [] } = resolved(schema)
+  const names = choices.map(choice => `${path}=${choice}`)
+  for (const [key, each] of Object.entries(properties)) {
+    names.push(`${path}.${key}`, ...valueNames(each, `${path}.${key}`))
+  }
+  if (items) names.push(...valueNames(items, `${path}[]`))
+  return names
+}
+
+function identityOf(manifest: string): string {
+  const patterns = [/^kind: (\S+)/m, /^ {2}name: (\S+)/m, /volumeClaimTemplates:[\s\S]*?name: (\w+)/]
+  return patterns.flatMap(pattern => pattern.exec(manifest)?.[1] ?? []).join(' ')
+}
+
+test('the names of the values', async t => {
+  checkNames(t, 'chart-values', valueNames(SCHEMA), '0.3.0')
+})
+
+test('the schema accepts the values of 0.3.0', async t => {
+  const validate = new Ajv({ strict: false, allErrors: true }).compile(SCHEMA)
+  validate(JSON.parse(readFileSync(VALUES, 'utf8')))
+  // Helm adds the chart's defaults before it validates, so a missing value is not an error.
+  const errors = (validate.errors ?? []).filter(each => each.keyword !== 'required')
+  t.strictSame(errors, [])
+})
+
+test('the values of 0.3.0 take effect', needsTool('helm'), async t => {
+  const env = { ...process.env, KUBECONFIG: join(temporaryDirectory(), 'none') }
+  const manifests = await outputOf(['helm', 'template', 'shop', CHART, '-f', VALUES], { env })
+  for (const text of EFFECTS) t.ok(manifests.includes(text), text)
+  const objects = manifests.split(/^---$/m).map(identityOf)
+  for (const object of OBJECTS) t.ok(objects.includes(object), object)
+})

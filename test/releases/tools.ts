@@ -1,0 +1,7 @@
+// Skips the tests that need a program which is not installed.
+import { spawnSync } from 'node:child_process'
+
+export function needsTool(name: string): { skip: string | false } {
+  const { error } = spawnSync(name, ['--help'], { stdio: 'ignore' })
+  return { skip: error !== undefined && `missing tool: ${name}` }
+}

@@ -1,0 +1,57 @@
+// Writes the archives and name lists of the current build, for a new release. The steps run as tap tests, so that their
+// brokers are terminated and their failures are reported as in all other tests.
+import { mkdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import tap from 'tap'
+import { PROJECT } from '../../harness/directories.ts'
+import { outputOf } from '../../harness/processes.ts'
+import { writeBackupHistory } from './backup-history.ts'
+import { writeCoordinators, writeStartOffsets } from './coordinators.ts'
+import { writeDeletedTopics } from './deleted-topics.ts'
+import { writeJournal, writeOverlappingJournal } from './journal.ts'
+import { writeSchemas } from './schemas.ts'
+import { writeMirror, writeProfiles, writeReversedMirror } from './stored-addresses.ts'
+import { writeTiered } from './tiered.ts'
+import { writeCleanBroker, writeCluster, writeKilledBroker } from './topics.ts'
+import { Workspace, type Writer } from './workspace.ts'
+
+const STEP_TIMEOUT_MS = 1_200_000
+const [directory = '', ...selected] = process.argv.slice(2)
+const output = resolve(directory)
+
+/** The API tests collect the names. */
+async function writeNames(): Promise<void> {
+  const runner = join(PROJECT, 'build/test/runner/main.js')
+  const env = { ...process.env, RELEASE_CANDIDATE: output, UPDATE: '1' }
+  await outputOf([process.execPath, runner, '--jobs', '1', 'test/releases/api'], { cwd: PROJECT, env })
+}
+
+const STEPS: Readonly<Record<string, Writer>> = {
+  'single-clean': writeCleanBroker,
+  'single-killed': writeKilledBroker,
+  'cluster-clean': writeCluster,
+  'coordinators-killed': writeCoordinators,
+  'start-offsets': writeStartOffsets,
+  'journal-killed': writeJournal,
+  'journal-overlapping': writeOverlappingJournal,
+  schemas: writeSchemas,
+  tiered: writeTiered,
+  'backup-history': writeBackupHistory,
+  'deleted-topics': writeDeletedTopics,
+  mirror: writeMirror,
+  'mirror-reversed': writeReversedMirror,
+  profile: writeProfiles,
+  names: writeNames
+}
+
+if (directory === '' || directory.startsWith('-') || selected.some(name => !Object.hasOwn(STEPS, name))) {
+  console.log('Usage: node build/test/releases/write/main.js DIRECTORY [STEP...]')
+  console.log(`Steps (default: all): ${Object.keys(STEPS).join(', ')}`)
+  process.exit(directory === '--help' ? 0 : 2)
+}
+
+mkdirSync(output, { recursive: true })
+tap.setTimeout(0)
+for (const name of selected.length > 0 ? selected : Object.keys(STEPS)) {
+  await tap.test(name, { timeout: STEP_TIMEOUT_MS }, t => STEPS[name]!(t, new Workspace(output)))
+}
