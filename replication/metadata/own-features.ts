@@ -18,7 +18,7 @@ const KINDS: Readonly<Record<number, string>> = {
 }
 const TIERED = "is tiered, and Kafka cannot read moldau's store; copy the topic, or turn its tiering off"
 const SHARED_MACHINE =
-  "has several brokers on one machine, where Kafka's controller would put copies of one partition; drain and unregister the further ones"
+  "has several brokers on one machine, where Kafka's controller would put replicas of the same partition; drain and unregister the additional brokers"
 const MIRRORED = "has a mirror; promote it, and end it with 'moldau mirror delete'"
 
 export function ownFeaturesInUse(image: MetadataImage): OwnFeature[] {

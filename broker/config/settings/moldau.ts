@@ -39,12 +39,12 @@ export const ownSettings = {
   ),
   'moldau.deleted.topics.retention.ms': long(
     86400000,
-    "The retention period of a soft-deleted topic, during which 'moldau topic undelete' can recover it. The topic is purged earlier if disk space runs low. 0 disables soft delete.",
+    "The retention period of a soft-deleted topic, during which 'moldau topic undelete' can recover it. The topic is removed from the disks earlier if disk space runs low. 0 disables soft delete.",
     { min: 0, max: 315360000000, update: 'cluster-wide' }
   ),
   'moldau.deleted.topics.max': int(
     1000,
-    'The maximum number of soft-deleted topics. Above this limit, the topics that were deleted first are purged.',
+    'The maximum number of soft-deleted topics. Above this limit, the topics that were deleted first are removed from the disks.',
     { min: 1, max: 5000, update: 'cluster-wide' }
   ),
   'moldau.log.give.up.damaged': list(

@@ -6,7 +6,7 @@ export const schemaSettings = {
   'moldau.schema.registry': word(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the schema registry is served at moldau.http.listener, at moldau.schema.registry.listener, and to the commands. Callers authenticate as on the client listeners. auto: served if it has a listener of its own, or if moldau.http.listener is a loopback address and moldau.console is not off.'
+    'Whether the schema registry is served at moldau.http.listener, at moldau.schema.registry.listener, and to the moldau CLI over its Kafka connection. Callers authenticate as on the client listeners. auto: served if it has a listener of its own, or if moldau.http.listener is a loopback address and moldau.console is not off.'
   ),
   'moldau.schema.registry.listener': text(
     'off',

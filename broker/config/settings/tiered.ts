@@ -77,7 +77,7 @@ const storeSettings = {
   'moldau.remote.backup.enable': word(
     'auto',
     ['auto', 'true', 'false'],
-    "The default of the topic setting. auto: all topics are backed up, but only tiered and compacted ones if moldau 0.3.0 has claimed the cluster's store.",
+    "The default of the topic setting. auto: all topics are backed up, but only tiered and compacted ones if moldau 0.3.0 has used the cluster's object store.",
     LIVE
   ),
   'moldau.remote.sweep.interval.ms': long(
@@ -87,7 +87,7 @@ const storeSettings = {
   ),
   'moldau.remote.cache.bytes': long(
     134217728,
-    'The maximum memory for records, lists and indexes that were read from the object store. The default is at most 1/16 of the process memory.',
+    'The maximum memory for records, segment lists and indexes that were read from the object store. The default is at most 1/16 of the process memory.',
     {
       ...LIVE,
       min: 0
@@ -112,7 +112,7 @@ const kafkaSettings = {
   }),
   'remote.log.index.file.cache.total.size.bytes': long(
     1073741824,
-    'The maximum memory for lists and indexes from the object store. They also take at most 1/8 of ' +
+    'The maximum memory for segment lists and indexes from the object store. They also take at most 1/8 of ' +
       'moldau.remote.cache.bytes.',
     { ...LIVE, min: 1 }
   ),

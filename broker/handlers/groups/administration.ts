@@ -17,7 +17,10 @@ import { entriesIn, NO_TROUBLES, withVisibleTopics } from './troubles.ts'
 /** DescribeGroups, versions 0-6. */
 export const onDescribeGroups = handler({
   api: describeGroups,
-  rights: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE', 'to see it in the troubles of a group') },
+  rights: {
+    group: on('GROUP', 'DESCRIBE'),
+    topic: on('TOPIC', 'DESCRIBE', 'to see it in the problems reported for a group')
+  },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
       request.groups,

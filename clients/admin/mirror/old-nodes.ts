@@ -19,7 +19,8 @@ export function upgradeWarnings(survey: Survey, { name, settings }: Mirror, isFo
   const node = oldNodeIn(survey, name)
   if (node === undefined) return []
   if (!isForced) return [`${node} runs 0.3.0, so the topics cannot be reversed without copying them again`]
-  const remedy = 'before you register one, finish the upgrade and set moldau.schema.registry.failover.ms to the time'
+  const remedy =
+    'before you register one, finish the upgrade and set moldau.schema.registry.failover.ms to the current time in epoch milliseconds'
   return settings.copiesSchemas ? [`${node} runs 0.3.0, so a new schema may get the id of a lost one; ${remedy}`] : []
 }
 

@@ -106,7 +106,7 @@ function linesOf(verdict: Verdict): readonly string[] {
       return [
         `  ${path || 'the schema'} ${change}`,
         `    breaks: consumers with ${reader} cannot read records written with ${writer}`,
-        `    cure:   ${cure}`
+        `    fix:    ${cure}`
       ]
     }),
     ...messages.map(each => `  ${each}`)

@@ -59,7 +59,7 @@ test('check has an exit code for each outcome, and needs no broker for two files
   shows(t, await check('b.avsc', 'a.avsc'), { code: 0, out: 'a.avsc is compatible with b.avsc (BACKWARD)\n' })
   shows(t, await check('a.avsc', 'b.avsc'), {
     code: 1,
-    out: /^b.avsc is not compatible with a.avsc \(BACKWARD\)\n +A.y .*\n +breaks: consumers with the new schema cannot read records written with a.avsc\n +cure: .*default/
+    out: /^b.avsc is not compatible with a.avsc \(BACKWARD\)\n +A.y .*\n +breaks: consumers with the new schema cannot read records written with a.avsc\n +fix: .*default/
   })
   shows(t, await check('a.avsc', 'c.avsc'), { code: 2, err: /could not check: c.avsc: line 1/ })
   shows(t, await check('mistyped.avsc', 'a.avsc'), { code: 2, err: /mistyped.avsc: there is no such file/ })
