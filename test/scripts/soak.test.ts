@@ -76,20 +76,20 @@ test('the soak summary checks each requirement, and names those that are not met
     [{ ackedRecords: 9_999_999 }, /^PROOF: short: 9999999 records acked \(10000000\) \|/],
     [
       { faults: { ...faults, wipe: 999 } },
-      /^PROOF: short: each kind 999 times \(1000; rarest wipe, 1 of 25 short\) \|/
+      /^PROOF: short: each kind 999 times \(1000; rarest wipe, 1 of 27 short\) \|/
     ],
     [
       { overlaps: { ...overlaps, 'wipe clock-jump': 99 } },
-      /^PROOF: short: each pair 99 times \(100; rarest wipe clock-jump, 1 of 300 short\) \|/
+      /^PROOF: short: each pair 99 times \(100; rarest wipe clock-jump, 1 of 351 short\) \|/
     ],
-    [{ faults: { ...faults, kill: 0 } }, /short: each kind 0 times \(1000; rarest kill, 1 of 25 short\)/],
-    [{ overlaps: {} }, /each pair 0 times \(100; rarest kill power-loss, 300 of 300 short\)/]
+    [{ faults: { ...faults, kill: 0 } }, /short: each kind 0 times \(1000; rarest kill, 1 of 27 short\)/],
+    [{ overlaps: {} }, /each pair 0 times \(100; rarest kill power-loss, 351 of 351 short\)/]
   ]
   for (const [changes, line] of short) t.match(proof(changes), line)
   const broken = run(2, { violation: 'progress', settings: {} })
   t.match(proofLine(sumOf([run(1, {}, whole), broken], SETTINGS)), /^PROOF: short: 1 violations \| holds: 1000 sim/)
   const few = Object.fromEntries(GENERAL_KINDS.map(kind => [kind, 1000])) as Statistics['faults']
-  t.match(proof({ faults: few }), /^PROOF: short: 25000 faults \(100000\) \|/)
+  t.match(proof({ faults: few }), /^PROOF: short: 27000 faults \(100000\) \|/)
   t.match(
     proofLine(sumOf([], SETTINGS)),
     /^PROOF: short: 0 simulated hours .*; 0 % under load \(20\) \| holds: 0 violations/
