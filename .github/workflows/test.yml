@@ -1,4 +1,4 @@
-# The README's set-up and the tests on Linux, macOS and Windows, and the image. Each week, the full set of .ci/run on Linux.
+# The README's set-up and the tests on Linux, macOS and Windows, and the image. Each week, the full and release sets on Linux.
 name: test
 
 on:
@@ -80,7 +80,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [short lint types files node-24, suites, properties simulator crashes kills fuzz, known-bugs plants]
+        set: [full, release]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:
@@ -91,11 +91,30 @@ jobs:
         with:
           node-version: 20
           cache: npm
+      - uses: actions/checkout@v4
+        with:
+          repository: tulios/kafkajs
+          ref: v2.2.4
+          path: .work/kafkajs
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run ${{ matrix.parts }}
+      # .ci/run installs the other tools, and fails if one is missing. Mounts and network namespaces need root, and
+      # some tests start the program as the user nobody.
+      - run: |
+          chmod o+x "$HOME"
+          sudo git config --system safe.directory '*'
+          sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" CI=true "MOLDAU_KAFKAJS_CLONE=$PWD/.work/kafkajs" \
+            .ci/run --${{ matrix.set }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: results-${{ strategy.job-index }}
+          name: results-${{ matrix.set }}
           path: .work/results
           include-hidden-files: true

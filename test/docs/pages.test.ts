@@ -124,10 +124,10 @@ function nonstandardTermsIn(prose: string): string[] {
   })
 }
 
-/** The pages next to the code, except for those that describe the test sets and the released versions. */
-const FOLDER_PAGES = projectFiles()
-  .filter(path => /^(broker|chart|clients|container|protocol|replication|scripts|storage|test)\/.*\.md$/.test(path))
-  .filter(path => !/^test\/((interop\/|simulate\/)?README\.md$|releases\/)/.test(path))
+/** The pages next to the code. */
+const FOLDER_PAGES = projectFiles().filter(path =>
+  /^(broker|chart|clients|container|protocol|replication|scripts|storage|test)\/.*\.md$/.test(path)
+)
 
 test('the documentation has the words that people search for', async t => {
   t.strictSame(nonstandardTermsIn('A clean\n  stop fsyncs `synced` [files](rented/README.md).'), [

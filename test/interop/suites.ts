@@ -28,7 +28,7 @@ import { alerts } from './container/alerts.ts'
 import { container } from './container/container.ts'
 import { differential } from './differential/differential.ts'
 import { differentialRights } from './differential/rights.ts'
-import type { Build } from './frame/cache.ts'
+import { type Build, NEWEST_RELEASE } from './frame/cache.ts'
 import type { Suite } from './frame/suite.ts'
 import { groupProtocols, groupProtocolsThree } from './groups/group-protocols.ts'
 import { queueClient } from './groups/queue.ts'
@@ -218,7 +218,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'mirror-maker': ['connect'],
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
     'mirror-upgrade': ['0.3.0'],
-    upgrade: ['0.4.0'],
+    upgrade: [NEWEST_RELEASE],
     'upgrade-0.3.0': isFast ? [] : ['0.3.0'],
     'upgrade-0.2.0': isFast ? [] : ['0.2.0'],
     'upgrade-0.1.0': isFast ? [] : ['0.1.0']

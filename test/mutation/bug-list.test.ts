@@ -13,10 +13,10 @@ test('every known bug can be planted, and names test files that exist', async t 
   t.throws(() => withBug({ ...KNOWN_BUGS[0]!, find: 'no such code' }, BUILD), /found 0 times/)
 })
 
-test('.ci/run runs the long form of each file that catches a known bug', async t => {
+test('.ci/run runs each file that catches a known bug', async t => {
   const files = KNOWN_BUGS.flatMap(each => each.tests)
   t.strictSame(
-    files.filter(file => firstSetOf(file) === 'full'),
+    files.filter(file => !['short', 'ci'].includes(firstSetOf(file))),
     []
   )
 })

@@ -1,9 +1,10 @@
-// Plants each bug of bug-list.ts in a copy of the compiled program, and runs its test files in their long form. A bug that
+// Plants each bug of bug-list.ts in a copy of the compiled program, and runs its test files as `.ci/run` does. A bug that
 // they catch counts as passed. The last line is `N passed, N failed`.
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
+import { firstSetOf } from '../sets.ts'
 import { builtTest, KNOWN_BUGS, type KnownBug, withBug } from './bug-list.ts'
 import { withCopyOfBuild } from './build-copy.ts'
 
@@ -22,7 +23,7 @@ function runTests(copy: string, tests: readonly string[], env: NodeJS.ProcessEnv
   const runner = path.join(copy, 'test/runner/main.js')
   const args = [
     runner,
-    '--long',
+    ...(tests.every(test => firstSetOf(test) === 'short') ? [] : ['--long']),
     `--results=${path.join(copy, 'results')}`,
     ...tests.map(each => builtTest(each, copy))
   ]

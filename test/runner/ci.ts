@@ -1,37 +1,53 @@
-// The program behind .ci/run: runs the parts of a set (../sets.ts). It ends with the failures, the time of each part,
-// what was skipped or left to the full run, and a line `N passed, N failed`. A test, a check of a real client and a step
-// such as the lint each count as one.
+// The program behind .ci/run: runs the parts of a set (../parts.ts). It ends with the failures, what was skipped or left to
+// a larger set, the time of each part, and a line `N passed, N failed`. A test, a check of a real client and a step such as
+// the lint each count as one.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
-import { PROJECT, temporaryDirectory } from '../harness/directories.ts'
-import { SUITES } from '../interop/suites.ts'
-import { CI_SUITES, firstSetOf, PARTS, type Part } from '../sets.ts'
+import { cache } from '../../scripts/kafka/downloads.ts'
+import { PROJECT } from '../harness/directories.ts'
+import { projectFiles } from '../harness/project.ts'
+import { PARTS, type Part, PREPARATION_BUDGETS, partsOf, type RunName } from '../parts.ts'
+import { BUDGETS, firstSetOf } from '../sets.ts'
 import { cpuSeconds, followDaemons } from './cpu.ts'
 import { filesOf, nameOf } from './files.ts'
-import { COUNTS, type PartOutcome, partOutcomeOf } from './part-outcome.ts'
+import { COUNTS, type PartResult, partOutcomeOf, withSkipsAsFailures } from './part-outcome.ts'
+import { Progress } from './progress.ts'
 
-const USAGE = `.ci/run [--full] [--seed NUMBER] [PART ...]
-  --full          every check; without it, those that must pass before a change lands
-  --seed NUMBER   the first of the fresh seeds; by default from the time
-  PART            only these parts:
-${PARTS.map(({ name, sets, about }) => `    ${name.padEnd(15)} ${sets.join(', ').padEnd(9)} ${about}`).join('\n')}`
+const USAGE = `.ci/run [options] [PART ...]
+  Without options, runs what must pass before a change is merged, and skips the checks whose tools are missing.
+  --full           the full set. A missing tool is a failure, also with --release and with PART
+  --release        every check, with all variants and platforms
+  --without TOOL   accept that this tool is missing; may be repeated
+  --resume         leave out the parts that have passed with the same files
+  --seed NUMBER    the first of the fresh seeds; by default from the time
+  PART             only these parts:
+${PARTS.map(({ name, sets, about }) => `    ${name.padEnd(27)} ${sets.join(' ').padEnd(16)} ${about}`).join('\n')}`
 
 const FAILURE_LINES = 150
+const TOOLS = join(cache, 'tools')
+const TOOL_PATHS = ['cluster/bin', 's3/bin', 'prometheus/usr/bin', 'hadolint/bin'].map(path => join(TOOLS, path))
 
-interface PartResult extends PartOutcome {
-  readonly name: string
-  readonly seconds: number
-  readonly cpuSeconds: number
+interface Options {
+  /** Null if parts were chosen by name. */
+  readonly set: RunName | null
+  readonly parts: readonly Part[]
+  readonly seed: string
+  readonly excused: readonly string[]
+  readonly resumes: boolean
 }
 
-function parseOptions(): { parts: Part[]; seed: string; isCi: boolean } {
+function parseOptions(): Options {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       full: { type: 'boolean', default: false },
+      release: { type: 'boolean', default: false },
+      without: { type: 'string', multiple: true, default: [] },
+      resume: { type: 'boolean', default: false },
       seed: { type: 'string', default: String(1 + (Math.floor(Date.now() / 1000) % 1_000_000_000)) },
       help: { type: 'boolean', short: 'h' }
     }
@@ -42,10 +58,15 @@ function parseOptions(): { parts: Part[]; seed: string; isCi: boolean } {
   }
   const unknown = positionals.find(name => !PARTS.some(part => part.name === name))
   if (unknown !== undefined) throw new Error(`there is no part ${unknown}`)
-  if (!/^[1-9]\d*$/.test(values.seed)) throw new Error('--seed must be a whole number above 0')
-  const isChosen = ({ name, sets }: Part): boolean =>
-    positionals.length > 0 ? positionals.includes(name) : sets.includes(values.full ? 'full' : 'ci')
-  return { parts: PARTS.filter(isChosen), seed: values.seed, isCi: !values.full && positionals.length === 0 }
+  if (!/^[1-9]\d*$/.test(values.seed)) throw new Error('--seed must be a positive integer')
+  const set = positionals.length > 0 ? null : values.release ? 'release' : values.full ? 'full' : 'ci'
+  return {
+    set,
+    parts: set === null ? PARTS.filter(({ name }) => positionals.includes(name)) : partsOf(set),
+    seed: values.seed,
+    excused: values.without.flatMap(names => names.split(',')),
+    resumes: values.resume
+  }
 }
 
 /** .ci/run has done the set-up, and has then become this process. So the CPU of the set-up counts here too. */
@@ -69,42 +90,72 @@ async function run(name: string, command: string, env: NodeJS.ProcessEnv, hasCou
   return { name, ...outcome, seconds: seconds() - beganSeconds, cpuSeconds: cpuSeconds() - cpuBefore }
 }
 
-async function runParts(parts: readonly Part[], seed: string): Promise<PartResult[]> {
-  const tools = temporaryDirectory()
-  const env = {
-    ...process.env,
-    FRESH_SEED: seed,
-    TOOLS: tools,
-    PATH: [process.env.PATH, ...['cluster/bin', 's3/bin', 'prometheus/usr/bin'].map(each => join(tools, each))].join(
-      delimiter
-    )
+async function runParts({ set, parts, seed, excused, resumes }: Options): Promise<PartResult[]> {
+  mkdirSync(TOOLS, { recursive: true })
+  const env = { ...process.env, FRESH_SEED: seed, TOOLS, PATH: [process.env.PATH, ...TOOL_PATHS].join(delimiter) }
+  const progress = new Progress(join(PROJECT, '.work', 'passed'), projectFiles(), excused)
+  const results = resumes ? parts.flatMap(({ name }) => progress.passedEarlier(name) ?? []) : []
+  for (const { name } of results) say(`${name}: passed in an earlier run`)
+  const remaining = parts.filter(part => !results.some(({ name }) => name === part.name))
+  const tools = [...new Set(remaining.flatMap(part => part.tools ?? []))]
+  if (tools.length > 0) {
+    const installation = await run('tools', `.ci/install ${tools.join(' ')}`, env, false)
+    results.push({ ...installation, passed: 0 })
   }
-  const installed = new Set<string>()
-  const results: PartResult[] = []
-  for (const { name, command, tools = [], counts } of parts) {
-    const missing = tools.filter(each => !installed.has(each))
-    for (const each of missing) installed.add(each)
-    if (missing.length > 0) {
-      const result = await run(`tools for ${name}`, `.ci/install ${missing.join(' ')}`, env, false)
-      results.push({ ...result, passed: 0 })
-    }
-    const result = await run(name, command, env, counts !== 'as one')
-    results.push(counts === 'failures only' ? { ...result, passed: 0 } : result)
+  for (const { name, command, counts } of remaining) {
+    const outcome = await run(name, command, env, counts !== 'as one')
+    const lenient = counts === 'failures only' ? { ...outcome, passed: 0 } : outcome
+    const strict = withSkipsAsFailures(lenient, excused)
+    progress.record(strict)
+    results.push(set === 'ci' ? lenient : strict)
   }
   return results
 }
 
-function printLeftOut(): void {
+function printLeftOut(set: 'ci' | 'full'): void {
+  const next = set === 'ci' ? 'full' : 'release'
+  const suitesOf = (name: RunName): string[] => partsOf(name).flatMap(part => part.suites ?? [])
   const files = filesOf(join(PROJECT, 'test')).map(nameOf)
   const lists = {
-    parts: PARTS.filter(({ sets }) => !sets.includes('ci')).map(({ name }) => name),
-    suites: SUITES.map(({ name }) => name).filter(name => !CI_SUITES.includes(name)),
-    files: files.filter(name => firstSetOf(name) === 'full')
+    parts: partsOf(next).flatMap(({ name, sets }) => (sets.includes(set) ? [] : name)),
+    suites: [...new Set(suitesOf(next))].filter(name => !suitesOf(set).includes(name)),
+    files: files.filter(name => firstSetOf(name) === next)
   }
-  for (const [what, names] of Object.entries(lists)) console.log(`left to --full: ${what} ${names.join(', ')}`)
+  for (const [what, names] of Object.entries(lists)) {
+    if (names.length > 0) console.log(`left to --${next}: ${what} ${names.join(', ')}`)
+  }
+  if (set === 'ci') printLeftOut('full')
 }
 
-let options: ReturnType<typeof parseOptions>
+/** Exceeding a budget is reported but is no failure, because CPU time depends on the machine. */
+function timesOf(times: Pick<PartResult, 'seconds' | 'cpuSeconds'>, budget: number | undefined): string {
+  const text = `${times.seconds} s, ${Math.round(times.cpuSeconds)} s of CPU`
+  if (budget === undefined) return text
+  return `${text} (${times.cpuSeconds > budget ? 'OVER its budget of' : 'budget'} ${budget})`
+}
+
+function report(results: readonly PartResult[], set: RunName | null): void {
+  const failures = results.flatMap(result => result.failures)
+  // A shortened log still has its end.
+  if (failures.length > 0) say('the first failures again')
+  for (const line of failures.slice(0, FAILURE_LINES)) console.log(line)
+  say('done')
+  for (const line of new Set(results.flatMap(result => result.skips))) console.log(line)
+  const hasBudget = set === 'ci' || set === 'full'
+  if (hasBudget) printLeftOut(set)
+  for (const result of results) {
+    const budget = PREPARATION_BUDGETS[result.name] ?? PARTS.find(part => part.name === result.name)?.budget
+    console.log(`# ${result.name}: pass ${result.passed}, fail ${result.failed}, ${timesOf(result, budget)}`)
+  }
+  const sum = (key: 'passed' | 'failed' | 'seconds' | 'cpuSeconds'): number =>
+    results.reduce((total, result) => total + result[key], 0)
+  const total = { seconds: sum('seconds'), cpuSeconds: sum('cpuSeconds') }
+  console.log(`# in all: ${timesOf(total, hasBudget ? BUDGETS[set] : undefined)}`)
+  console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
+  process.exitCode = sum('failed') === 0 ? 0 : 1
+}
+
+let options: Options
 try {
   options = parseOptions()
 } catch (error) {
@@ -114,21 +165,13 @@ try {
 process.chdir(PROJECT)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130))
 followDaemons()
-const setUp = { name: 'set-up', passed: 2, failed: 0, seconds: setUpSeconds, cpuSeconds: cpuSeconds() }
-const results = await runParts(options.parts, options.seed)
-const failures = results.flatMap(each => each.failures)
-// A shortened log still has its end.
-if (failures.length > 0) say('the first failures again')
-for (const line of failures.slice(0, FAILURE_LINES)) console.log(line)
-say('done')
-for (const line of new Set(results.flatMap(each => each.skips))) console.log(line)
-if (options.isCi) printLeftOut()
-const all = [setUp, ...results]
-for (const each of all) {
-  const times = `${each.seconds} s, ${Math.round(each.cpuSeconds)} s of CPU`
-  console.log(`# ${each.name}: pass ${each.passed}, fail ${each.failed}, ${times}`)
+const setUp: PartResult = {
+  name: 'set-up',
+  passed: 2,
+  failed: 0,
+  failures: [],
+  skips: [],
+  seconds: seconds(),
+  cpuSeconds: cpuSeconds()
 }
-console.log(`# in all: ${seconds()} s, ${Math.round(cpuSeconds())} s of CPU`)
-const sum = (key: 'passed' | 'failed'): number => all.reduce((total, each) => total + each[key], 0)
-console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
-process.exitCode = sum('failed') === 0 ? 0 : 1
+report([setUp, ...(await runParts(options))], options.set)

@@ -8,6 +8,9 @@ const BUILD = join(PROJECT, 'build')
 /** Loading tap and the broker takes 1.5 s of processor time, and the code runs slowly at first. More files in one
  *  process would leave cores unused at the end of a run. */
 const FILES_IN_ONE_PROCESS = 32
+/** These take the longest, so they start first and in smaller groups. */
+const SLOW_FILES = /^test\/(releases|simulate)\//
+const SLOW_FILES_IN_ONE_PROCESS = 12
 const IMPORT = /(?:^(?:import|export) [^'"\n]*|\bimport\()['"](\.[^'"\n]+\.js)['"]/gm
 const RUNS_ALONE = /^\/\/ Runs alone: /m
 
@@ -34,9 +37,15 @@ export function nameOf(file: string): string {
 export function groupsOf(files: readonly string[]): string[][] {
   const alone = files.filter(file => mentions(file, RUNS_ALONE))
   const shared = files.filter(file => !alone.includes(file))
-  const groups: string[][] = []
-  while (shared.length > 0) groups.push(shared.splice(0, FILES_IN_ONE_PROCESS))
-  return [...groups, ...alone.map(file => [file])]
+  const slow = shared.filter(file => SLOW_FILES.test(nameOf(file)))
+  const quick = shared.filter(file => !slow.includes(file))
+  return [...chunksOf(slow, SLOW_FILES_IN_ONE_PROCESS), ...chunksOf(quick, FILES_IN_ONE_PROCESS), ...chunksOf(alone, 1)]
+}
+
+function chunksOf(files: readonly string[], size: number): string[][] {
+  return Array.from({ length: Math.ceil(files.length / size) }, (_, index) =>
+    files.slice(index * size, (index + 1) * size)
+  )
 }
 
 export function usesFastCheck(file: string): boolean {
@@ -45,11 +54,6 @@ export function usesFastCheck(file: string): boolean {
 
 export function usesSeed(file: string): boolean {
   return usesFastCheck(file) || mentions(file, /env\.TEST_SEED/)
-}
-
-/** Whether the long form of the file differs from its short form. */
-export function hasLongForm(file: string): boolean {
-  return mentions(file, /from ['"][./]+\/form\.js['"]/)
 }
 
 const texts = new Map<string, string>()

@@ -4,9 +4,9 @@ import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { PROJECT } from '../harness/directories.ts'
-import { firstSetOf, isSetName, type SetName } from '../sets.ts'
+import { isInSet, isSetName } from '../sets.ts'
 import { cpuSeconds } from './cpu.ts'
-import { filesOf, groupsOf, hasLongForm, nameOf, usesSeed } from './files.ts'
+import { filesOf, groupsOf, nameOf, usesSeed } from './files.ts'
 import { outcomeOf } from './outcome.ts'
 import {
   printDearest,
@@ -22,7 +22,7 @@ import { cleanUpTestProcesses, type FileOptions, runInOneProcess } from './test-
 const USAGE = `npm test -- [options] [FILE or FOLDER ...]
   FILE, FOLDER       all their tests, for example test/storage or test/storage/log/log.test.ts; without any, the short set
   --long             the long form: more seeds, and the tests that take long by nature. Without a file, all files
-  --set NAME         short; ci, which is what .ci/run adds to the short set; or full, which is --long --apart
+  --set NAME         short; ci, which is what .ci/run adds to the short set; full; or release, which is --long --apart
   --seeded           only the files whose tests depend on --seed
   --apart            a process for each file
   --jobs COUNT       processes that run at the same time; one more than there are cores, and 8 at most
@@ -62,28 +62,23 @@ function parseOptions(): Options {
     process.exit(0)
   }
   const set = values.set ?? (positionals.length === 0 && !values.long ? 'short' : undefined)
-  if (set !== undefined && !isSetName(set)) throw new Error('--set must be short, ci or full')
+  if (set !== undefined && !isSetName(set)) throw new Error('--set must be short, ci, full or release')
   const paths = positionals.length > 0 ? positionals : [join(PROJECT, 'test')]
   const all = [...new Set(paths.flatMap(filesOf))]
-  const files = all.filter(file => (set === undefined || isIn(set, file)) && (!values.seeded || usesSeed(file)))
+  const files = all.filter(
+    file => (set === undefined || isInSet(nameOf(file), set)) && (!values.seeded || usesSeed(file))
+  )
   if (files.length === 0) throw new Error('the options leave out all these files')
   const time = new Date().toISOString().slice(0, 19).replaceAll(':', '-')
   return {
-    groups: values.apart || set === 'full' ? files.map(file => [file]) : groupsOf(files),
+    groups: values.apart || set === 'release' ? files.map(file => [file]) : groupsOf(files),
     leftOut: set === 'short' ? all.length - files.length : 0,
     jobs: numberOf('jobs'),
-    isLong: values.long || set === 'ci' || set === 'full',
+    isLong: values.long || (set !== undefined && set !== 'short'),
     seed: numberOf('seed'),
     timeoutSeconds: numberOf('timeout'),
     results: resolve(values.results ?? join(PROJECT, '.work', 'results', time))
   }
-}
-
-function isIn(set: SetName, file: string): boolean {
-  const first = firstSetOf(nameOf(file))
-  // CI has run the short set already.
-  if (set === 'ci' && first === 'short') return hasLongForm(file)
-  return set === 'full' || set === first
 }
 
 async function runGroup(group: readonly string[], options: Options): Promise<Result[]> {

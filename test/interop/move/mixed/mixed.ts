@@ -63,6 +63,8 @@ const VARIANTS: Record<string, Variant> = {
   }
 }
 
+export const MIXED_VARIANT_NAMES: readonly string[] = Object.keys(VARIANTS)
+
 export const mixed: Suite = {
   name: 'mixed',
   settings: {},
