@@ -13,7 +13,7 @@ import { until } from '../../harness/waiting.ts'
 import { withSlashes } from '../../systems.ts'
 import { clientConfig } from '../broker.ts'
 import { imported } from '../package.ts'
-import { eventuallyEquals, retry } from '../retries.ts'
+import { eventuallyEquals } from '../retries.ts'
 import { Shell } from '../shell.ts'
 import { checkNames } from './name-lists.ts'
 import { metricNames } from './observer.ts'
@@ -128,11 +128,18 @@ test('dev, its flags and its interactive commands', async t => {
   const bootstrap = [0, 1, 2].map(index => `127.0.0.1:${port + index}`).join()
   await dev.prints(new RegExp(`${port + 2}`))
   await checkProduce(t, bootstrap)
-  for (const line of ['status', 'kill 2', 'start 2', 'pause 3', 'resume 3']) {
+  // Commands return before they take effect, so the test waits until a restarted or resumed node is in sync.
+  const responses = {
+    status: /node 3 +running/,
+    'kill 2': /node 2 was killed/,
+    'start 2': /node 2: all its replicas are in sync/,
+    'pause 3': /node 3 is paused/,
+    'resume 3': /node 3: all its replicas are in sync/
+  }
+  for (const [line, response] of Object.entries(responses)) {
     const printed = dev.out.length
     dev.child.stdin.write(`${line}\n`)
-    await until(() => dev.out.slice(printed).trim(), `the response to ${line}`)
+    await until(() => response.test(dev.out.slice(printed)), `the response to ${line}`)
   }
-  // Node 2 may still be starting, and kafkajs does not retry every failed connection.
-  await retry(() => checkProduce(t, bootstrap))
+  await checkProduce(t, bootstrap)
 })

@@ -248,8 +248,7 @@ test('a frozen broker is marked as degraded, and moldau/kafkajs continues', need
     child.kill('SIGSTOP')
     sent ??= send('b')
     const verdict = eventually(isDegraded, Boolean, { limitMs: 10_000, pauseMs: 200 }).catch(() => false)
-    await Promise.all([sent, verdict])
-    child.kill('SIGCONT')
+    await Promise.all([sent, verdict]).finally(() => child.kill('SIGCONT'))
     return await verdict
   }
   await eventually(freeze, Boolean, { what: 'a degraded broker', pauseMs: STALL_MEMORY_MS })
