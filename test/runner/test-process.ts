@@ -31,7 +31,7 @@ const PRELOAD = new URL('./preload.js', import.meta.url).href
 const FIXED_SEED = new URL('./fixed-seed.js', import.meta.url).href
 /** A large young generation saves a fifth of the processor time of tests that allocate much, and a late first full
  *  collection another 5 %. The collector's helper threads only cost time, because other files keep all cores busy. */
-const COLLECTOR_FLAGS = ['--min-semi-space-size=16', '--initial-old-space-size=256', '--single-threaded-gc']
+export const COLLECTOR_FLAGS = ['--min-semi-space-size=16', '--initial-old-space-size=256', '--single-threaded-gc']
 /** tap's own timeout comes first, because it names the test that hangs. It cannot end a loop that never yields. */
 const TAP_SHARE_OF_TIMEOUT = 0.95
 

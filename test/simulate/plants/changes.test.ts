@@ -1,14 +1,10 @@
-// Tests simulated clusters that change under load, and large clusters. The simulator must also find four bugs of
-// planted-changes.ts. The faults are fixed instead of random, so that short runs are enough.
+// Tests simulated clusters that change under load, and large clusters. The faults are fixed instead of random, so that
+// short runs are enough.
 import { test } from 'tap'
 import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault, FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
 import { FEATURES } from '../../../clients/simulate/world/layout.ts'
 import { longOnly } from '../../form.ts'
-import { directoryInProject } from '../../harness/directories.ts'
-import type { Plant } from './planted.ts'
-import { CHANGE_PLANTS } from './planted-changes.ts'
-import { plant, search, verdictOf } from './plants.ts'
 
 const EVERY_MS = 4000
 
@@ -54,21 +50,3 @@ test('32 brokers on 4 machines spread their replicas and leaders, and recover fr
   t.equal(violation?.message, undefined)
   t.ok(statistics.elections >= 32 + 8, 'the eight brokers of the machine have lost their leaderships')
 })
-
-/** With these seeds, the simulator finds the bugs quickly. If a code change alters the simulated events, the search
- *  continues with the following seeds. */
-const FIRST_SEEDS = { 'two majorities': 1, 'still votes': 1, 'survives its truncation': 1, 'came in meanwhile': 2 }
-
-for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
-  const planted = CHANGE_PLANTS.find(({ name }) => name.includes(words)) as Plant
-  test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = directoryInProject()
-    plant(planted, tree)
-    const faults = faultsOf(Array.from({ length: 15 }, () => planted.kinds ?? []).flat(), 1000)
-    const { holds, line } = verdictOf(
-      planted,
-      await search(planted, tree, { firstSeed, seeds: 10, ms: 60_000, faults })
-    )
-    t.ok(holds, line)
-  })
-}

@@ -41,29 +41,20 @@ const CUTS = [0, 1, 2].flatMap(node =>
   )
 )
 
-/** These seeds find the bugs. If a code change alters the events, the search goes on with the next. */
-const SEARCHES = {
-  'leader refuses writes': { firstSeed: 1, ms: 12_000 },
-  'leader refuses fetches': { firstSeed: 4, ms: 12_000 },
-  'equals the one before': { firstSeed: 1, ms: 12_000 },
-  'behind its successors': { firstSeed: 1, ms: 40_000, faults: CUTS },
-  // The coordinator must stay away for longer than its members retry.
-  'leaves its members': { firstSeed: 5, ms: 30_000 }
-}
-
-for (const [words, options] of Object.entries(SEARCHES)) {
-  const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes(words))!
-  test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = directoryInProject()
-    plant(planted, tree)
-    const { holds, line } = verdictOf(planted, await search(planted, tree, { ...options, seeds: 60 }))
-    t.ok(holds, line)
-  })
-}
+test('the simulator finds a planted bug that needs these network partitions', longOnly, async t => {
+  const planted = KAFKAJS_PLANTS.find(({ name }) => name.includes('behind its successors'))!
+  const tree = directoryInProject()
+  plant(planted, tree)
+  const { holds, line } = verdictOf(
+    planted,
+    await search(planted, tree, { firstSeed: 1, seeds: 60, ms: 40_000, faults: CUTS })
+  )
+  t.ok(holds, line)
+})
 
 test('long stops without a planted bug violate nothing', longOnly, async t => {
   const control: Plant = { name: 'long stops', expected: [], changes: ONLY_LONG_STOPS, clients: ['kafkajs'], kinds: [] }
   const tree = directoryInProject()
   plant(control, tree)
-  t.equal((await search(control, tree, { ...SEARCHES['leaves its members'], seeds: 1 })).message, '')
+  t.equal((await search(control, tree, { firstSeed: 5, ms: 30_000, seeds: 1 })).message, '')
 })

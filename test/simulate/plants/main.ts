@@ -5,20 +5,21 @@ import { parseArgs } from 'node:util'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { directoryInProject } from '../../harness/directories.ts'
 import { outputOf } from '../../harness/processes.ts'
+import { COLLECTOR_FLAGS } from '../../runner/test-process.ts'
 import type { Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, type Caught, controlsOf, plant, searchRuns, verdictOf } from './plants.ts'
 import { runsToTry, type SeededRun, storedRuns, storeRun } from './stored-runs.ts'
 
 const USAGE = `node build/test/simulate/plants/main.js [options] [TEXT ...]
   TEXT            only the bugs whose names contain this text
-  --seeds COUNT   the runs of three simulated minutes to search if the stored run and eight short ones miss; 100
+  --runs COUNT    give up after so many runs, of which the stored one is the first; by default after about 140
   --update        write the runs that a search finds to seeds.json
   --control       plant nothing: the stored runs must then violate no invariant`
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    seeds: { type: 'string', default: '100' },
+    runs: { type: 'string', default: 'Infinity' },
     update: { type: 'boolean', default: false },
     control: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
@@ -34,28 +35,47 @@ interface Job {
 
 /** Modules cannot be unloaded, so each copy of the program gets a process. */
 async function inChildProcess(job: Job): Promise<Caught & { cpuSeconds: number }> {
-  const output = await outputOf([process.execPath, import.meta.filename, '--job', JSON.stringify(job)])
+  const output = await outputOf([
+    process.execPath,
+    ...COLLECTOR_FLAGS,
+    import.meta.filename,
+    '--job',
+    JSON.stringify(job)
+  ])
   return JSON.parse(output.trim().split('\n').at(-1)!)
 }
 
 async function runJob({ planted, tree, runs }: Job): Promise<void> {
-  const searched = runs.map(({ seed, seconds }) => ({ seed, ms: seconds * 1000 }))
+  const searched = runs.map(({ seed, seconds, faultEveryMs }) => ({ seed, ms: seconds * 1000, everyMs: faultEveryMs }))
   const caught = await searchRuns(planted, tree, searched)
   const { user, system } = process.cpuUsage()
   console.log(JSON.stringify({ ...caught, cpuSeconds: Math.round((user + system) / 1e6) }))
 }
 
+/** Returns the first run that finds the bug. A new run counts only if it violates nothing without the bug. */
+async function findRun(job: Job, stored: SeededRun | undefined): Promise<SeededRun | null> {
+  const { planted, runs } = job
+  const caught = await inChildProcess(job)
+  const { holds, line } = verdictOf(planted, caught)
+  const run = holds ? runs[caught.seeds! - 1]! : null
+  if (run !== null && run !== stored) {
+    const control = await inChildProcess({ planted, tree: BUILD, runs: [run] })
+    if (control.seeds !== null) {
+      console.log(`note    ${planted.name}: ${JSON.stringify(run)} also fails without the bug: ${control.message}`)
+      return findRun({ ...job, runs: runs.slice(caught.seeds!) }, stored)
+    }
+  }
+  console.log(`${holds ? 'ok     ' : 'not ok '} ${caught.cpuSeconds} s CPU  ${line}`)
+  return run
+}
+
 async function isFound(planted: Plant): Promise<boolean> {
   const stored = storedRuns()[planted.name]
-  const runs = runsToTry(stored, Number(options.seeds))
   const tree = directoryInProject()
   plant(planted, tree)
-  const caught = await inChildProcess({ planted, tree, runs })
+  const run = await findRun({ planted, tree, runs: runsToTry(stored).slice(0, Number(options.runs)) }, stored)
   rmSync(tree, { recursive: true })
-  const { holds, line } = verdictOf(planted, caught)
-  console.log(`${holds ? 'ok     ' : 'not ok '} ${caught.cpuSeconds} s CPU  ${line}`)
-  if (!holds) return false
-  const run = runs[caught.seeds! - 1]!
+  if (run === null) return false
   if (options.update) storeRun(planted.name, run)
   else if (run !== stored) console.log(`note    ${planted.name}: seeds.json should have ${JSON.stringify(run)}`)
   return true
@@ -84,7 +104,7 @@ const named = ALL_PLANTS.filter(({ name, foundBy }) =>
 )
 if (options.job !== undefined) await runJob(JSON.parse(options.job))
 else if (options.help) console.log(USAGE)
-else if (named.length === 0 || !/^\d+$/.test(options.seeds)) {
-  console.error(`${named.length === 0 ? 'no planted bug has such a name' : '--seeds must be an integer'}\n\n${USAGE}`)
+else if (named.length === 0 || !(Number(options.runs) >= 1)) {
+  console.error(`${named.length === 0 ? 'no planted bug has such a name' : '--runs must be at least 1'}\n\n${USAGE}`)
   process.exitCode = 2
 } else await main(named)

@@ -1,13 +1,9 @@
-// Tests two simulated clusters with a mirror between them. The simulator must also find bugs of planted-mirror.ts. The
-// faults are fixed instead of random, so that short runs are enough.
+// Tests two simulated clusters with a mirror between them. The faults are fixed instead of random, so that
+// short runs are enough.
 import { test } from 'tap'
 import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault, FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly } from '../../form.ts'
-import { directoryInProject } from '../../harness/directories.ts'
-import type { Plant } from './planted.ts'
-import { MIRROR_PLANTS } from './planted-mirror.ts'
-import { plant, search, verdictOf } from './plants.ts'
 
 /** The nodes 0 to 2 are the source. With an even `dice`, a fault of a link hits all links between the clusters. */
 const fault = (atMs: number, kind: FaultKind, node: number, ms: number): Fault => ({
@@ -64,25 +60,3 @@ test('an answer that a cut link has delayed does not hide that tombstones have e
   })
   t.equal(violation?.message, undefined)
 })
-
-const CUT = [fault(3000, 'cut', 0, 12_000)]
-const LONG_CUT = [fault(8000, 'cut', 0, 40_000)]
-
-for (const [words, ms, faults] of [
-  ['are passed over', 22_000, CUT],
-  ['commits the open transactions', 5000, []],
-  ['tombstones may have expired', 70_000, LONG_CUT],
-  ['a marker may have expired', 70_000, LONG_CUT],
-  ['under a rate', 5000, []]
-] as const) {
-  const planted = MIRROR_PLANTS.find(({ name }) => name.includes(words)) as Plant
-  test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
-    const tree = directoryInProject()
-    plant(planted, tree)
-    const { holds, line } = verdictOf(
-      planted,
-      await search(planted, tree, { firstSeed: 1, seeds: 10, ms, brokers: 1, faults })
-    )
-    t.ok(holds, line)
-  })
-}

@@ -7,6 +7,11 @@ const DEPARTURE = `${OWN}/stop/departure.js`
 const GROUPS = 'broker/groups/kafkajs-groups.js'
 const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.js`, 'client.canForwardTo(each.leader)', 'false')
 const CHANGES = 'clients/simulate/models/kafkajs/planned-changes.js'
+/** No bug: every planned change adds partitions, and their first record arrives before the group has rebalanced. */
+const ONLY_ADDED_PARTITIONS = [
+  ...one(CHANGES, 'dice.below(10)', '9'),
+  ...one(CHANGES, 'pause(clock, 1000)', 'pause(clock, 100)')
+]
 /** No bug: every planned change is a stop that outlasts the retries of kafkajs. Otherwise one in ten is. */
 export const ONLY_LONG_STOPS = [
   ...one(CHANGES, 'dice.below(10)', '0'),
@@ -75,7 +80,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a group begins added partitions at their end',
     expected: ['nothing-skipped'],
-    changes: one(GROUPS, 'this.#added.has(group)', 'false')
+    changes: [...ONLY_ADDED_PARTITIONS, ...one(GROUPS, 'this.#added.has(group)', 'false')]
   },
   {
     name: 'kafkajs: the start of a partition without a commit is forgotten',

@@ -30,6 +30,7 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'schemas: a node believes its own metadata about the leader',
+    kinds: ['cut', 'pause'],
     expected: ['schemas-found'],
     changes: one(`${TOPIC}/brokers.js`, 'replicas.length < 3 ?', 'true ?')
   }

@@ -28,6 +28,7 @@ export const one = (file: string, find: string, replace: string): Plant['changes
 export const PLANTS: readonly Plant[] = [
   {
     name: 'commit below min ISR',
+    kinds: ['blocked-port', 'cut', 'restart', 'kill'],
     expected: ['enough-copies'],
     changes: one('replication/leader.js', 'if (isUnderMinIsr(leader))\n        return leader.highWatermark;', '')
   },
@@ -48,6 +49,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'omit the epoch check: diverging logs are not detected',
+    kinds: ['slow-link', 'isolate', 'kill'],
     expected: ['equal-prefix'],
     changes: one('broker/fetch/read.js', 'const diverging = divergence(target, partition)', 'const diverging = null')
   },
@@ -65,7 +67,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'vote twice in an epoch',
-    expected: ['one-leader'],
+    kinds: ['kill', 'slow-disk', 'slow-link'],
+    // The second vote is not stored, so the first leader that it elects already lacks a majority.
+    expected: ['one-leader', 'voter-majority'],
     changes: one('replication/quorum/election.js', 'return quorum.votedId === input.candidateId', 'return true')
   },
   {
@@ -94,6 +98,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'commits of the journal are acknowledged out of order',
+    kinds: ['slow-disk'],
     expected: ['enough-copies'],
     changes: one(
       'storage/journal/commit-order.js',
@@ -211,7 +216,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'ignore a failed sync',
-    expected: ['complete-leader', 'enough-copies', 'contiguous-log'],
+    expected: ['complete-leader', 'enough-copies', 'contiguous-log', 'voter-majority'],
     changes: one('storage/log/write/sync-round.js', 'this.#o.onFailed(error);', ''),
     kinds: ['failed-sync', 'power-loss', 'power-loss-all', 'torn-write', 'kill']
   },
@@ -226,6 +231,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'acknowledge a repeated batch before it is committed',
+    kinds: ['slow-link', 'slow-disk', 'reset'],
     expected: ['acked-is-committed'],
     changes: one(
       'broker/handlers/records/produce.js',
@@ -246,7 +252,7 @@ export const PLANTS: readonly Plant[] = [
       'this.#state.committedOffsets(groupId, this.log.highWatermark)',
       'this.#state.offsets.get(groupId)'
     ),
-    kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
+    kinds: ['cut', 'cut-one-way']
   },
   {
     name: 'keep a group offset that was reverted',

@@ -60,7 +60,7 @@ test('a planted bug counts as found only if an expected invariant is violated', 
 test('each run that is tried with a planted bug is also tried once without a bug', async t => {
   const named = (name: string): Plant => ({ name, expected: [], changes: [] })
   const plants: Plant[] = [named('first'), named('same'), named('seed'), { ...named('faults'), kinds: ['kill'] }]
-  const run = { seed: 1, seconds: 10 }
+  const run = { seed: 1, seconds: 10, faultEveryMs: 1000 }
   const controls = controlsOf(plants, { first: run, same: run, seed: { ...run, seed: 2 }, faults: run })
   t.strictSame(
     controls.map(({ name }) => name),
@@ -74,8 +74,8 @@ test('seeds.json has a run for exactly the bugs that the simulator must find', a
 })
 
 test('the stored run comes first, and the search does not repeat it', async t => {
-  const [first, second, ...others] = runsToTry(undefined, 3)
-  t.strictSame(runsToTry(second, 3), [second, first, ...others])
+  const [first, second, ...others] = runsToTry(undefined)
+  t.strictSame(runsToTry(second), [second, first, ...others])
 })
 
 test('the code that each planted bug replaces is present in the compiled program', t => {

@@ -50,10 +50,8 @@ export interface SearchOptions {
   readonly faults?: readonly Fault[]
 }
 
-type Run = Omit<SearchOptions, 'firstSeed' | 'seeds'> & { readonly seed: number }
+type Run = Omit<SearchOptions, 'firstSeed' | 'seeds'> & { readonly seed: number; readonly everyMs?: number }
 
-/** A search gives up after this many seeds that violate only unexpected invariants. */
-const MOST_OTHERS = 20
 const FOLDERS = ['broker', 'clients', 'protocol', 'replication', 'storage']
 
 /** These assertions would stop a bug before a checker sees it. They are turned off in the copy, because a planted bug is
@@ -114,7 +112,6 @@ export async function searchRuns(plant: Plant, tree: string, runs: readonly Run[
   const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
   const others: Caught[] = []
   for (const [index, run] of runs.entries()) {
-    if (others.length === MOST_OTHERS) break
     const { violation } = await simulate({ brokers: 3, everyMs: 8000, ...plant.layout, ...run, kinds, clients })
     if (violation === null) continue
     const seeds = index + 1

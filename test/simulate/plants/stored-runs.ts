@@ -2,18 +2,26 @@
 // its bug. Only then are other seeds searched.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { PROJECT } from '../../harness/directories.ts'
 
 export interface SeededRun {
   readonly seed: number
   /** Simulated time. */
   readonly seconds: number
+  /** The average time between faults. */
+  readonly faultEveryMs: number
 }
 
 const FILE = join(PROJECT, 'test/simulate/plants/seeds.json')
-/** Short runs come first, because the run that finds a bug is repeated in every full run. */
-const SHORT_RUNS = [10, 10, 30, 30, 30, 30, 60, 60].map((seconds, index) => ({ seed: index + 1, seconds }))
-const LONG_RUN_SECONDS = 180
+const FIRST_RUN: SeededRun = { seed: 1, seconds: 10, faultEveryMs: 8000 }
+/** Short runs with frequent faults come first: they find most bugs, and are cheap to repeat in every full run. Other bugs
+ *  need a cluster that recovers between the faults. */
+const STAGES = [
+  { count: 12, seconds: 30, faultEveryMs: 1000 },
+  { count: 28, seconds: 60, faultEveryMs: 2000 },
+  { count: 100, seconds: 180, faultEveryMs: 8000 }
+]
 
 export function storedRuns(): Record<string, SeededRun> {
   return JSON.parse(readFileSync(FILE, 'utf8'))
@@ -21,14 +29,17 @@ export function storedRuns(): Record<string, SeededRun> {
 
 export function storeRun(plant: string, run: SeededRun): void {
   const lines = Object.entries({ ...storedRuns(), [plant]: run }).map(
-    ([name, { seed, seconds }]) => `  ${JSON.stringify(name)}: { "seed": ${seed}, "seconds": ${seconds} }`
+    ([name, { seed, seconds, faultEveryMs }]) =>
+      `  ${JSON.stringify(name)}: { "seed": ${seed}, "seconds": ${seconds}, "faultEveryMs": ${faultEveryMs} }`
   )
   writeFileSync(FILE, `{\n${lines.sort().join(',\n')}\n}\n`)
 }
 
 /** The stored run, and then the search. */
-export function runsToTry(stored: SeededRun | undefined, longRuns: number): SeededRun[] {
-  const long = Array.from({ length: longRuns }, (_, index) => ({ seed: index + 1, seconds: LONG_RUN_SECONDS }))
-  const others = [...SHORT_RUNS, ...long].filter(run => run.seed !== stored?.seed || run.seconds !== stored.seconds)
+export function runsToTry(stored: SeededRun | undefined): SeededRun[] {
+  const search = STAGES.flatMap(({ count, ...run }) =>
+    Array.from({ length: count }, (_, index) => ({ seed: index + 1, ...run }))
+  )
+  const others = [FIRST_RUN, ...search].filter(run => !isDeepStrictEqual(run, stored))
   return stored === undefined ? others : [stored, ...others]
 }
