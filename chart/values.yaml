@@ -116,7 +116,7 @@ refuseManualScaling: true
 # The rate limit for moving replicas before a scale-down, in bytes per second per broker, or 'off'.
 drainThrottle: 50MB
 
-# A terminating pod waits up to this long, less one minute, until its partitions stay available without it.
+# A terminating pod waits up to this long, less one minute, until its partitions can stay available without it.
 terminationGracePeriodSeconds: 600
 
 fullnameOverride: ""

@@ -11,7 +11,7 @@ const STRATEGY = {
 const validation = (side: string) =>
   boolean(
     false,
-    `Whether each ${side} that is not null must refer to an undeleted schema of the topic's subject.`,
+    `Whether each ${side} that is not null must refer to a schema of the topic's subject that has not been deleted.`,
     ONLY_IF_SET
   )
 const strategy = (side: string) =>
