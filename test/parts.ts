@@ -185,7 +185,7 @@ function partOfMixed(variant: string): Part {
     name: `mixed-${variant.toLowerCase().replace(/[ -]+/g, '-')}`,
     sets: ['release'],
     about: 'a cluster of both Kafka and moldau nodes',
-    tools: ['java'],
+    tools: ['clients', 'java'],
     ...interop(['mixed'], `--check '${variant}'`)
   }
 }
@@ -240,10 +240,16 @@ const SEARCH_PARTS: readonly Part[] = [
   },
   {
     name: 'known-bugs',
-    sets: FROM_FULL,
+    sets: ['full'],
     about: 'test files catch each bug of mutation/bug-list.ts',
     command: 'node build/test/mutation/known-bugs.js --no-control',
     budget: 70
+  },
+  {
+    name: 'known-bugs-control',
+    sets: ['release'],
+    about: 'the same, after these files have passed without the bugs',
+    command: 'node build/test/mutation/known-bugs.js'
   },
   {
     name: 'plants',

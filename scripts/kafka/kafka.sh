@@ -111,9 +111,13 @@ is_running() {
   kill -0 "$(<"$1")" 2>/dev/null
 }
 
+is_listening() {
+  (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null
+}
+
 await_port() {
   local directory=$1 node=$2 port=$3 deadline=$((SECONDS + 90))
-  until (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do
+  until is_listening "$port"; do
     if ! is_running "$directory/$node.pid" || ((SECONDS > deadline)); then
       signal_nodes KILL "$directory"
       fail "node $node did not open port $port; see $directory/$node.out"
@@ -124,6 +128,7 @@ await_port() {
 
 start() {
   local directory=$1 count=1 first_port=19092 settings='' addresses='' node
+  [[ $directory != -* ]] || fail "start: the first argument must be a directory"$'\n\n'"$USAGE"
   shift
   while (($# > 0)); do
     (($# > 1)) || fail "start: $1 needs a value"
@@ -140,6 +145,7 @@ start() {
   mkdir -p "$directory"
   directory=$(cd "$directory" && pwd)
   for ((node = 1; node <= count; node++)); do
+    if is_listening $((first_port + node - 1)); then fail "port $((first_port + node - 1)) is in use"; fi
     print_properties "$directory" "$node" "$count" "$first_port" >"$directory/$node.properties"
     printf '%s' "$settings" >>"$directory/$node.properties"
     format_node "$directory" "$node"
@@ -156,6 +162,7 @@ start() {
 
 signal_nodes() {
   local signal=$1 directory=$2 nodes=${3:-*} file
+  [[ -d $directory ]] || fail "there is no directory $directory"
   for file in "$directory"/$nodes.pid; do
     [[ -e $file ]] || continue
     kill "-$signal" "$(<"$file")" 2>/dev/null || true

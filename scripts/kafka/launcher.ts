@@ -19,10 +19,11 @@ export function findKafka(): string | undefined {
   const distributed = location === undefined || isProgram ? undefined : versionIn(location)
   process.env.KAFKA_VERSION ??= distributed ?? REFERENCE_VERSION
   if (isProgram) return which(location)
-  if (which('bash') === undefined || which('java') === undefined) return undefined
+  if (['bash', 'java', 'javac'].some(program => which(program) === undefined)) return undefined
   if (location !== undefined) {
     // Some callers start the launcher in another working directory.
     process.env.MOLDAU_KAFKA = location
+    if (distributed === undefined) console.error(`MOLDAU_KAFKA: ${location} is not a Kafka distribution`)
     return distributed === undefined ? undefined : OWN_LAUNCHER
   }
   const isDownloaded = existsSync(join(cache, `kafka-${process.env.KAFKA_VERSION}`, 'libs'))

@@ -93,7 +93,8 @@ async function run(name: string, command: string, env: NodeJS.ProcessEnv, hasCou
 async function runParts({ set, parts, seed, excused, resumes }: Options): Promise<PartResult[]> {
   mkdirSync(TOOLS, { recursive: true })
   const env = { ...process.env, FRESH_SEED: seed, TOOLS, PATH: [process.env.PATH, ...TOOL_PATHS].join(delimiter) }
-  const progress = new Progress(join(PROJECT, '.work', 'passed'), projectFiles(), excused)
+  const files = ['', '.ci', '.github'].flatMap(folder => projectFiles(folder))
+  const progress = new Progress(join(PROJECT, '.work', 'passed'), [...files, '.dockerignore'], excused)
   const results = resumes ? parts.flatMap(({ name }) => progress.passedEarlier(name) ?? []) : []
   for (const { name } of results) say(`${name}: passed in an earlier run`)
   const remaining = parts.filter(part => !results.some(({ name }) => name === part.name))

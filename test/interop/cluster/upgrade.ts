@@ -19,6 +19,7 @@ import { NEWEST_RELEASE, programOf, RELEASES, type Release } from '../frame/cach
 import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
+import { noTools } from '../java/tools.ts'
 import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions } from './upgrade-transactions.ts'
 
 const PARTITIONS = 6
@@ -122,6 +123,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
 
   // A Java program starts slowly while the cluster is under load, so the fast run uses only kafkajs.
   const java = fast ? undefined : tools
+  if (!fast && tools === undefined) checks.skip('Java', noTools)
   if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
   await checks.check('metadata.version is raised under load, and kept after a restart of each node', async () => {
     const highest = (await levelsOf(layout[0]!)).supported.get(METADATA_VERSION) ?? 0

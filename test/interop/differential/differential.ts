@@ -62,7 +62,7 @@ export const differential: Suite = {
       for (const scenario of scenarios) {
         const range = ranges.get(scenario.api.key)
         if (range === undefined) {
-          checks.notApplicable(scenario.name, `${scenario.api.name} (${scenario.api.key}) is not advertised`)
+          checks.skip(scenario.name, `${scenario.api.name} (${scenario.api.key}) is not advertised`)
           continue
         }
         for (let version = range[0]; version <= range[1]; version++) {
