@@ -51,7 +51,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['ci'],
     about: 'the test files of the set ci, in their long form',
     command: 'npm test -- --set ci',
-    budget: 900,
+    budget: 1030,
     tools: ['browser']
   },
   {
@@ -197,7 +197,7 @@ const SUITE_PARTS: readonly Part[] = [
     name: 'ci-suites',
     sets: ['ci'],
     about: 'some suites with real clients',
-    budget: 440,
+    budget: 310,
     tools: ['clients', 'java'],
     ...interop(CI_SUITES, '--fast')
   },

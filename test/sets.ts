@@ -59,9 +59,11 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/kafkajs/groups',
     'broker/kafkajs/stale-producers',
     'broker/kafkajs/stop',
+    'broker/kafkajs/writes',
     'broker/mirror/following',
     'broker/mirror/link',
     'broker/mirror/moves',
+    'broker/mirror/records',
     'broker/mirror/sameness',
     'broker/mirror/verify',
     'broker/net/connection.',
@@ -79,8 +81,10 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/schemas/registry/broker',
     'broker/schemas/registry/outages',
     'broker/security/certificates/chains',
+    'broker/security/logins',
     'broker/security/replacement',
     'broker/startup/secured-directory',
+    'broker/tiering/deletion.',
     'broker/tiering/reads/wide-replay',
     'broker/together/',
     'broker/undelete/',
@@ -125,6 +129,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'storage/catalog/crash',
     'storage/catalog/damage',
     'storage/cleaner/clean-log',
+    'storage/journal/crash',
     'storage/journal/replay'
   ],
   full: [
@@ -148,6 +153,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/plants/kafkajs',
     'simulate/plants/mirror',
     'simulate/slow-clients',
+    'simulate/stories/half-broken',
     'storage/on-windows'
   ],
   release: ['simulate/stories/half-broken-variants', 'simulate/stories/late-requests-planted']
