@@ -164,6 +164,11 @@ test('each assertion of a partition change fails for the change that it describe
   }
 })
 
+test('a desired in-sync set does not make the election of a chosen replica clean', async t => {
+  const change = election.changePartition({ ...PARTITION, isr: [], elr: [] }, { isr: [1], chosen: 3 }, CLUSTER)
+  t.strictSame([change?.leader, change?.isr, change?.leaderRecoveryState], [3, [3], RECOVERING])
+})
+
 test('every step and every partition change is checked', async t => {
   const leader = leaderOf([1, 2])
   const follower = followerOf()

@@ -200,14 +200,16 @@ export function eligible(
 }
 
 function elect(
-  { leader, lastKnownElr, leaderRecoveryState }: Partition,
+  partition: Partition,
   { isr, replicas }: Assignment,
   elr: readonly BrokerId[],
   { election = 'online', candidates, chosen }: DesiredChange,
   { mayLead, elrEnabled }: ClusterFacts
 ): Elected {
+  const { leader, lastKnownElr, leaderRecoveryState } = partition
   if (chosen !== undefined && mayLead(chosen)) {
-    return { leader: chosen, unclean: isr.length + elr.length === 0 || leaderRecoveryState === RECOVERING }
+    const isNoneComplete = isr.length + elr.length === 0 || partition.isr.length + partition.elr.length === 0
+    return { leader: chosen, unclean: isNoneComplete || leaderRecoveryState === RECOVERING }
   }
   const needsComparison = replicas.length > 1 && (leader === NO_LEADER || isr.length === 0)
   const isClean = (id: BrokerId): boolean =>
