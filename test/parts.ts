@@ -59,7 +59,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'the test files up to the set full, in their long form and with a fresh seed',
     command: 'npm test -- --set full --seed $FRESH_SEED',
-    budget: 2150,
+    budget: 2250,
     tools: ['browser', 'cluster']
   },
   {
@@ -96,7 +96,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'clients',
     about: "Kafka's clients, tools and frameworks",
     tools: ['clients', 'java', 'compilers', 'go'],
-    budget: 1000,
+    budget: 850,
     ci: [
       'compression',
       'group-protocols',
@@ -140,7 +140,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'kafka',
     about: 'comparison with Apache Kafka, migration and mirroring',
     tools: ['clients', 'java'],
-    budget: 420,
+    budget: 370,
     ci: ['differential'],
     full: ['differential-rights', 'mirror', 'mixed', 'move', 'move-in']
   },
@@ -148,7 +148,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'operations',
     about: 'commands, rolling upgrades, object stores, the package and the manual',
     tools: ['clients', 'java', 'compilers', 's3', 'prometheus'],
-    budget: 800,
+    budget: 900,
     ci: ['commands', 'installed', 'upgrade'],
     full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
     release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0']
@@ -208,10 +208,17 @@ const SUITE_PARTS: readonly Part[] = [
 const SEARCH_PARTS: readonly Part[] = [
   {
     name: 'simulator',
-    sets: FROM_FULL,
+    sets: ['full'],
     about: 'simulated clusters with fresh seeds',
-    command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 6 --hours 0.05',
+    command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 2 --hours 0.03',
     budget: 150,
+    counts: 'as one'
+  },
+  {
+    name: 'simulator-long',
+    sets: ['release'],
+    about: 'more and longer simulated runs',
+    command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 6 --hours 0.05',
     counts: 'as one'
   },
   {

@@ -152,11 +152,10 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/plants/changes',
     'simulate/plants/kafkajs',
     'simulate/plants/mirror',
-    'simulate/slow-clients',
     'simulate/stories/half-broken',
     'storage/on-windows'
   ],
-  release: ['simulate/stories/half-broken-variants', 'simulate/stories/late-requests-planted']
+  release: ['simulate/slow-clients', 'simulate/stories/half-broken-variants', 'simulate/stories/late-requests-planted']
 }
 
 /** `name` is the path of a test file from the root of the project. */
