@@ -223,10 +223,17 @@ const SEARCH_PARTS: readonly Part[] = [
   },
   {
     name: 'crashes',
-    sets: FROM_FULL,
+    sets: ['full'],
     about: 'logs on a disk that crashes, with fresh seeds',
+    command: 'npm run --silent crash -- --from $FRESH_SEED --seeds 500',
+    budget: 60,
+    counts: 'as one'
+  },
+  {
+    name: 'crashes-long',
+    sets: ['release'],
+    about: 'the same with more seeds',
     command: 'npm run --silent crash -- --from $FRESH_SEED --seeds 2000',
-    budget: 100,
     counts: 'as one'
   },
   {
