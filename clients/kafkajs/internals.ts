@@ -1,8 +1,6 @@
-// The parts of kafkajs 2.2.4 that are not in its public interface, with types. No other file loads kafkajs.
+// The parts of kafkajs 2.2.4 that are not in its public interface, with types.
 import type { Socket } from 'node:net'
 import type * as Public from 'kafkajs'
-// Named by its file, so that an application can make `kafkajs` an alias of this package.
-import main from 'kafkajs/index.js'
 import admin from 'kafkajs/src/admin/index.js'
 import cluster from 'kafkajs/src/cluster/index.js'
 import consumer from 'kafkajs/src/consumer/index.js'
@@ -17,6 +15,8 @@ import Encoder from 'kafkajs/src/protocol/encoder.js'
 import protocolErrors from 'kafkajs/src/protocol/error.js'
 import apiVersions from 'kafkajs/src/protocol/requests/apiVersions/index.js'
 import retryDefaults from 'kafkajs/src/retry/defaults.js'
+
+export { BrokerNotFound, kafkajs } from './stock.ts'
 
 export interface Failure extends Error {
   readonly type?: string
@@ -163,18 +163,6 @@ export interface Identity {
   abort(): Promise<void>
 }
 
-/** kafkajs exports these errors without types. */
-type Untyped = `KafkaJS${
-  | 'ConnectionClosedError'
-  | 'MemberIdRequired'
-  | 'InvariantViolation'
-  | 'InvalidVarIntError'
-  | 'InvalidLongError'
-  | 'CreateTopicError'
-  | 'FetcherRebalanceError'
-  | 'NoBrokerAvailableError'}`
-
-export const kafkajs: typeof Public & Record<Untyped, new (...details: never[]) => Error> = main
 export const PlainCluster: new (options: ClusterOptions) => PlainCluster = cluster
 export const PlainConnection: new (options: object) => PlainConnection = connection
 export const PlainPool: new (options: object) => PlainPool = connectionPool
@@ -188,7 +176,6 @@ export const createIdentity: (options: object) => Identity = eosManager
 export const errorOf: (code: number) => Failure = protocolErrors.createErrorFromCode
 export const RETRY_DEFAULTS: Required<Public.RetryOptions> = retryDefaults
 export const createEncoder = (bytes: Buffer): { buffer: Buffer } => new Encoder().writeBuffer(bytes)
-export const BrokerNotFound: new (message: string) => Error = main.KafkaJSBrokerNotFound
 
 export const apiVersionsAt = (version: number): Exchange =>
   (apiVersions as { protocol(of: { version: number }): () => Exchange }).protocol({ version })()
