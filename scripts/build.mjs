@@ -159,7 +159,7 @@ async function buildEntries(build) {
     contents: "export const queue = (topics, options) => require('./queue.cjs').queue(topics, options)"
   }))
   await build(entryOptions('clients/kafkajs/index.js', 'kafkajs', [zstd]))
-  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), "export * from 'kafkajs'\n")
+  writeKafkajsTypes()
   await build(entryOptions('clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire]))
   writeExports('queue', 'clients/queue/index.js', ['queue'])
   await build(entryOptions('clients/entry.js', 'entry', [lazyQueue, builtInsWithoutRequire]))
@@ -227,6 +227,13 @@ function writeExports(name, source, functions) {
   const declarations = functions.map(each => `export declare const ${each}: typeof library.${each}`)
   const types = [`import type * as library ${from}`, `export type * ${from}`, ...declarations]
   fs.writeFileSync(join(aside, `bin/${name}.d.cts`), `${types.join('\n')}\n`)
+}
+
+/** One file, because a CommonJS module cannot import the types of an ES module before TypeScript 5.3. */
+function writeKafkajsTypes() {
+  const read = name => fs.readFileSync(join(aside, `clients/kafkajs/${name}.d.ts`), 'utf8')
+  const types = read('types').replace(/^.* from '\.\/options\.[jt]s';\r?\n/gm, '')
+  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), types + read('options'))
 }
 
 /** Builds the page of the console: one script and one style sheet with all packages in them. clients/console/serve.ts

@@ -1,22 +1,15 @@
 // The client: kafkajs's class, whose producers, consumers and admins work on the mended cluster.
-import type {
-  Admin,
-  AdminConfig,
-  Consumer,
-  ConsumerConfig,
-  ISocketFactory,
-  KafkaConfig,
-  Producer,
-  ProducerConfig
-} from 'kafkajs'
+import type { Admin, AdminConfig, Consumer, ISocketFactory, KafkaConfig, Producer } from 'kafkajs'
 import { Cluster } from './cluster/cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
 import { Emitter, kafkajs, plainAdmin, plainSockets } from './internals.ts'
 import { createProducer } from './producer/producer.ts'
+import type { ConsumerConfig, ProducerConfig } from './types.ts'
 
 /** The defaults of kafkajs. */
 const CONNECTION_TIMEOUT_MS = 1000
 const METADATA_MAX_AGE_MS = 300_000
+const CONSUMER_RETRY = { retries: 5 }
 
 /** With Nagle's algorithm, a small request waits for the ACK of the one before it, which usually comes with its response. */
 function withoutNagle(connect: ISocketFactory): ISocketFactory {
@@ -38,7 +31,9 @@ export class Kafka extends kafkajs.Kafka {
   }
 
   override consumer(config = {} as ConsumerConfig): Consumer {
-    return createConsumer({ ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1) })
+    const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
+    const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
+    return createConsumer(options)
   }
 
   override admin(config: AdminConfig = {}): Admin {
