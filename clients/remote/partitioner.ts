@@ -2,9 +2,8 @@
 // whichever program writes them.
 
 /** murmur2 with Kafka's seed (org.apache.kafka.common.utils.Utils). */
-export function murmur2(data: Uint8Array): number {
+export function murmur2(data: Uint8Array, length = data.length): number {
   const m = 0x5bd1e995
-  const { length } = data
   let hash = 0x9747b28c ^ length
   const byte = (index: number): number => data[index]!
   const whole = length & ~3
@@ -21,6 +20,18 @@ export function murmur2(data: Uint8Array): number {
   return hash ^ (hash >>> 15)
 }
 
-export function partitionOfKey(key: Uint8Array, partitions: number): number {
-  return (murmur2(key) & 0x7fffffff) % partitions
+const asciiKey = new Uint8Array(128)
+
+/** Most keys are short ASCII strings, for which allocating a buffer would cost more than the hash. */
+function hashOfText(text: string): number {
+  for (let i = 0; i < text.length; i++) {
+    const char = text.charCodeAt(i)
+    if (char > 127 || i === asciiKey.length) return murmur2(Buffer.from(text))
+    asciiKey[i] = char
+  }
+  return murmur2(asciiKey, text.length)
+}
+
+export function partitionOfKey(key: Uint8Array | string, partitions: number): number {
+  return ((typeof key === 'string' ? hashOfText(key) : murmur2(key)) & 0x7fffffff) % partitions
 }

@@ -12,13 +12,11 @@ import {
   batchesOf,
   type Codec,
   compressionOf,
-  isControl,
-  isTransactional,
   lastOffset,
-  producerId,
   sizeInBytes,
   soundBytes
 } from '../../protocol/records/batch.ts'
+import { CommittedBatches } from '../../protocol/records/committed-batches.ts'
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
@@ -305,8 +303,7 @@ function recordsOf(
   buffer: Buffer
 ): Omit<ReadRecords, keyof TopicPartition> {
   const records: LogRecord[] = []
-  const aborts = [...(fetched.abortedTransactions ?? [])].sort((a, b) => a.firstOffset - b.firstOffset)
-  const abortedProducers = new Set<number>()
+  const filter = new CommittedBatches(fetched.abortedTransactions)
   let nextOffset = offset
   let compression: Codec = 'none'
   for (const position of batchesOf(buffer)) {
@@ -314,17 +311,8 @@ function recordsOf(
     // the last records of the span.
     if (to !== null && baseOffset(buffer, position) >= to)
       return { records, nextOffset: Math.max(nextOffset, to), compression }
-    const last = lastOffset(buffer, position)
-    while (aborts[0] !== undefined && aborts[0].firstOffset <= last) {
-      abortedProducers.add((aborts.shift() as { producerId: number }).producerId)
-    }
-    nextOffset = Math.max(nextOffset, last + 1)
-    if (isControl(buffer, position)) {
-      // This marker ends the aborted transaction. Later records of the same producer may be committed.
-      abortedProducers.delete(producerId(buffer, position))
-      continue
-    }
-    if (isTransactional(buffer, position) && abortedProducers.has(producerId(buffer, position))) continue
+    nextOffset = Math.max(nextOffset, lastOffset(buffer, position) + 1)
+    if (!filter.includes(buffer, position)) continue
     compression = compressionOf(buffer, position)
     for (const record of decodeRecords(buffer, position, { fromOffset: offset, key })) {
       if (to !== null && record.offset >= to) break

@@ -1,4 +1,4 @@
-// Builds record batches (magic 2) for the coordinators, the metadata log, tools and tests. Batches from clients are
+// Builds record batches (magic 2) for the coordinators, the metadata log, clients and tests. Batches from clients are
 // rebuilt only if the topic requires another codec, or if the offsets of the records are not consecutive.
 import { MoldauError } from '../failure.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../types.ts'
@@ -45,13 +45,27 @@ export interface BatchDraft {
   readonly records: readonly RecordDraft[]
 }
 
+/** A string is written as UTF-8. */
+export type RecordField = Uint8Array | string | null
+
+export interface RecordContent {
+  readonly key: RecordField
+  readonly value: RecordField
+  readonly headers?: readonly { readonly key: string; readonly value: RecordField }[]
+}
+
+/** Up to this length, a loop over an ASCII string is faster than a call into Node's native code. */
+const SHORT_TEXT = 32
+
 /** A growing buffer of encoded records. */
 export class RecordsWriter {
   #bytes: Buffer
-  #length = 0
+  #length: number
 
-  constructor(sizeHint = 256) {
-    this.#bytes = Buffer.allocUnsafe(sizeHint)
+  /** The first `headerBytes` are left for the caller to fill, and count as written. */
+  constructor(sizeHint = 256, headerBytes = 0) {
+    this.#bytes = Buffer.allocUnsafe(headerBytes + sizeHint)
+    this.#length = headerBytes
   }
 
   get sizeInBytes(): number {
@@ -63,20 +77,19 @@ export class RecordsWriter {
     return this.#bytes.subarray(0, this.#length)
   }
 
-  record(timestampDelta: number, offsetDelta: number, draft: RecordDraft): void {
-    const { key, value, headers = [] } = draft
+  record(timestampDelta: number, offsetDelta: number, { key, value, headers = [] }: RecordContent): void {
+    const keyLength = lengthOf(key)
+    const valueLength = lengthOf(value)
     let size = 1 + sizeOfVarlong(timestampDelta) + sizeOfVarint(offsetDelta)
-    size += sizeOfBytes(key) + sizeOfBytes(value) + sizeOfVarint(headers.length)
-    const names = headers.map(header => Buffer.from(header.key))
-    for (let i = 0; i < headers.length; i++)
-      size += sizeOfBytes(names[i] ?? null) + sizeOfBytes(headers[i]?.value ?? null)
+    size += sizeOfField(keyLength) + sizeOfField(valueLength) + sizeOfVarint(headers.length)
+    for (const header of headers) size += sizeOfField(lengthOf(header.key)) + sizeOfField(lengthOf(header.value))
     this.#begin(size, timestampDelta, offsetDelta)
-    this.#lengthAndBytes(key)
-    this.#lengthAndBytes(value)
+    this.#field(key, keyLength)
+    this.#field(value, valueLength)
     this.#varint(headers.length)
-    for (let i = 0; i < headers.length; i++) {
-      this.#lengthAndBytes(names[i] ?? null)
-      this.#lengthAndBytes(headers[i]?.value ?? null)
+    for (const header of headers) {
+      this.#field(header.key, lengthOf(header.key))
+      this.#field(header.value, lengthOf(header.value))
     }
   }
 
@@ -131,9 +144,19 @@ export class RecordsWriter {
     }
   }
 
-  #lengthAndBytes(bytes: Uint8Array | null): void {
-    this.#varint(bytes === null ? -1 : bytes.length)
-    if (bytes !== null) this.#put(bytes)
+  #field(field: RecordField, length: number): void {
+    this.#varint(length)
+    if (typeof field === 'string') this.#text(field, length)
+    else if (field !== null) this.#put(field)
+  }
+
+  #text(text: string, length: number): void {
+    const bytes = this.#bytes
+    const at = this.#length
+    if (length !== text.length) bytes.write(text, at, length)
+    else if (length > SHORT_TEXT) bytes.write(text, at, length, 'latin1')
+    else for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i)
+    this.#length = at + length
   }
 
   #put(bytes: Uint8Array): void {
@@ -155,8 +178,16 @@ function sizeOfVarlong(value: number): number {
   return size
 }
 
-function sizeOfBytes(bytes: Uint8Array | null): number {
-  return bytes === null ? 1 : sizeOfVarint(bytes.length) + bytes.length
+/** In bytes, or -1 for null. */
+function lengthOf(field: RecordField): number {
+  if (typeof field !== 'string') return field === null ? -1 : field.length
+  if (field.length > SHORT_TEXT) return Buffer.byteLength(field)
+  for (let i = 0; i < field.length; i++) if (field.charCodeAt(i) > 127) return Buffer.byteLength(field)
+  return field.length
+}
+
+function sizeOfField(length: number): number {
+  return length < 0 ? 1 : sizeOfVarint(length) + length
 }
 
 /** Builds a batch from encoded records. */

@@ -42,6 +42,8 @@ export interface DecodeLimits {
   readonly key?: Uint8Array | undefined
   /** True if the caller uses the records only until the next compression or decompression, which saves a copy. */
   readonly isBorrowed?: boolean
+  /** The records of the batch, if the caller has decompressed them. */
+  readonly payload?: Buffer | undefined
 }
 
 /** Iterates over the records of a batch without creating objects. The fields describe the record reached by the last
@@ -66,6 +68,11 @@ export class RecordCursor {
   valueLength = -1
   headersAt = 0
   headerCount = 0
+  /** These describe the header reached by the last `readHeader()`. */
+  headerKeyAt = 0
+  headerKeyLength = 0
+  headerValueAt = 0
+  headerValueLength = -1
   readonly #count: number
   #seen = 0
   #at = 0
@@ -82,7 +89,7 @@ export class RecordCursor {
     const isPlain = codec === 'none' || (this.#count === 0 && body.length === 0)
     this.payload = isPlain
       ? body
-      : decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES, limits.isBorrowed)
+      : (limits.payload ?? decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES, limits.isBorrowed))
   }
 
   /** Moves to the next record. Returns false after the last record. Throws if extra bytes follow the last record. */
@@ -143,17 +150,22 @@ export class RecordCursor {
 
   get headers(): RecordHeader[] {
     const headers: RecordHeader[] = []
-    this.#at = this.headersAt
-    this.#limit = this.end
     for (let i = 0; i < this.headerCount; i++) {
-      const keyLength = this.#varint()
-      const keyAt = this.#skip(keyLength)
-      const length = this.#length()
-      const at = this.#skip(length)
+      this.readHeader(i)
+      const { headerKeyAt: keyAt, headerValueAt: at, headerValueLength: length } = this
       const value = length < 0 ? null : this.payload.subarray(at, at + length)
-      headers.push({ key: this.payload.toString('utf8', keyAt, keyAt + keyLength), value })
+      headers.push({ key: this.payload.toString('utf8', keyAt, keyAt + this.headerKeyLength), value })
     }
     return headers
+  }
+
+  /** The headers of the current record must be read in order, from index 0. */
+  readHeader(index: number): void {
+    if (index === 0) this.#at = this.headersAt
+    this.headerKeyLength = this.#varint()
+    this.headerKeyAt = this.#skip(this.headerKeyLength)
+    this.headerValueLength = this.#length()
+    this.headerValueAt = this.#skip(this.headerValueLength)
   }
 
   #skipHeaders(): void {

@@ -32,8 +32,7 @@ export class TransactionalProducer extends RawProducer<true> {
     this.pipe = pipe
     const timestamp = Date.now()
     const writer = new RecordsWriter()
-    for (let i = 0; i < recordCount; i++)
-      writer.record(0, i, { timestamp, key: null, value: Buffer.alloc(RECORD_BYTES) })
+    for (let i = 0; i < recordCount; i++) writer.record(0, i, { key: null, value: Buffer.alloc(RECORD_BYTES) })
     this.#records = writer.written
     this.#frame = { lastOffsetDelta: recordCount - 1, baseTimestamp: timestamp, maxTimestamp: timestamp, recordCount }
   }
