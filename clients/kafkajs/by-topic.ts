@@ -8,6 +8,9 @@ export interface Place {
   readonly partition: number
 }
 
+/** A map whose keys come from `keyOf`. */
+export type ByKey<T> = ReadonlyMap<string, T>
+
 export const keyOf = ({ topic, partition }: Place): string => `${topic}:${partition}`
 
 export const byTopic = <T extends Place>(places: T[]): ByTopic<T>[] =>

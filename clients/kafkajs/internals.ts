@@ -3,7 +3,9 @@ import type { Socket } from 'node:net'
 import type * as Public from 'kafkajs'
 import admin from 'kafkajs/src/admin/index.js'
 import cluster from 'kafkajs/src/cluster/index.js'
+import batch from 'kafkajs/src/consumer/batch.js'
 import consumer from 'kafkajs/src/consumer/index.js'
+import subscriptionState from 'kafkajs/src/consumer/subscriptionState.js'
 import emitter from 'kafkajs/src/instrumentation/emitter.js'
 import connection from 'kafkajs/src/network/connection.js'
 import connectionPool from 'kafkajs/src/network/connectionPool.js'
@@ -11,10 +13,13 @@ import socketFactory from 'kafkajs/src/network/socketFactory.js'
 import eosManager from 'kafkajs/src/producer/eosManager/index.js'
 import producer from 'kafkajs/src/producer/index.js'
 import messageProducer from 'kafkajs/src/producer/messageProducer.js'
+import Decoder from 'kafkajs/src/protocol/decoder.js'
 import Encoder from 'kafkajs/src/protocol/encoder.js'
 import protocolErrors from 'kafkajs/src/protocol/error.js'
-import apiVersions from 'kafkajs/src/protocol/requests/apiVersions/index.js'
+import messageSet from 'kafkajs/src/protocol/messageSet/decoder.js'
 import retryDefaults from 'kafkajs/src/retry/defaults.js'
+import testRetryDefaults from 'kafkajs/src/retry/defaults.test.js'
+import Long from 'kafkajs/src/utils/long.js'
 
 export { BrokerNotFound, kafkajs } from './stock.ts'
 
@@ -22,6 +27,8 @@ export interface Failure extends Error {
   readonly type?: string
   readonly retriable?: boolean
   readonly memberId?: string
+  readonly retryCount?: number
+  readonly retryTime?: number
 }
 
 export interface Address {
@@ -37,16 +44,29 @@ export interface Exchange {
   readonly logResponseError?: boolean
 }
 
+interface RequestQueue {
+  readonly pending: unknown[]
+  readonly inflight: ReadonlyMap<number, unknown>
+  push(request: { entry: object; expectResponse: boolean; requestTimeout: number; sendRequest(): void }): void
+  maybeThrottle(ms: number): void
+  scheduleCheckPendingRequests(): void
+  destroy(): void
+}
+
 export interface PlainConnection {
+  readonly clientId: string
+  readonly sasl: object | null
   readonly broker: string
   readonly socket?: Socket
   readonly authHandlers: { onError(): void } | null
-  readonly requestQueue: { pending: unknown[]; scheduleCheckPendingRequests(): void; destroy(): void }
+  readonly requestQueue: RequestQueue
   logger: Public.Logger
   connectionStatus: string
-  versions: unknown
+  versions: Record<number, { minVersion: number; maxVersion: number }>
   supportAuthenticationProtocol: unknown
   logError(message: string): void
+  nextCorrelationId(): number
+  failIfNotConnected(): void
   isConnected(): boolean
   connect(): Promise<unknown>
   disconnect(): Promise<unknown>
@@ -69,24 +89,12 @@ export interface ByTopic<T> {
 
 export type Metadata = Public.BrokerMetadata & { controllerId: number }
 
-export interface FetchRequest {
-  readonly topics: ByTopic<{ partition: number; fetchOffset: string }>[]
-  readonly maxWaitTime: number
-}
-
-export interface Fetched {
-  readonly partition: number
-  readonly errorCode: number
-  readonly messages: unknown[]
-  preferredReadReplica?: number
-}
-
-export interface FetchResponse {
-  readonly responses: { topicName: string; partitions: Fetched[] }[]
-}
-
-export interface ProduceResponse {
-  readonly topics: { topicName: string; partitions: Omit<Public.RecordMetadata, 'topicName'>[] }[]
+export interface JoinResponse {
+  readonly generationId: number
+  readonly leaderId: string
+  readonly memberId: string
+  readonly groupProtocol: string
+  readonly members: Public.GroupMember[]
 }
 
 export type Offsets = ByTopic<{ partition: number; offset: string }>[]
@@ -96,7 +104,7 @@ export interface CoordinatorKey {
   readonly coordinatorType?: number
 }
 
-export interface Member {
+export interface MemberIdentity {
   readonly groupId: string
   readonly memberId: string
   readonly groupGenerationId: number
@@ -106,7 +114,6 @@ export interface Member {
 export type PassedOn =
   | 'heartbeat'
   | 'leaveGroup'
-  | 'describeGroups'
   | 'initProducerId'
   | 'addPartitionsToTxn'
   | 'addOffsetsToTxn'
@@ -120,13 +127,11 @@ export interface PlainBroker extends Record<PassedOn, (request: object) => Promi
   connect(): Promise<void>
   metadata(topics: string[]): Promise<Metadata>
   findGroupCoordinator(key: CoordinatorKey): Promise<{ coordinator: { nodeId: number } }>
-  produce(request: object): Promise<ProduceResponse | undefined>
-  fetch(request: FetchRequest): Promise<FetchResponse>
   listOffsets(request: object): Promise<{ responses: Offsets }>
-  joinGroup(request: { memberId: string }): Promise<unknown>
-  syncGroup(request: { memberId: string; generationId: number }): Promise<{ memberAssignment: Buffer }>
+  joinGroup(request: object): Promise<JoinResponse>
+  syncGroup(request: object): Promise<{ memberAssignment: Buffer }>
   offsetFetch(request: { groupId: string; topics: ByTopic<{ partition: number }>[] }): Promise<{ responses: Offsets }>
-  offsetCommit(request: Member & { topics: Offsets }): Promise<unknown>
+  offsetCommit(request: MemberIdentity & { topics: object[] }): Promise<unknown>
 }
 
 export interface ClusterOptions extends Public.KafkaConfig {
@@ -146,15 +151,19 @@ export interface PlainCluster {
   }
   retrier<T>(attempt: (bail: (error: Error) => void) => Promise<T>): Promise<T>
   getNodeIds(): string[]
-  committedOffsets(group: { groupId: string }): object
+  committedOffsets(group: { groupId: string }): Record<string, Record<number, string>>
   markOffsetAsCommitted(offset: { groupId: string; topic: string; partition: number; offset: string }): void
 }
 
-/** A producer id with its epoch, and the state of its transaction. kafkajs calls this an EoS manager. */
+/** A producer id with its epoch. */
 export interface Identity {
-  initProducerId(): Promise<void>
   getProducerId(): string | number
   getProducerEpoch(): number
+}
+
+/** kafkajs calls this an EoS manager. */
+export interface TransactionalIdentity extends Identity {
+  initProducerId(): Promise<void>
   beginTransaction(): void
   isInTransaction(): boolean
   addPartitionsToTransaction(topics: ByTopic<{ partition: number }>[]): Promise<void>
@@ -163,19 +172,45 @@ export interface Identity {
   abort(): Promise<void>
 }
 
+export interface Emitter {
+  emit(event: Public.ValueOf<Public.ConsumerEvents>, payload?: object): void
+}
+
+/** Which partitions the application has paused. */
+export interface Pauses {
+  assign(topics: Public.TopicPartitions[]): void
+  assigned(): Public.TopicPartitions[]
+  pause: Public.Consumer['pause']
+  resume: Public.Consumer['resume']
+  paused(): Public.TopicPartitions[]
+  isPaused(topic: string, partition: number): boolean
+}
+
+export const Pauses: new () => Pauses = subscriptionState
+export const PlainBatch: new (topic: string, fetchedOffset: string, partition: object) => Public.Batch = batch
 export const PlainCluster: new (options: ClusterOptions) => PlainCluster = cluster
 export const PlainConnection: new (options: object) => PlainConnection = connection
 export const PlainPool: new (options: object) => PlainPool = connectionPool
-export const Emitter: new () => object = emitter
+export const Emitter: new () => Emitter = emitter
 export const plainAdmin: (options: object) => Public.Admin = admin
 export const plainConsumer: (options: object) => Public.Consumer = consumer
 export const plainProducer: (options: object) => Public.Producer = producer
 export const plainSender: (options: object) => Pick<Public.Producer, 'sendBatch'> = messageProducer
 export const plainSockets: () => Public.ISocketFactory = socketFactory
-export const createIdentity: (options: object) => Identity = eosManager
+export const createIdentity: (options: object) => TransactionalIdentity = eosManager
 export const errorOf: (code: number) => Failure = protocolErrors.createErrorFromCode
 export const RETRY_DEFAULTS: Required<Public.RetryOptions> = retryDefaults
-export const createEncoder = (bytes: Buffer): { buffer: Buffer } => new Encoder().writeBuffer(bytes)
+/** kafkajs retries a failed handler sooner in an application's tests. */
+export const HANDLER_RETRY_DEFAULTS: typeof RETRY_DEFAULTS =
+  process.env.NODE_ENV === 'test' ? testRetryDefaults : retryDefaults
 
-export const apiVersionsAt = (version: number): Exchange =>
-  (apiVersions as { protocol(of: { version: number }): () => Exchange }).protocol({ version })()
+/** Throws unless the value is an integer in a form that kafkajs accepts as an offset. */
+export const longOf = (value: unknown): { toString(): string } => Long.fromValue(value)
+
+/** The argument of a codec's `compress`. The bytes are not copied. */
+export const encoderOf = (bytes: Buffer): { buffer: Buffer } =>
+  Object.assign(Object.create(Encoder.prototype), { buf: bytes, offset: bytes.length })
+
+/** For message formats 0 and 1, which old logs of Apache Kafka can contain. */
+export const decodeMessageSet = (bytes: Buffer): Promise<Public.KafkaMessage[]> =>
+  messageSet(new Decoder(bytes), bytes.length)

@@ -1,4 +1,5 @@
 // When to try again, when to ask another broker, and when to give up.
+import { setImmediate } from 'node:timers'
 import type { RetryOptions } from 'kafkajs'
 import { pause } from '../pause.ts'
 import { type Failure, kafkajs, RETRY_DEFAULTS } from './internals.ts'
@@ -15,6 +16,9 @@ const ENDING_MS = 5000
 export const ignore = (): undefined => undefined
 export const isRetriable = (error: unknown): boolean => (error as Failure).retriable === true
 
+/** Calls back after pending I/O. Read once from its module, so that the fake timers of an application's tests miss it. */
+export const afterIo: (callback: () => void) => unknown = setImmediate
+
 export interface Failures {
   count: number
   sinceMs: number
@@ -25,10 +29,12 @@ export interface Failures {
 export class Patience {
   readonly #retries: number
   readonly #configuredMs: number = 0
-  readonly #failoverMs: number
+  /** How long retries continue after the first failure. */
+  readonly limitMs: number
+  #isEnding = false
   #endMs = Number.POSITIVE_INFINITY
 
-  constructor(retry: RetryOptions = {}) {
+  constructor(retry: RetryOptions = {}, defaultMs = FAILOVER_MS) {
     const setting = (name: 'retries' | 'initialRetryTime' | 'multiplier' | 'maxRetryTime'): number =>
       retry[name] ?? RETRY_DEFAULTS[name]
     const pauseAt = (index: number): number =>
@@ -37,20 +43,22 @@ export class Patience {
     const growing = Math.min(this.#retries, 100)
     for (let index = 0; index < growing; index++) this.#configuredMs += pauseAt(index)
     this.#configuredMs += (this.#retries - growing) * pauseAt(growing)
-    this.#failoverMs = Math.max(this.#configuredMs, retry.retries === undefined ? FAILOVER_MS : 0)
+    this.limitMs = Math.max(this.#configuredMs, retry.retries === undefined ? defaultMs : 0)
   }
 
   setEnding(isEnding: boolean): void {
-    this.#endMs = isEnding ? performance.now() + ENDING_MS : Number.POSITIVE_INFINITY
+    this.#isEnding = isEnding
+    if (!isEnding) this.#endMs = Number.POSITIVE_INFINITY
   }
 
   /** Counts a failure. Returns the error for the application if there is to be no further attempt. */
   count(failures: Failures, error: Failure): Error | undefined {
     if (!isRetriable(error)) return error
     const nowMs = performance.now()
+    if (this.#isEnding) this.#endMs = Math.min(this.#endMs, nowMs + ENDING_MS)
     const retryCount = failures.count++
     if (retryCount === 0) failures.sinceMs = nowMs
-    const limitMs = error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.#failoverMs
+    const limitMs = error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.limitMs
     if (nowMs < this.#endMs && (retryCount < this.#retries || nowMs < failures.sinceMs + limitMs)) return undefined
     return new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime: pauseMsAfter(failures.count) })
   }
@@ -116,6 +124,20 @@ export function firstOf<T>(attempts: (() => Promise<T>)[]): Promise<T> {
     isOver = true
     clearTimeout(timer)
   })
+}
+
+/** A promise that is resolved from outside. */
+export class Latch {
+  isOpen = false
+  #resolve!: () => void
+  readonly opened = new Promise<void>(resolve => {
+    this.#resolve = resolve
+  })
+
+  open(): void {
+    this.isOpen = true
+    this.#resolve()
+  }
 }
 
 /** Lets callers with the same key share the work that is under way. */

@@ -14,15 +14,19 @@ import {
   type Metadata,
   PlainCluster
 } from '../internals.ts'
+import { withoutRepeats } from '../quiet-logger.ts'
 import { ignore, isRetriable, Patience, Shared, SILENCE_MS, whileSilent } from '../waiting.ts'
 import { Brokers } from './brokers.ts'
-import { type Broker, Connections, through, withErrors } from './connections.ts'
+import { type Broker, type Connection, Connections, through, withErrors } from './connections.ts'
 
 const REQUEST_TIMEOUT_MS = 30_000
 /** `brokers` can be a function that calls another service. While a broker is connected, its result is kept this long. */
 const SEEDS_MS = 2000
 
 export class Cluster extends PlainCluster {
+  /** Called after each Metadata response. */
+  readonly onMetadata = new Set<() => void>()
+  readonly requestTimeoutMs: number
   readonly #options: ClusterOptions
   readonly #seeds: { latest: string[] }
   readonly #patience: Patience
@@ -39,9 +43,15 @@ export class Cluster extends PlainCluster {
       return seeds.latest
     }
     super({ ...options, brokers: noteSeeds })
-    this.#options = { ...options, requestTimeout: options.requestTimeout ?? REQUEST_TIMEOUT_MS }
+    this.requestTimeoutMs = options.requestTimeout ?? REQUEST_TIMEOUT_MS
+    this.#options = { ...options, requestTimeout: this.requestTimeoutMs, logger: withoutRepeats(options.logger) }
     this.#seeds = seeds
     this.#patience = new Patience(options.retry)
+  }
+
+  /** The same cluster, with separate connections. */
+  duplicate(): Cluster {
+    return new Cluster(this.#options)
   }
 
   #noBrokers(): Brokers {
@@ -153,6 +163,7 @@ export class Cluster extends PlainCluster {
     }
     this.brokerPool.brokers = brokers.listed
     this.brokerPool.metadata = { ...metadata, topicMetadata: [...this.#topics.values()] }
+    for (const listener of this.onMetadata) listener()
     return metadata
   }
 
@@ -167,6 +178,11 @@ export class Cluster extends PlainCluster {
 
   metadata({ topics = [] }: { topics?: string[] } = {}): Promise<Metadata> {
     return this.#retry(isWorthWaiting, () => this.#loadNamed(topics))
+  }
+
+  /** One attempt. */
+  async allTopics(): Promise<Metadata['topicMetadata']> {
+    return (await this.#load([], false)).topicMetadata
   }
 
   /** One attempt to learn the partitions of these topics, which are kept up to date from then on. */
@@ -219,14 +235,22 @@ export class Cluster extends PlainCluster {
     }
   }
 
+  /** An open and authenticated connection. */
+  async connectionTo(nodeId: number, index: number): Promise<Connection> {
+    const { connectionPool } = await this.findBroker({ nodeId })
+    const connection = await connectionPool.getConnection(index)
+    if (connection.sasl) await connection.authenticate()
+    return connection
+  }
+
   async coordinatorOf({ groupId, coordinatorType = 0 }: CoordinatorKey): Promise<number> {
     const quietly = (broker: Broker) => through(broker, each => ({ ...each, logResponseError: false }))
     return (await this.askAny(each => quietly(each).findGroupCoordinator({ groupId, coordinatorType }))).coordinator
       .nodeId
   }
 
-  findGroupCoordinator(key: CoordinatorKey, patience = this.#patience): Promise<Broker> {
-    return patience.repeat(async () => this.findBroker({ nodeId: await this.coordinatorOf(key) }))
+  findGroupCoordinator(key: CoordinatorKey): Promise<Broker> {
+    return this.#patience.repeat(async () => this.findBroker({ nodeId: await this.coordinatorOf(key) }))
   }
 }
 

@@ -1,15 +1,11 @@
 // The two connections to one broker. kafkajs uses a connection object again for the next socket, with the half-read
 // response and the listeners of the last one, and cannot stop waiting for a response. Here each socket has an object of
 // its own, which can be cut.
-import {
-  apiVersionsAt,
-  type Exchange,
-  type Failure,
-  kafkajs,
-  type PlainBroker,
-  PlainConnection,
-  PlainPool
-} from '../internals.ts'
+import { codecOf } from '../../../protocol/compile.ts'
+import { Cursor } from '../../../protocol/cursor.ts'
+import { encodeRequest } from '../../../protocol/frame.ts'
+import { type Api, isFlexible, type RequestDraft, type ResponseOf } from '../../../protocol/schema.ts'
+import { type Exchange, type Failure, kafkajs, type PlainBroker, PlainConnection, PlainPool } from '../internals.ts'
 import { ignore, whileSilent } from '../waiting.ts'
 
 export type Broker = PlainBroker & { connectionPool: Connections }
@@ -18,17 +14,23 @@ export type Broker = PlainBroker & { connectionPool: Connections }
 export const MAIN = 0
 export const FETCHES = 1
 /** Requests that change nothing, and that nobody waits for once another broker has answered. */
-const DISPENSABLE = new Set(['ApiVersions', 'Metadata', 'GroupCoordinator', 'Fetch'])
+const DISPENSABLE = new Set(['ApiVersions', 'Metadata', 'GroupCoordinator'])
 
 const leftError = (broker: string): Error =>
   new kafkajs.KafkaJSConnectionError('Connection error: the connection was given up', { broker })
 
-class Connection extends PlainConnection {
+interface CallOptions {
+  readonly maxVersion: number
+  /** Applies if it is longer than the client's `requestTimeout`. */
+  readonly timeoutMs?: number
+  readonly expectResponse?: boolean
+}
+
+export class Connection extends PlainConnection {
   #opening: Promise<unknown> | undefined
   #isSpent = false
   #loss: Error | undefined
   #join: Exchange | undefined
-  #introduced: Promise<unknown> | undefined
 
   constructor(options: object) {
     super(options)
@@ -86,7 +88,6 @@ class Connection extends PlainConnection {
   override async send(exchange: Exchange): Promise<unknown> {
     if (exchange.request.apiName === 'JoinGroup') this.#join = exchange
     try {
-      if (exchange.request.apiName === 'Produce') await this.#introduce()
       // A join may take longer than other requests, and so may those that wait behind it.
       return await super.send(this.#join ? { ...exchange, requestTimeout: this.#join.requestTimeout } : exchange)
     } catch (error) {
@@ -96,13 +97,47 @@ class Connection extends PlainConnection {
     }
   }
 
-  /** moldau recognises plain kafkajs by its versions, and may store a write of it that it refuses. This producer repeats
-   *  every refused write, so it shows a version that kafkajs does not use. */
-  #introduce(): Promise<unknown> {
-    this.#introduced ??= this.authenticate()
-      .then(() => super.send(apiVersionsAt(1)))
-      .catch(ignore)
-    return this.#introduced
+  /** Sends a request with the codecs of protocol/. It is queued before this returns, so calls keep their order. kafkajs's
+   *  queue provides timeouts, throttling and events. The result is undefined only if no response is expected. */
+  async call<A extends Api>(api: A, body: RequestDraft<A>, options: CallOptions): Promise<ResponseOf<A> | undefined> {
+    const { maxVersion, timeoutMs: requestTimeout = 0, expectResponse = true } = options
+    const { key: apiKey, name: apiName } = api
+    this.failIfNotConnected()
+    const apiVersion = Math.min(maxVersion, this.versions[apiKey]?.maxVersion ?? -1)
+    if (apiVersion < api.versions[0]) {
+      const message = `Broker ${this.broker} does not support ${apiName} version ${api.versions[0]} (Apache Kafka 0.11)`
+      throw new kafkajs.KafkaJSServerDoesNotSupportApiKey(message, { apiKey, apiName })
+    }
+    const correlationId = this.nextCorrelationId()
+    const parts = encodeRequest(api, apiVersion, correlationId, this.clientId, body)
+    const sendRequest = () => this.socket!.write(parts.length === 1 ? parts[0]! : Buffer.concat(parts))
+    try {
+      const { payload } = await new Promise<{ payload: Buffer }>((resolve, reject) => {
+        const entry = { apiKey, apiName, apiVersion, correlationId, resolve, reject }
+        this.requestQueue.push({ entry, expectResponse, requestTimeout, sendRequest })
+      })
+      if (!expectResponse) return await this.#drained()
+      const cursor = new Cursor(payload)
+      if (isFlexible(api.response, apiVersion)) cursor.skipTags()
+      const response = codecOf(api.response, apiVersion).read(cursor)
+      this.requestQueue.maybeThrottle(Number(response.throttleTimeMs))
+      return response as ResponseOf<A>
+    } catch (error) {
+      return this.#fail(error as Failure)
+    }
+  }
+
+  /** Without responses, only the socket shows that the broker does not keep up. */
+  async #drained(): Promise<undefined> {
+    const socket = this.socket!
+    if (!socket.writableNeedDrain) return
+    await new Promise<void>(resolve => {
+      const finish = (): void => {
+        socket.off('drain', finish).off('close', finish)
+        resolve()
+      }
+      socket.on('drain', finish).on('close', finish)
+    })
   }
 
   #fail(error: Failure): never {
@@ -131,7 +166,7 @@ export class Connections extends PlainPool {
     this.pool = this.pool.map(() => new Connection(options))
   }
 
-  override async getConnection(index = MAIN): Promise<PlainConnection> {
+  override async getConnection(index = MAIN): Promise<Connection> {
     const { isSpent, broker, versions, supportAuthenticationProtocol } = this.pool[index]!
     if (this.#isClosed) throw leftError(broker)
     if (isSpent)
@@ -165,7 +200,8 @@ export class Connections extends PlainPool {
     this.#isClosed = true
     this.cut(FETCHES)
     const main = this.pool[MAIN]!
-    if (this.#awaited.size > 0 || !main.isConnected()) return main.cut()
+    const isStalled = main.requestQueue.inflight.size > 0 && Boolean(main.socket?.writableLength)
+    if (this.#awaited.size > 0 || isStalled || !main.isConnected()) return main.cut()
     // An orderly end lets the socket write what was sent with acks 0.
     main.rejectRequests(leftError(main.broker))
     main.socket?.removeAllListeners?.('data')

@@ -1,6 +1,6 @@
 // The coordinator of a group or a transactional id, wherever it is. Its state is replicated, so a request can be repeated
 // at its successor. kafkajs stays with a dead coordinator, joins the group again after a move, and fails a transaction.
-import type { CoordinatorKey, Failure, PassedOn } from '../internals.ts'
+import { type CoordinatorKey, type Failure, kafkajs, type PassedOn } from '../internals.ts'
 import { isRetriable, type Patience, Shared, whileSilent } from '../waiting.ts'
 import type { Cluster } from './cluster.ts'
 import { type Broker, MAIN } from './connections.ts'
@@ -11,6 +11,7 @@ export class Coordinator {
   readonly #patience: Patience
   readonly #search = new Shared<null, number>()
   #nodeId: number | null = null
+  #isClosed = false
 
   constructor(cluster: Cluster, key: CoordinatorKey, patience: Patience) {
     this.#cluster = cluster
@@ -18,8 +19,13 @@ export class Coordinator {
     this.#patience = patience
   }
 
-  async find(): Promise<void> {
-    this.#nodeId = (await this.#cluster.findGroupCoordinator(this.#key, this.#patience)).nodeId
+  /** Ends all retries, which would otherwise reconnect a client that has disconnected. */
+  close(): void {
+    this.#isClosed = true
+  }
+
+  #failIfClosed(): void {
+    if (this.#isClosed) throw new kafkajs.KafkaJSNonRetriableError('The consumer has stopped')
   }
 
   ask<T>(request: (broker: Broker) => Promise<T>): Promise<T> {
@@ -33,7 +39,9 @@ export class Coordinator {
 
   async #askOnce<T>(request: (broker: Broker) => Promise<T>): Promise<T> {
     const current = () => this.#search.run(null, () => this.#cluster.coordinatorOf(this.#key))
+    this.#failIfClosed()
     const nodeId = this.#nodeId ?? (await current())
+    this.#failIfClosed()
     this.#nodeId = nodeId
     try {
       return await whileSilent(this.#cluster.findBroker({ nodeId }).then(request), async isWaiting => {

@@ -1,73 +1,82 @@
-// kafkajs's consumer, on the view of the cluster in group-view.ts.
-import type { Consumer, ConsumerConfig, Logger, PartitionAssigner } from 'kafkajs'
-import type { Cluster } from '../cluster/cluster.ts'
-import { kafkajs, plainConsumer } from '../internals.ts'
-import { ignore, Patience } from '../waiting.ts'
-import { GroupView } from './group-view.ts'
-import { TURN_MS } from './polls.ts'
+// The consumer's interface. A stock consumer that never runs provides the events and the logger. It also gets every
+// invalid call, so that applications see the errors of kafkajs.
+import { types } from 'node:util'
+import type { Consumer, TopicPartitionOffset } from 'kafkajs'
+import { EARLIEST } from '../../../protocol/constants.ts'
+import { byTopic } from '../by-topic.ts'
+import { type Failure, kafkajs, longOf, plainConsumer } from '../internals.ts'
+import { Subscription } from './group/subscription.ts'
+import { nonRetriable } from './handlers/retries.ts'
+import { Lifecycle } from './lifecycle.ts'
+import { type GivenOptions, settingsOf } from './settings.ts'
 
-/** A member learns of a rebalance from a heartbeat, and the whole group stands still until the last one has. */
-const HEARTBEAT_MS = 500
-const MAX_WAIT_MS = 5000
-
-export function createConsumer(options: ConsumerConfig & { cluster: Cluster; logger: Logger }): Consumer {
-  const { cluster, groupId, maxWaitTimeInMs: maxWaitTime = MAX_WAIT_MS } = options
-  const patience = new Patience(options.retry)
-  const view = new GroupView({ cluster, groupId, patience, maxWaitTime, logger: options.logger.namespace('Consumer') })
-  const onRealCluster =
-    (create: PartitionAssigner): PartitionAssigner =>
-    given =>
-      create(Object.assign(given, { cluster }))
-  // kafkajs restarts a consumer that fails while it stops, which keeps the process alive.
-  const restartOnFailure = async (error: Error): Promise<boolean> => {
-    const decide = options.retry?.restartOnFailure
-    return !view.hasStopped && (!decide || (await decide(error))) && !view.hasStopped
-  }
-  const plain = plainConsumer({
-    ...options,
-    cluster: view.asCluster(),
-    retry: { ...options.retry, restartOnFailure },
-    partitionAssigners: (options.partitionAssigners ?? [kafkajs.PartitionAssigners.roundRobin]).map(onRealCluster),
-    heartbeatInterval: options.heartbeatInterval ?? HEARTBEAT_MS,
-    // This is how long the loop of a broker without partitions sleeps. Polls get the time of the application.
-    maxWaitTimeInMs: Math.min(maxWaitTime, TURN_MS)
-  })
-  let starting: Promise<unknown> | undefined
-  // After a failed start, run() waits for `restartOnFailure`, which may itself wait for stop().
-  plain.on(plain.events.STOP, () => {
-    starting = undefined
-  })
-  plain.on(plain.events.FETCH_START, ({ payload }) => view.polls.release(String(payload.nodeId)))
-
-  const ending = (end: () => Promise<void>) => async (): Promise<void> => {
-    patience.setEnding(true)
-    // kafkajs cannot stop a consumer that is joining, and the group would wait for its session to end.
-    if (starting !== undefined) await starting
-    view.hasStopped = true
-    await end()
-  }
+export function createConsumer(options: GivenOptions): Consumer {
+  const settings = settingsOf(options)
+  const { heartbeatInterval, emitter: instrumentationEmitter } = settings
+  const stock = plainConsumer({ ...options, heartbeatInterval, instrumentationEmitter, partitionAssigners: [] })
+  const subscription = new Subscription(settings)
+  const lifecycle = new Lifecycle(settings, subscription, stock.logger())
+  const pausing =
+    (method: 'pause' | 'resume'): Consumer['pause'] =>
+    (topics = []) => {
+      if (lifecycle.member && [...topics].every(isTopicSelection))
+        lifecycle.member.setPaused(topics, method === 'pause')
+      else stock[method](topics)
+    }
   return {
-    ...plain,
-    async subscribe(subscription) {
-      await plain.subscribe(subscription)
-      const { topic, topics } = subscription as { topic: string | RegExp; topics?: (string | RegExp)[] }
-      for (const name of cluster.targetTopics) {
-        const isNamed = (topics ?? [topic]).some(each =>
-          typeof each === 'string' ? each === name : name.search(each) >= 0
-        )
-        if (isNamed) view.positions.topics.set(name, Boolean(subscription.fromBeginning))
+    ...stock,
+    run: (config = {}) => lifecycle.run(config),
+    stop: () => lifecycle.stop(),
+    disconnect: () => lifecycle.disconnect(),
+    pause: pausing('pause'),
+    resume: pausing('resume'),
+    paused: () => lifecycle.member?.pauses.paused() ?? [],
+    async subscribe(given) {
+      if (lifecycle.member)
+        throw new kafkajs.KafkaJSNonRetriableError('Cannot subscribe to topic while consumer is running')
+      const { topic, topics } = given as { topic?: string | RegExp; topics?: (string | RegExp)[] }
+      const entries = topics ?? (topic && [topic])
+      if (Array.isArray(entries) && entries.every(each => typeof each === 'string' || types.isRegExp(each)))
+        await subscription.add(entries, Boolean(given.fromBeginning))
+      else await stock.subscribe(given)
+    },
+    seek(target) {
+      if (!lifecycle.member || !isPosition(target, EARLIEST)) return stock.seek(target)
+      const { topic, partition, offset } = target
+      lifecycle.member.seek({ topic, partition: Number(partition) }, Number(longOf(offset)))
+    },
+    async commitOffsets(offsets = []) {
+      const areValid = offsets.every(each => isPosition(each, 0) && typeof (each.metadata ?? '') === 'string')
+      if (!lifecycle.member || !areValid) return stock.commitOffsets(offsets)
+      const topics = byTopic(offsets).map(({ topic, partitions }) => ({
+        topic,
+        // The event COMMIT_OFFSETS of kafkajs has Long objects here, contrary to its types.
+        partitions: partitions.map(({ partition, offset, metadata = null }) => ({
+          partition,
+          offset: longOf(offset) as string,
+          metadata
+        }))
+      }))
+      try {
+        await lifecycle.member.commit(topics)
+      } catch (error) {
+        throw nonRetriable(error as Failure)
       }
-    },
-    run(config) {
-      patience.setEnding(false)
-      view.hasStopped = false
-      const started = plain.run(config)
-      starting ??= started.catch(ignore).then(() => {
-        starting = undefined
-      })
-      return started
-    },
-    stop: ending(plain.stop),
-    disconnect: ending(plain.disconnect)
+    }
+  }
+}
+
+const isNumeric = (value: unknown): boolean => !Number.isNaN(Number(value))
+
+function isTopicSelection(given: { topic: string; partitions?: number[] } | undefined): boolean {
+  if (!given?.topic) return false
+  return given.partitions === undefined || (Array.isArray(given.partitions) && given.partitions.every(isNumeric))
+}
+
+function isPosition({ topic, partition, offset }: TopicPartitionOffset, lowest: number): boolean {
+  try {
+    return Boolean(topic) && isNumeric(partition) && Number(longOf(offset)) >= lowest
+  } catch {
+    return false // The offset is no integer.
   }
 }

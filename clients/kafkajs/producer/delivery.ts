@@ -1,25 +1,31 @@
-// Brings each batch to the leader of its partition, and repeats exactly those that were not confirmed. kafkajs keeps
-// account by broker: it omits a partition that has moved to a broker which has answered, and after any error it takes
-// back the sequence numbers of batches that are stored.
-import type { Logger, RecordMetadata } from 'kafkajs'
+// Sends each batch to the leader of its partition, and retries exactly those that were not acknowledged. kafkajs keeps
+// account by broker: it omits a partition that has moved to a broker which has responded, and after any error it reuses
+// the sequence numbers of batches that are stored.
+import type { Logger } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
 import { pause } from '../../pause.ts'
-import { byTopic, keyOf, type Place } from '../by-topic.ts'
+import { byTopic, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { MAIN, through, withErrors } from '../cluster/connections.ts'
-import { compressing, isOwnCodec } from '../codecs.ts'
-import { errorOf, type Failure, type Identity, type ProduceResponse } from '../internals.ts'
+import { MAIN } from '../cluster/connections.ts'
+import { errorOf, type Failure, type Identity } from '../internals.ts'
 import { ignore, isRetriable, type Patience, pauseMsAfter, Shared, whileSilent } from '../waiting.ts'
-import { aloneKindOf, type Batch, bytesOf, type Part, PartitionQueue } from './partition-queue.ts'
+import type { Batch } from './batch.ts'
+import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
+import type { CheckedMessage } from './messages.ts'
+import type { OpenSends, Send } from './open-sends.ts'
+import { PartitionQueue, type PartitionResponse } from './partition-queue.ts'
 
 /** Where an idempotent producer gets its id. */
 export interface Identities {
   readonly transactionalId?: string
   /** The identity under which new batches for these partitions are written. */
   writingTo(places: Place[]): Promise<Identity>
-  /** The next sequence number of a partition is not known. A guess could make the leader drop new records as repeated. */
+  /** The next sequence number of a partition is not known. A guess could make the leader drop new records as duplicates. */
   retire(identity: Identity, cause: Error): void
+  /** A send has missed its deadline or exceeded the memory limit. */
+  noteIncomplete?(cause: Error): void
 }
 
 export interface Surroundings {
@@ -28,184 +34,169 @@ export interface Surroundings {
   readonly logger: Logger
 }
 
-const REQUEST_BYTES = 1024 * 1024
+/** moldau recognises stock kafkajs by version 7, and may store a write of it that it rejects. This producer retries every
+ *  rejected write, so it must use another version. */
+const PRODUCE_VERSION = 8
 const FORGOTTEN = ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']
+const TOO_LARGE = ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE']
 const STORED: number[] = [ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER]
 
 export class Delivery {
   readonly #with: Surroundings
+  readonly #sends: OpenSends
   readonly #identities: Identities | undefined
-  readonly #queues = new Map<string, PartitionQueue>()
-  readonly #due = new Set<PartitionQueue>()
-  readonly #rest = new Shared<string, void>()
+  readonly #dispatcher: Dispatcher
+  /** By topic and partition. */
+  readonly #queues = new Map<string, Map<number, PartitionQueue>>()
+  readonly #backoffs = new Shared<number | undefined, void>()
 
-  constructor(surroundings: Surroundings, identities: Identities | undefined) {
+  constructor(surroundings: Surroundings, sends: OpenSends, identities: Identities | undefined) {
     this.#with = surroundings
+    this.#sends = sends
     this.#identities = identities
+    this.#dispatcher = new Dispatcher({
+      isIdempotent: identities !== undefined,
+      leaderOf: place => surroundings.cluster.leaderOf(place),
+      deliver: request => this.#deliver(request)
+    })
+    surroundings.cluster.onMetadata.add(() => this.#dispatcher.followLeaders())
   }
 
-  add(place: Place, part: Part): void {
-    const key = keyOf(place)
-    const queue = this.#queues.get(key) ?? new PartitionQueue(place)
-    this.#queues.set(key, queue)
-    queue.add(part)
-    this.#wake(queue)
+  add({ topic, partition }: Place, send: Send, index: number, messages: readonly CheckedMessage[]): void {
+    let queue = this.#queues.get(topic)?.get(partition)
+    if (queue === undefined) {
+      queue = new PartitionQueue(topic, partition)
+      this.#queues.set(topic, (this.#queues.get(topic) ?? new Map()).set(partition, queue))
+    }
+    const wasEmpty = queue.waiting.length === 0
+    queue.add(send, index, messages)
+    if (wasEmpty) this.#dispatcher.wake(queue)
   }
 
-  #wake(queue: PartitionQueue): void {
-    if (queue.waiting.length === 0) return
-    if (this.#due.size === 0) void Promise.resolve().then(() => this.#dispatch())
-    this.#due.add(queue)
-  }
-
-  #dispatch(): void {
-    while (this.#due.size > 0) {
-      const batches: Batch[] = []
-      for (const queue of this.#due) {
-        const leader = this.#with.cluster.leaderOf(queue)
-        const mayOverlap = this.#identities === undefined && !queue.isFailing && queue.leader === leader
-        if (queue.waiting.length === 0 || queue.isResting || (queue.inFlight > 0 && !mayOverlap))
-          this.#due.delete(queue)
-        else batches.push(queue.take(leader))
+  /** Frees the waiting batches whose sends have missed their deadlines. */
+  dropAbandoned(error: Error): void {
+    for (const queues of this.#queues.values()) {
+      for (const queue of queues.values()) {
+        while (queue.waiting[0]?.isAbandoned) this.#giveUp(queue, queue.waiting.shift()!, error)
       }
-      const requestOf = ({ queue, topic, kind, stamp }: Batch): string =>
-        `${queue.leader ?? `no ${topic}`} ${kind} ${stamp?.identity.getProducerId()}`
-      for (const together of [...groupedBy(batches, requestOf).values()].flatMap(inRequests))
-        void this.#deliver(together)
     }
   }
 
-  async #deliver(batches: Batch[]): Promise<void> {
-    const { send } = batches[0]!.parts[0]!
-    const results = new Map<string, RecordMetadata>()
-    let failure: Failure | undefined
+  async #deliver(request: Request): Promise<void> {
+    const { entries } = request
+    const { firstSend } = entries[0]!.batch
+    let response: ResponseOf<typeof produce> | undefined
     try {
-      for (const { topicName, partitions } of (await this.#request(batches))?.topics ?? []) {
-        for (const each of partitions)
-          results.set(keyOf({ topic: topicName, partition: each.partition }), { topicName, ...each })
-      }
+      response = await whileSilent(this.#write(request), isWaiting => this.#abortIfMoved(request, isWaiting))
     } catch (error) {
-      failure = error as Failure
+      const isShared = entries.some(({ batch }) => batch.parts.some(each => each.send !== firstSend))
+      for (const entry of entries) this.#fail(entry, error as Failure, isShared)
+      return
     }
-    for (const batch of batches) {
-      const result = results.get(keyOf(batch))
-      const code = result?.errorCode ?? (send.acks === 0 ? ErrorCode.NONE : ErrorCode.NETWORK_EXCEPTION)
-      batch.queue.inFlight--
-      if (failure)
-        this.#fail(
-          batch,
-          failure,
-          batches.some(each => each.parts.some(part => part.send !== send))
-        )
-      else if (STORED.includes(code)) batch.queue.confirm(batch, result && { ...result, errorCode: ErrorCode.NONE })
-      else this.#fail(batch, errorOf(code), batch.parts.length > 1)
-      this.#wake(batch.queue)
+    const results = new Map<PartitionQueue | undefined, PartitionResponse>()
+    for (const { name, partitionResponses } of response?.responses ?? []) {
+      for (const each of partitionResponses) results.set(this.#queues.get(name)?.get(each.index), each)
+    }
+    for (const entry of entries) {
+      const result = results.get(entry.queue)
+      const code = result?.errorCode ?? (response === undefined ? ErrorCode.NONE : ErrorCode.NETWORK_EXCEPTION)
+      if (STORED.includes(code)) entry.queue.confirm(entry.batch, result)
+      else this.#fail(entry, errorOf(code), entry.batch.parts.length > 1)
     }
   }
 
-  async #request(batches: Batch[]): Promise<ProduceResponse | undefined> {
+  async #write({ leader, entries, markWritten }: Request): Promise<ResponseOf<typeof produce> | undefined> {
     const { cluster } = this.#with
-    const first = batches[0]!
-    const nodeId = first.queue.leader
-    if (nodeId === undefined) {
-      await cluster.learn([first.topic])
+    const { topic, batch: first } = entries[0]!
+    if (leader === undefined) {
+      await cluster.learn([topic])
       throw errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     }
-    const identity = first.stamp?.identity ?? (await this.#identities?.writingTo(batches))
-    if (identity !== undefined) for (const batch of batches) batch.queue.stamp(batch, identity)
-    const { acks, timeout, compression } = first.parts[0]!.send
-    const isOwn = isOwnCodec(compression)
-    const request = {
-      acks,
-      timeout,
-      compression: isOwn ? 0 : compression,
-      transactionalId: this.#identities?.transactionalId,
-      producerId: identity?.getProducerId(),
-      producerEpoch: identity?.getProducerEpoch(),
-      topicData: byTopic(batches.map(contentOf))
-    }
-    const leader = cluster.listedBroker(nodeId)
-    const response = cluster
-      .findBroker({ nodeId })
-      .then(broker =>
-        through(broker, each => withErrors(isOwn ? compressing(each, compression) : each)).produce(request)
-      )
-    return whileSilent(response, async isWaiting => {
-      await cluster.refreshIfOlder()
-      if (isWaiting() && batches.some(each => cluster.leaderOf(each) !== nodeId)) leader?.connectionPool.cut(MAIN)
-    })
+    const { acks, timeout: timeoutMs, compression } = first.firstSend.settings
+    const identity = first.stamp?.identity ?? (await this.#identities?.writingTo(entries))
+    if (compression !== 0) await Promise.all(entries.map(each => each.batch.compress()))
+    failIfAbandoned(entries)
+    const connection = await cluster.connectionTo(leader, MAIN)
+    failIfAbandoned(entries)
+    if (identity !== undefined) for (const { queue, batch } of entries) queue.stamp(batch, identity)
+    const transactionalId = this.#identities?.transactionalId ?? null
+    const topicData = byTopic(entries).map(({ topic: name, partitions }) => ({
+      name,
+      partitionData: partitions.map(each => ({
+        index: each.partition,
+        records: each.batch.seal(transactionalId !== null)
+      }))
+    }))
+    const options = { maxVersion: PRODUCE_VERSION, expectResponse: acks !== 0 }
+    const response = connection.call(produce, { transactionalId, acks, timeoutMs, topicData }, options)
+    markWritten()
+    return await response
+  }
+
+  async #abortIfMoved({ leader = -1, entries }: Request, isWaiting: () => boolean): Promise<void> {
+    const { cluster } = this.#with
+    const broker = cluster.listedBroker(leader)
+    if (broker === undefined) return
+    await cluster.refreshIfOlder()
+    if (isWaiting() && entries.some(each => cluster.leaderOf(each) !== leader)) broker.connectionPool.cut(MAIN)
   }
 
   /** With `isShared`, the error may be the fault of another send. */
-  #fail(batch: Batch, error: Failure, isShared: boolean): void {
-    const { queue, stamp } = batch
+  #fail({ queue, batch }: Entry, error: Failure, isShared: boolean): void {
+    const { stamp } = batch
     const isForgotten = stamp !== undefined && FORGOTTEN.includes(error.type ?? '')
     if (isForgotten) this.#identities?.retire(stamp.identity, error)
     if (isForgotten && this.#identities?.transactionalId === undefined) {
       // The leader has neither this batch nor the one before it, for example because the topic was created again.
-      Object.assign(batch, { stamp: undefined, isInDoubt: false })
-      this.#repeat(batch, Object.assign(error, { retriable: true }))
-      return
+      batch.stamp = undefined
+      batch.isInDoubt = false
+      Object.assign(error, { retriable: true })
     }
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
-    batch.isInDoubt ||= stamp !== undefined && (isRetriable(error) || error.type === 'UNKNOWN')
-    if (isRetriable(error)) this.#repeat(batch, error)
-    else if (isShared && batch.kind !== aloneKindOf(batch)) queue.separate(batch, error.type === 'MESSAGE_TOO_LARGE')
-    else this.#giveUp(batch, error)
+    batch.isInDoubt ||= batch.stamp !== undefined && (isRetriable(error) || (error.type ?? 'UNKNOWN') === 'UNKNOWN')
+    if (batch.isAbandoned) this.#giveUp(queue, batch, error)
+    else if (isRetriable(error)) this.#retry(queue, batch, error)
+    else if (isShared && !batch.isIsolated) queue.isolate(batch, TOO_LARGE.includes(error.type ?? ''))
+    else this.#giveUp(queue, batch, error)
   }
 
-  #repeat(batch: Batch, error: Failure): void {
+  #retry(queue: PartitionQueue, batch: Batch, error: Failure): void {
     const { cluster, patience, logger } = this.#with
-    const { queue, topic, partition } = batch
+    const { topic, partition } = queue
     if (!queue.isFailing)
       logger.warn(`A partition has not acknowledged its records: ${error.message}`, { topic, partition })
     queue.isFailing = true
-    const goesOn = (each: Batch): boolean => {
-      const last = patience.count(each, error)
-      if (last !== undefined) this.#giveUp(each, last)
+    this.#sends.noteFailure(error)
+    const hasRetriesLeft = (each: Batch): boolean => {
+      const last = patience.count(each.failures, error)
+      if (last !== undefined) this.#giveUp(queue, each, last)
       return last === undefined
     }
     // The failure also counts for the batches behind this one, or each would wait out its retries in turn.
-    if (!queue.isResting) queue.waiting = queue.waiting.filter(goesOn)
-    if (goesOn(batch)) queue.putBack(batch)
+    if (!queue.isBackingOff) queue.waiting = queue.waiting.filter(hasRetriesLeft)
+    if (hasRetriesLeft(batch)) queue.putBack(batch)
     if (queue.waiting.length === 0) cluster.expireMetadata()
-    if (queue.isResting || queue.waiting.length === 0) return
-    queue.isResting = true
-    const rest = () => pause(pauseMsAfter(batch.count)).then(() => cluster.refresh().catch(ignore))
-    void this.#rest.run(`${queue.leader}`, rest).then(() => {
-      queue.isResting = false
-      this.#wake(queue)
+    if (queue.isBackingOff || queue.waiting.length === 0) return
+    queue.isBackingOff = true
+    const backOff = async (): Promise<void> => {
+      await pause(pauseMsAfter(batch.failures.count))
+      // Otherwise the deadline has passed, and the producer may have disconnected.
+      if (queue.waiting.length > 0) await cluster.refresh().catch(ignore)
+    }
+    void this.#backoffs.run(queue.leader, backOff).then(() => {
+      queue.isBackingOff = false
+      this.#dispatcher.wake(queue)
     })
   }
 
-  #giveUp({ stamp, isInDoubt, parts, topic, partition }: Batch, error: Error): void {
+  #giveUp({ topic, partition }: Place, { stamp, isInDoubt, parts }: Batch, error: Error): void {
     if (stamp !== undefined && isInDoubt) this.#identities?.retire(stamp.identity, error)
     this.#with.logger.error(`Failed to send messages: ${error.message}`, { topic, partition })
-    for (const part of parts) part.reject(error)
+    for (const { send } of parts) send.failPart(error)
   }
 }
 
-/** Several sends together could exceed what a broker takes in one request. */
-function inRequests(batches: Batch[]): Batch[][] {
-  const { send } = batches[0]!.parts[0]!
-  if (batches.every(batch => batch.parts.every(each => each.send === send))) return [batches]
-  const requests: Batch[][] = []
-  let leftBytes = 0
-  for (const batch of batches) {
-    const bytes = batch.parts.reduce((sum, each) => sum + bytesOf(each.messages), 0)
-    if (bytes > leftBytes) {
-      requests.push([])
-      leftBytes = REQUEST_BYTES
-    }
-    requests.at(-1)!.push(batch)
-    leftBytes -= bytes
-  }
-  return requests
+/** The records of rejected sends are not written later. The other batches of the request are retried. */
+function failIfAbandoned(entries: Entry[]): void {
+  if (entries.some(each => each.batch.isAbandoned)) throw errorOf(ErrorCode.REQUEST_TIMED_OUT)
 }
-
-const contentOf = ({ topic, partition, stamp, parts }: Batch) => ({
-  topic,
-  partition,
-  firstSequence: stamp?.sequence,
-  messages: parts.length === 1 ? parts[0]!.messages : parts.flatMap(each => each.messages)
-})

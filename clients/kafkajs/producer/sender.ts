@@ -1,106 +1,135 @@
-// send() and sendBatch(): chooses the partition of each record once, and hands the sends on in the order of their calls.
-// kafkajs chooses again at every retry, which loses some records without a key and doubles others.
-import type { ICustomPartitioner, Producer, ProducerBatch, RecordMetadata } from 'kafkajs'
+// send() and sendBatch(): checks the messages, and chooses the partition of each once. kafkajs chooses again at every
+// retry, which loses some records without a key and duplicates others.
+import type { Producer, ProducerBatch, RecordMetadata, TopicMessages } from 'kafkajs'
 import { groupedBy } from '../../../protocol/grouped.ts'
+import type { Place } from '../by-topic.ts'
 import { kafkajs, plainSender } from '../internals.ts'
-import { ignore, Shared } from '../waiting.ts'
+import { ignore } from '../waiting.ts'
 import { Delivery, type Identities, type Surroundings } from './delivery.ts'
+import { bytesOf, type CheckedMessage, checkMessage } from './messages.ts'
+import { MetadataWait } from './metadata-wait.ts'
+import { type Limits, OpenSends, type Send } from './open-sends.ts'
+import type { Partitioner } from './partitioner.ts'
 
 export interface SenderOptions extends Surroundings {
-  readonly partitioner: ReturnType<ICustomPartitioner>
+  readonly partitioner: Partitioner
+  readonly limits: Limits
   getConnectionStatus(): string
 }
 
-type Outcomes = Promise<PromiseSettledResult<RecordMetadata[]>[]>
+interface TopicContent {
+  readonly topic: string
+  readonly messages: readonly CheckedMessage[]
+}
+
+/** The default of kafkajs. */
+const ACK_TIMEOUT_MS = 30_000
 
 export class Sender {
   readonly #options: SenderOptions
+  readonly #identities: Identities | undefined
+  readonly #sends: OpenSends
   readonly #delivery: Delivery
-  readonly #checks: Pick<Producer, 'sendBatch'>
-  readonly #open = new Set<Promise<unknown>>()
-  readonly #learning = new Shared<string, void>()
-  /** For each topic, the last send that waits for metadata. */
-  readonly #lastInLine = new Map<string, Promise<unknown>>()
-  #sends = 0
+  readonly #metadataWait: MetadataWait
+  readonly #stock: Pick<Producer, 'sendBatch'>
 
   constructor(options: SenderOptions, identities?: Identities) {
     this.#options = options
-    this.#delivery = new Delivery(options, identities)
+    this.#identities = identities
+    this.#sends = new OpenSends(options.limits, error => {
+      identities?.noteIncomplete?.(error)
+      this.#delivery.dropAbandoned(error)
+      this.#metadataWait.release()
+    })
+    this.#delivery = new Delivery(options, this.#sends, identities)
+    this.#metadataWait = new MetadataWait(options, this.#sends)
     // With a retrier that makes no attempt, kafkajs checks the arguments and sends nothing.
-    this.#checks = plainSender({ ...options, idempotent: identities !== undefined, retrier: ignore })
+    this.#stock = plainSender({ ...options, idempotent: identities !== undefined, retrier: ignore })
   }
 
-  readonly send: Producer['send'] = async ({ topic, messages, ...settings }) =>
-    this.sendBatch({ ...settings, topicMessages: [{ topic, messages }] })
+  readonly send: Producer['send'] = record => this.#start(record ?? {}, [record])
 
-  readonly sendBatch: Producer['sendBatch'] = batch => {
-    const sent = this.#store(batch)
-    this.#open.add(sent)
-    return sent.finally(() => this.#open.delete(sent))
-  }
+  readonly sendBatch: Producer['sendBatch'] = batch => this.#start(batch ?? {}, batch && (batch.topicMessages ?? []))
 
   /** Resolves when the sends that were called until now have ended. */
   idle(): Promise<PromiseSettledResult<unknown>[]> {
-    return Promise.allSettled(this.#open)
+    return this.#sends.idle()
   }
 
-  async #store(given: ProducerBatch): Promise<RecordMetadata[]> {
-    // The application may use its arrays again while the send waits.
-    const topicMessages = (given.topicMessages ?? []).map(({ topic, messages }) => ({
-      topic,
-      messages: messages && [...messages]
-    }))
-    const batch = { ...given, topicMessages }
-    await this.#checks.sendBatch(batch)
-    const { cluster } = this.#options
-    const topics = topicMessages.map(each => each.topic)
-    const isReady = !cluster.isOlder() && topics.every(each => cluster.knows(each) && !this.#lastInLine.has(each))
-    return (await (isReady ? this.#handOn(batch) : this.#handOnLater(batch, topics))).flatMap(each => {
-      if (each.status === 'rejected') throw each.reason
-      return each.value
-    })
-  }
-
-  async #handOnLater(batch: ProducerBatch, topics: string[]): Outcomes {
-    const { cluster, patience } = this.#options
-    const learn = (topic: string) => patience.repeat(() => cluster.learn([topic]))
-    const learned = Promise.all(topics.map(each => this.#learning.run(each, () => learn(each))))
-    const turn = Promise.allSettled([learned, ...topics.map(each => this.#lastInLine.get(each))])
-      .then(() => learned)
-      .then(() => ({ outcomes: this.#handOn(batch) }))
-      .finally(() => {
-        for (const topic of topics) if (this.#lastInLine.get(topic) === turn) this.#lastInLine.delete(topic)
-      })
-    for (const topic of topics) this.#lastInLine.set(topic, turn)
-    return (await turn).outcomes
-  }
-
-  #handOn({ acks = -1, timeout, compression = 0, topicMessages = [] }: ProducerBatch): Outcomes {
-    const { cluster, partitioner } = this.#options
-    const send = { id: this.#sends++, acks, timeout, compression }
-    const parts = [...groupedBy(topicMessages, each => each.topic)].flatMap(([topic, lists]) => {
-      const partitionMetadata = cluster.partitionsOf(topic)
-      if (partitionMetadata.length === 0)
-        throw new kafkajs.KafkaJSTopicMetadataNotLoaded('The topic is gone', { topic })
-      const all = lists.length === 1 ? lists[0]!.messages : lists.flatMap(each => each.messages)
-      return [...groupedBy(all, message => checked(partitioner({ topic, partitionMetadata, message })))]
-        .sort(([one], [other]) => one - other)
-        .map(([partition, messages]) => ({ topic, partition, messages }))
-    })
-    return Promise.allSettled(
-      parts.map(
-        part =>
-          new Promise<RecordMetadata[]>((resolve, reject) =>
-            this.#delivery.add(part, { send, messages: part.messages, resolve, reject })
-          )
+  #start(given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
+    const { acks = -1, timeout = ACK_TIMEOUT_MS, compression } = given
+    const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(compression) || 0 })
+    try {
+      const isAllowed = this.#options.getConnectionStatus() === 'connected' && (acks === -1 || !this.#identities)
+      if (!isAllowed) throw new kafkajs.KafkaJSNonRetriableError('The producer cannot send')
+      this.#accept(send, contentsOf(topicMessages))
+    } catch (error) {
+      // Applications compare errors, so that of kafkajs takes precedence. The send stays open for that moment, which lets
+      // a commit() that follows it immediately see the failure.
+      this.#stock.sendBatch({ acks, topicMessages }).then(
+        () => send.fail(error),
+        stockError => send.fail(stockError)
       )
-    )
+    }
+    return send.outcome
+  }
+
+  #accept(send: Send, contents: TopicContent[]): void {
+    let bytes = 0
+    let mustWait = false
+    for (const { topic, messages } of contents) {
+      bytes += bytesOf(messages)
+      mustWait ||= this.#metadataWait.isNeededFor(topic)
+    }
+    const overflow = this.#sends.reserve(send, bytes)
+    if (overflow !== undefined) {
+      this.#identities?.noteIncomplete?.(overflow)
+      send.fail(overflow)
+    } else if (mustWait) this.#enqueueLater(send, contents)
+    else this.#enqueue(send, contents)
+  }
+
+  #enqueueLater(send: Send, contents: TopicContent[]): void {
+    const topics = contents.map(each => each.topic)
+    this.#metadataWait.add(send, topics, () => {
+      try {
+        this.#enqueue(send, contents)
+      } catch (error) {
+        send.fail(error)
+      }
+    })
+  }
+
+  /** Chooses all partitions first, because a partitioner can throw. */
+  #enqueue(send: Send, contents: TopicContent[]): void {
+    const { cluster, partitioner } = this.#options
+    const parts: (Place & TopicContent)[] = []
+    for (const { topic, messages } of contents) {
+      const partitions = cluster.partitionsOf(topic)
+      if (partitions.length === 0) throw new kafkajs.KafkaJSTopicMetadataNotLoaded('The topic is gone', { topic })
+      if (messages.length === 1) {
+        parts.push({ topic, partition: partitioner(topic, partitions, messages[0]!), messages })
+        continue
+      }
+      const groups = groupedBy(messages, each => partitioner(topic, partitions, each))
+      for (const partition of [...groups.keys()].sort((one, other) => one - other))
+        parts.push({ topic, partition, messages: groups.get(partition)! })
+    }
+    send.expectParts(parts.length)
+    let index = 0
+    for (const part of parts) this.#delivery.add(part, send, index++, part.messages)
   }
 }
 
-/** kafkajs takes a number as text too. It drops the record without an error if the value is no partition. */
-function checked(chosen: number | string): number {
-  const partition = typeof chosen === 'number' ? Math.trunc(chosen) : Number.parseInt(chosen, 10)
-  if (partition >= 0) return partition
-  throw new kafkajs.KafkaJSNonRetriableError(`The partition of a message is ${chosen}`)
+/** One entry for each topic. */
+function contentsOf(topicMessages: TopicMessages[]): TopicContent[] {
+  const contents = topicMessages.map(({ topic, messages }) => {
+    if (!topic || typeof topic !== 'string') throw new kafkajs.KafkaJSNonRetriableError('The topic must be a string')
+    const checked: CheckedMessage[] = []
+    for (const each of messages) checked.push(checkMessage(each))
+    return { topic, messages: checked }
+  })
+  if (contents.length === 1) return contents
+  const groups = groupedBy(contents, each => each.topic)
+  return Array.from(groups, ([topic, lists]) => ({ topic, messages: lists.flatMap(each => each.messages) }))
 }

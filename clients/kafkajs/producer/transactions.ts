@@ -3,7 +3,13 @@
 import type { Transaction } from 'kafkajs'
 import { byTopic, flatten, type Place } from '../by-topic.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
-import { type CoordinatorKey, createIdentity, type Identity, kafkajs } from '../internals.ts'
+import {
+  type CoordinatorKey,
+  createIdentity,
+  type Identity,
+  kafkajs,
+  type TransactionalIdentity
+} from '../internals.ts'
 import { Shared } from '../waiting.ts'
 import type { Identities } from './delivery.ts'
 import { Sender, type SenderOptions } from './sender.ts'
@@ -17,8 +23,8 @@ export class Transactions implements Identities {
   readonly sender: Sender
   readonly #options: Options
   readonly #coordinators = new Map<string, object>()
-  readonly #starting = new Shared<null, Identity>()
-  #identity: Identity | undefined
+  readonly #starting = new Shared<null, TransactionalIdentity>()
+  #identity: TransactionalIdentity | undefined
   /** Why it is not known what the open transaction contains. */
   #doubt: Error | undefined
   #adding: { places: Place[]; done: Promise<void> } | undefined
@@ -32,7 +38,8 @@ export class Transactions implements Identities {
   /** The partitions of all leaders are added in one request, because a coordinator refuses a second one meanwhile. */
   async writingTo(places: Place[]): Promise<Identity> {
     this.#refuseInDoubt()
-    const identity = this.#identity!
+    const identity = this.#identity
+    if (identity === undefined) throw refusal('The transaction was aborted')
     const add = (): Promise<void> => {
       const topics = byTopic(this.#adding!.places)
       this.#adding = undefined
@@ -44,7 +51,11 @@ export class Transactions implements Identities {
     return identity
   }
 
-  retire(_identity: Identity, cause: Error): void {
+  retire(identity: Identity, cause: Error): void {
+    if (identity === this.#identity) this.noteIncomplete(cause)
+  }
+
+  noteIncomplete(cause: Error): void {
     this.#doubt ??= cause
   }
 
@@ -64,7 +75,7 @@ export class Transactions implements Identities {
     return this.#coordinators.get(name)!
   }
 
-  async #newIdentity(): Promise<Identity> {
+  async #newIdentity(): Promise<TransactionalIdentity> {
     const cluster = {
       refreshMetadataIfNecessary: () => this.#options.cluster.refreshMetadataIfNecessary(),
       findGroupCoordinator: (key: CoordinatorKey) => this.#coordinatorOf(key)

@@ -20,6 +20,7 @@ export function simulatedRequire(name: string, machine: Pick<Room, 'clock' | 'ra
   const parameters = ['module', 'exports', 'require', '__filename', ...Object.keys(globals)]
   const modules = new Map<string, { exports: unknown }>()
   const requireFrom = (parent: string) => (specifier: string) => {
+    if (specifier === 'node:timers') return { setImmediate: (run: () => void) => machine.clock.after(0, run) }
     const real = createRequire(parent)
     const file = real.resolve(specifier)
     if (isBuiltin(file) || file.endsWith('.json')) return real(file)

@@ -2,27 +2,112 @@
 // Runs alone: its brokers stop when the last test of the process has ended.
 import tap, { test } from 'tap'
 import { startBroker } from '../../harness/brokers.ts'
-import { numbers, Stage, spread } from './stage.ts'
+import { nextEvent, numbers, Stage, spread } from './stage.ts'
 
 const broker = await startBroker()
 tap.teardown(() => broker.stop())
 tap.afterEach(() => broker.faults.clear())
 
-test('a member commits its first position itself, so the next one skips nothing', async t => {
-  const stage = await new Stage(t, broker).create()
-  await broker.produce(stage.topic, ['0'])
-  const first = await stage.consumer()
-  await first.run({ autoCommit: false })
-  await first.disconnect()
-  await broker.produce(stage.topic, ['1'])
-  await stage.member()
-  await broker.produce(stage.topic, ['2'])
-  t.strictSame(await stage.handledWith(['2']), ['1', '2'])
+/** Behaves like Apache Kafka, so that only the client decides where a group starts. */
+const standard = await startBroker({ settings: { 'moldau.kafkajs.workarounds.enable': false } })
+tap.teardown(() => standard.stop())
+
+for (const [autoCommit, config, expected] of [
+  [true, {}, ['1', '2']],
+  [false, {}, ['2']],
+  [false, { commitInitialOffsets: true }, ['1', '2']]
+] as const) {
+  test(`after a restart with autoCommit ${autoCommit} and ${JSON.stringify(config)}, the group reads ${expected}`, async t => {
+    const stage = await new Stage(t, standard).create()
+    await standard.produce(stage.topic, ['0'])
+    const first = await stage.consumer(config)
+    await first.run({ autoCommit })
+    await first.disconnect()
+    await standard.produce(stage.topic, ['1'])
+    await stage.member()
+    await standard.produce(stage.topic, ['2'])
+    t.strictSame(await stage.handledWith(['2']), expected)
+  })
+}
+
+test("the application's first commit also stores where its other partitions have started", async t => {
+  const stage = await new Stage(t, standard).create(2)
+  await standard.produce(stage.topic, spread(numbers(4), 2))
+  const consumer = await stage.consumer()
+  await consumer.run({ autoCommit: false })
+  t.strictSame(await stage.committed(), ['-1', '-1'])
+  await consumer.commitOffsets([{ topic: stage.topic, partition: 0, offset: '1' }])
+  t.strictSame(await stage.committed(), ['1', '2'])
 })
 
-for (const state of ['running', 'stopped']) {
+test('a commit for only the first partition does not make the group read old records of the others', async t => {
+  const stage = await new Stage(t, standard).create(2)
+  const { topic } = stage
+  await standard.produce(topic, spread(numbers(2), 2))
+  await stage.admin.setOffsets({ groupId: topic, topic, partitions: [{ partition: 0, offset: '1' }] })
+  await stage.member()
+  await standard.produce(topic, spread(['3'], 2))
+  t.strictSame(await stage.handledWith(['3']), ['3'])
+})
+
+test('a seek to -1 goes to the end, also without autoCommit', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { topic } = stage
+  await broker.produce(topic, ['0'])
+  const consumer = await stage.consumer()
+  await consumer.subscribe({ topic, fromBeginning: true })
+  const started = consumer.run({ autoCommit: false, eachMessage: stage.eachMessage })
+  consumer.seek({ topic, partition: 0, offset: '-1' })
+  await started
+  await broker.produce(topic, ['1'])
+  t.strictSame(await stage.handledWith(['1']), ['1'])
+})
+
+test('a pattern follows new topics only if asked to, and reads them from their beginning', async t => {
+  const stage = await new Stage(t, standard).create()
+  const later = `${stage.topic}-later`
+  const topics = [new RegExp(`^${later}`, 'g')]
+  const assigned: string[] = []
+  const fixed = await stage.consumer({ groupId: 'fixed' })
+  fixed.on('consumer.group_join', ({ payload }) => assigned.push(...Object.keys(payload.memberAssignment)))
+  const following = await Promise.all([0, 1].map(() => stage.consumer({ followNewTopics: true })))
+  await Promise.all([fixed, ...following].map(each => each.subscribe({ topics }).then(() => each.run(stage))))
+  await stage.create(4, later)
+  await standard.produce(later, spread(numbers(4), 4))
+  t.strictSame([await stage.handledWith(numbers(4)), assigned], [numbers(4), [stage.topic]])
+})
+
+test('a batch that is damaged in transit is reported, and fetched again after the restart', async t => {
+  const stage = await new Stage(t, broker).create()
+  const consumer = await stage.consumer()
+  await consumer.subscribe({ topic: stage.topic, fromBeginning: true })
+  await broker.produce(stage.topic, ['123456789'])
+  stage.atNext('Fetch', socket =>
+    socket.prependOnceListener('data', data => data.write('0', data.indexOf('123456789')))
+  )
+  const crash = nextEvent<{ error: Error }>(consumer, 'consumer.crash')
+  await consumer.run(stage)
+  t.match((await crash).error.message, /offset 0 .* is corrupt/)
+  t.strictSame(await stage.handledWith(['123456789']), ['123456789'])
+})
+
+test('an idle consumer of many partitions gets small fetch responses', async t => {
+  const stage = await new Stage(t, broker).create(20)
+  const consumer = await stage.member({ maxWaitTimeInMs: 10 })
+  let size = Number.NaN
+  consumer.on('consumer.network.request', ({ payload }) => {
+    if (payload.apiName === 'Fetch') size = payload.size
+  })
+  await nextEvent(consumer, 'consumer.fetch', 3)
+  t.ok(size < 30, `${size} bytes`)
+})
+
+for (const [state, brokers] of [
+  ['running', standard],
+  ['stopped', broker]
+] as const) {
   test(`partitions that are added while the group is ${state} are read from their beginning`, async t => {
-    const stage = await new Stage(t, broker).create()
+    const stage = await new Stage(t, brokers).create()
     const first = await stage.member()
     if (state === 'stopped') await first.disconnect()
     await stage.admin.createPartitions({ topicPartitions: [{ topic: stage.topic, count: 3 }] })

@@ -90,14 +90,10 @@ test('a silent leader is left when its partition moves, although it stays in the
   t.strictSame(await stage.stored(), numbers(2))
 })
 
-test('a partition that moves during its handler is not fetched a second time', async t => {
+test('a partition that moves during its handler is not handled a second time', async t => {
   const stage = await onFirstBroker(new Stage(t, cluster))
   const consumer = await stage.consumer({ metadataMaxAge: 100 })
-  let fetches = 0
   const duringMove = async (): Promise<void> => {
-    const stop = consumer.on('consumer.network.request', ({ payload }) => {
-      if (payload.apiName === 'Fetch') fetches++
-    })
     await moveTo(stage, 2)
     let updates = 0
     await new Promise(resolve =>
@@ -106,9 +102,9 @@ test('a partition that moves during its handler is not fetched a second time', a
         each => each.payload.apiName === 'Metadata' && ++updates === 3 && resolve(null)
       )
     )
-    stop()
   }
   await consumer.run({
+    partitionsConsumedConcurrently: 2,
     async eachMessage(payload) {
       if (stage.handled.length === 0) await duringMove()
       await stage.eachMessage(payload)
@@ -117,5 +113,5 @@ test('a partition that moves during its handler is not fetched a second time', a
   await cluster.produce(stage.topic, numbers(2))
   await stage.handledWith(['1'])
   await cluster.produce(stage.topic, ['2'])
-  t.strictSame([await stage.handledWith(['2']), fetches], [numbers(3), 0])
+  t.strictSame(await stage.handledWith(['2']), numbers(3))
 })

@@ -240,3 +240,61 @@ test('large sends at once do not share a request that the broker would refuse', 
   await Promise.all([0, 1, 2, 3].map(send))
   t.equal((await limited.records('large')).length, 5)
 })
+
+for (const waitsFor of ['a response', 'metadata']) {
+  test(`sends that wait for ${waitsFor} end at their deadline`, async t => {
+    const stage = await new Stage(t, broker).create()
+    const { put } = await stage.producer({ idempotent: true, deliveryTimeout: 300 })
+    if (waitsFor === 'metadata') stage.silent.add(broker.port)
+    else stage.atNext('Produce', () => stage.silent.add(broker.port))
+    const expected = { name: 'KafkaJSNumberOfRetriesExceeded', message: /deliveryTimeout of 300 ms/ }
+    await Promise.all(numbers(3).map(each => t.rejects(put([each]), expected)))
+    await t.rejects(put(['3']), expected)
+  })
+}
+
+test('a send that has missed its deadline is not written later, and the outage logs each message once', async t => {
+  const stage = await new Stage(t, broker).create(4)
+  const { put } = await stage.producer({ idempotent: true, deliveryTimeout: 2000 })
+  refuseAll()
+  await t.rejects(put(numbers(4), 4), /last error was: .*fewer in-sync replicas/)
+  await stage.admin.listTopics()
+  broker.faults.clear()
+  await put(numbers(4, 4), 4)
+  t.strictSame(sorted(await stage.stored()), numbers(4, 4))
+  const messages = stage.logs.map(each => each.message)
+  t.strictSame(messages, [...new Set(messages)])
+})
+
+test('a send beyond the memory limit is rejected, and the memory of acknowledged sends is available again', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ maxBufferedBytes: 25_000 })
+  const large = (value: string, bytes = 10_000) => put([value.padEnd(bytes)])
+  await Promise.all([large('0'), large('1'), t.rejects(large('9'), /buffer is full.*maxBufferedBytes is 25000/)])
+  await large('2', 100_000)
+  t.strictSame((await stage.stored()).map(Number), [0, 1, 2])
+  t.throws(() => stage.kafka.producer({ maxBufferedBytes: 0 }), /maxBufferedBytes must be a positive number/)
+})
+
+test('sends that are only too large together are stored in order, with their own timestamps', async t => {
+  const stage = new Stage(t, broker)
+  const { topic } = stage
+  await stage.admin.createTopics({ topics: [{ topic, configEntries: [{ name: 'max.message.bytes', value: '1000' }] }] })
+  const { send } = await stage.producer({ idempotent: true })
+  const sendOne = (value: string, bytes: number) =>
+    send({ topic, messages: [{ partition: 0, value: value.padEnd(bytes), timestamp: `${5000 - Number(value)}` }] })
+  await Promise.all([sendOne('0', 600), t.rejects(sendOne('9', 2000), /larger than/), sendOne('1', 600)])
+  t.strictSame(
+    (await broker.records(topic)).map(each => Number(each.timestamp)),
+    [5000, 4999]
+  )
+})
+
+test('a small send does not overtake one that is still being compressed', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put, send } = await stage.producer()
+  await put(['0'])
+  const messages = [{ value: '1'.padEnd(5_000_000) }]
+  await Promise.all([send({ topic: stage.topic, messages, compression: plain.CompressionTypes.GZIP }), put(['2'])])
+  t.strictSame((await stage.stored()).map(Number), [0, 1, 2])
+})

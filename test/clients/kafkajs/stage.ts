@@ -23,6 +23,16 @@ export const sorted = (values: Iterable<string>): string[] =>
 export const spread = (values: string[], partitions = 1) =>
   values.map(value => ({ value, partition: Number(value) % partitions }))
 
+/** Resolves with the payload of the consumer's `count`th event of this type from now on. */
+export function nextEvent<T>(
+  consumer: plain.Consumer,
+  type: plain.ValueOf<plain.ConsumerEvents>,
+  count = 1
+): Promise<T> {
+  let left = count
+  return new Promise(resolve => consumer.on(type, ({ payload }) => --left === 0 && resolve(payload)))
+}
+
 let stages = 0
 
 export class Stage {
@@ -33,6 +43,7 @@ export class Stage {
   readonly logs: LogEntry['log'][] = []
   readonly handled: string[] = []
   joins = 0
+  connections = 0
   /** Nothing reaches these ports. */
   readonly silent = new Set<number>()
   /** Emits the key of each request, with its socket. */
@@ -56,6 +67,7 @@ export class Stage {
   }
 
   #watched(socket: Socket, port: number): Socket {
+    this.connections++
     const write = socket.write.bind(socket)
     socket.write = (bytes: Buffer) => {
       this.#requests.emit(`${bytes.readInt16BE(4)}`, socket)
@@ -126,6 +138,16 @@ export class Stage {
   async handledWith(values: string[]): Promise<string[]> {
     await this.until(() => values.every(each => this.handled.includes(each)))
     return sorted(this.handled)
+  }
+
+  /** The group's offsets, by partition. */
+  async committed(): Promise<string[]> {
+    const [offsets] = await this.admin.fetchOffsets({ groupId: this.topic, topics: [this.topic] })
+    return offsets!.partitions.sort((one, other) => one.partition - other.partition).map(each => each.offset)
+  }
+
+  async memberCount(): Promise<number> {
+    return (await this.admin.describeGroups([this.topic])).groups[0]!.members.length
   }
 
   async stored(): Promise<string[]> {

@@ -1,0 +1,193 @@
+// Finds where a partition is read: at the start of a generation, after a seek, and when its position is out of range.
+// Without a commit, kafkajs asks for the end again after every rebalance, and so skips what was written in between.
+// One object lasts from run() to stop(), through rebalances and restarts.
+import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
+import { type ByKey, keyOf } from '../../by-topic.ts'
+import { listOffsets } from '../../fetch/list-offsets.ts'
+import { ignore } from '../../waiting.ts'
+import type { RunSettings } from '../settings.ts'
+import type { AssignedPartition } from './assigned-partition.ts'
+import type { Commits, Position } from './commits.ts'
+import type { Subscription } from './subscription.ts'
+
+const at = ({ topic, partition }: AssignedPartition, offset: number): Position => ({ topic, partition, offset })
+
+export class Positions {
+  readonly #settings: RunSettings
+  readonly #subscription: Subscription
+  /** The partition counts when the consumer started. All records of a later partition are newer than the subscription. */
+  #originalSizes: Map<string, number> | undefined
+  /** The previous generation's positions in partitions without a commit. */
+  #remembered: ByKey<number> = new Map()
+  /** Progress that could not be committed because a handler outlasted the generation. */
+  readonly #overdue = new Map<string, { fromOffset: number; partition: AssignedPartition }>()
+  #hasApplicationCommitted = false
+
+  constructor(settings: RunSettings, subscription: Subscription) {
+    this.#settings = settings
+    this.#subscription = subscription
+  }
+
+  /** An application that never commits would return to a committed starting position at every restart. */
+  get #commitsStarts(): boolean {
+    return this.#settings.commitInitialOffsets ?? (this.#settings.autoCommit || this.#hasApplicationCommitted)
+  }
+
+  beforeJoin(): void {
+    const sizes = this.#subscription.sizes()
+    this.#originalSizes ??= sizes
+    for (const topic of this.#originalSizes.keys()) {
+      if (this.#settings.cluster.errorOfTopic(topic)?.type === 'UNKNOWN_TOPIC_OR_PARTITION')
+        this.#originalSizes.delete(topic)
+    }
+  }
+
+  afterGeneration(partitions: readonly AssignedPartition[], sizes: ReadonlyMap<string, number>): void {
+    const remembered = new Map<string, number>()
+    for (const { key, position, uncommittedStart } of partitions) {
+      const offset = position < 0 ? (uncommittedStart ?? this.#remembered.get(key)) : position
+      if (offset !== undefined && (position < 0 || uncommittedStart !== undefined)) remembered.set(key, offset)
+    }
+    this.#remembered = remembered
+    // Without commits, each later owner of an added partition would read it from its beginning again.
+    if (!this.#commitsStarts && partitions.every(each => each.position >= 0)) this.#originalSizes = new Map(sizes)
+  }
+
+  noteOverdue(partition: AssignedPartition, committedOffset: number): void {
+    if (this.#settings.autoCommit) this.#overdue.set(partition.key, { fromOffset: committedOffset, partition })
+  }
+
+  /** If no other member has made progress, the overdue handler's work counts. Otherwise it would be repeated forever. */
+  adoptOverdue(partition: AssignedPartition): boolean {
+    const overdue = this.#overdue.get(partition.key)
+    if (overdue === undefined) return false
+    this.#overdue.delete(partition.key)
+    if (overdue.fromOffset !== partition.position || partition.seeks > 0) return false
+    partition.position = Math.max(partition.position, overdue.partition.position)
+    return true
+  }
+
+  /** Only within `commits.inOrder`, after a commit of the application. */
+  async commitStarts(partitions: readonly AssignedPartition[], commits: Commits): Promise<void> {
+    this.#hasApplicationCommitted = true
+    if (!this.#commitsStarts) return
+    const open = partitions.filter(each => each.uncommittedStart !== undefined)
+    const unchanged = open.filter(each => each.uncommittedStart === commits.baseOf(each))
+    await commits.store(unchanged.map(each => at(each, each.uncommittedStart!)))
+    for (const each of open) each.uncommittedStart = undefined
+  }
+
+  /** One attempt, only within `commits.inOrder`. A partition whose leader cannot be asked still needs a position. */
+  async locate(partitions: AssignedPartition[], commits: Commits): Promise<void> {
+    await this.#start(
+      partitions.filter(each => each.position < 0),
+      commits
+    )
+    await this.#seek(
+      partitions.filter(each => each.position >= 0 && each.seek !== undefined),
+      commits
+    )
+    await this.#reset(
+      partitions.filter(each => each.isOutOfRange && each.seek === undefined),
+      commits
+    )
+  }
+
+  async #start(partitions: AssignedPartition[], commits: Commits): Promise<void> {
+    const existing = partitions.filter(each => this.#settings.cluster.leaderOf(each) !== undefined)
+    const committed = (await commits.fetch(existing)).filter(each => each.offset >= 0 || each.offset === EARLIEST)
+    const targets = new Map(committed.map(each => [keyOf(each), each.offset]))
+    const offsets = await this.#resolve(existing, each => targets.get(each.key) ?? this.#defaultOf(each))
+    // With `fromBeginning`, the next owner skips nothing without a commit.
+    const uncommitted = [...offsets].filter(([{ key, topic }]) => !targets.has(key) && !this.#isFromBeginning(topic))
+    for (const [each, offset] of uncommitted) each.uncommittedStart = offset
+    if (this.#commitsStarts) {
+      await commits.store(uncommitted.map(([each, offset]) => at(each, offset)))
+      for (const [each] of uncommitted) each.uncommittedStart = undefined
+    }
+    for (const [each, offset] of offsets) {
+      commits.setBase(at(each, offset))
+      moveTo(each, offset)
+    }
+  }
+
+  #isFromBeginning(topic: string): boolean {
+    return this.#subscription.topics.get(topic) === true
+  }
+
+  #defaultOf({ key, topic, partition }: AssignedPartition): number {
+    if (this.#isFromBeginning(topic)) return EARLIEST
+    return this.#remembered.get(key) ?? (partition < (this.#originalSizes?.get(topic) ?? 0) ? LATEST : EARLIEST)
+  }
+
+  async #seek(partitions: AssignedPartition[], commits: Commits): Promise<void> {
+    const seeks = new Map(partitions.map(each => [each, each.seek!]))
+    const offsets = await this.#resolve(partitions, each => seeks.get(each)!.offset)
+    if (this.#settings.autoCommit) await commits.store(Array.from(offsets, ([each, offset]) => at(each, offset)))
+    for (const [each, offset] of offsets) {
+      moveTo(each, offset)
+      if (each.seek === seeks.get(each)) each.seek = undefined
+    }
+  }
+
+  /** Replaces LATEST and EARLIEST by offsets. */
+  async #resolve(
+    partitions: AssignedPartition[],
+    targetOf: (partition: AssignedPartition) => number
+  ): Promise<Map<AssignedPartition, number>> {
+    const { cluster, isolationLevel } = this.#settings
+    const list = (side: number) =>
+      listOffsets(
+        cluster,
+        partitions.filter(each => targetOf(each) === side),
+        side,
+        isolationLevel
+      )
+    const [firsts, ends] = await Promise.all([list(EARLIEST), list(LATEST)])
+    const offsets = new Map<AssignedPartition, number>()
+    for (const each of partitions) {
+      const offset = firsts.get(each.key) ?? ends.get(each.key) ?? targetOf(each)
+      if (offset >= 0) offsets.set(each, Math.min(offset, Number.MAX_SAFE_INTEGER))
+    }
+    return offsets
+  }
+
+  /** The current leader must confirm the range, because a replica that lags also rejects a valid offset. */
+  async #reset(partitions: AssignedPartition[], commits: Commits): Promise<void> {
+    if (partitions.length === 0) return
+    const { cluster, autoCommit } = this.#settings
+    await cluster.refresh().catch(ignore)
+    const list = (side: number) => listOffsets(cluster, partitions, side, READ_UNCOMMITTED)
+    const [firsts, ends] = await Promise.all([list(EARLIEST), list(LATEST)])
+    const offsets = new Map<AssignedPartition, number>()
+    for (const each of partitions) {
+      const [first, end] = [firsts.get(each.key), ends.get(each.key)]
+      if (first !== undefined && end !== undefined) offsets.set(each, this.#offsetWithin(each, first, end))
+    }
+    const moved = [...offsets].filter(([each, offset]) => offset !== each.position)
+    if (autoCommit || this.#commitsStarts) await commits.store(moved.map(([each, offset]) => at(each, offset)))
+    for (const [each, offset] of offsets) {
+      moveTo(each, offset)
+      each.buffer.clear()
+    }
+  }
+
+  #offsetWithin({ topic, partition, position }: AssignedPartition, first: number, end: number): number {
+    const { groupId, logger } = this.#settings
+    const isDeleted = position < first
+    if (!isDeleted && position <= end) return position
+    const resetTo = isDeleted || this.#isFromBeginning(topic) ? first : end
+    const skipped = resetTo - (isDeleted ? position : first)
+    const cause = isDeleted
+      ? 'Records were deleted before the group read them'
+      : 'The position is beyond the end of the partition'
+    const details = { groupId, topic, partition, offset: String(position), resetTo: String(resetTo), skipped }
+    logger.namespace('Consumer').error(`${cause}: the reset skips ${skipped} offsets`, details)
+    return resetTo
+  }
+}
+
+function moveTo(partition: AssignedPartition, offset: number): void {
+  partition.position = offset
+  partition.buffer.moveTo(offset)
+}

@@ -1,0 +1,98 @@
+// The topics of a consumer. Brokers do not announce new topics or partitions, so their metadata is polled.
+import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
+import { kafkajs } from '../../internals.ts'
+import { ignore } from '../../waiting.ts'
+import type { Settings } from '../settings.ts'
+
+/** A partition takes about 40 bytes of a Metadata response, so polling costs less than 1 KB/s at any size. Failovers do
+ *  not wait for a poll: a failed or overdue fetch refreshes the metadata. */
+const POLL_MS_PER_PARTITION = 60
+const SHORTEST_POLL_MS = 750
+
+const pollMsFor = (partitions: number): number => Math.max(SHORTEST_POLL_MS, partitions * POLL_MS_PER_PARTITION)
+
+export class Subscription {
+  /** Each with its `fromBeginning`. */
+  readonly topics = new Map<string, boolean>()
+  readonly #settings: Settings
+  readonly #followed: { pattern: RegExp; fromBeginning: boolean }[] = []
+  readonly #named = new Set<string>()
+  /** Spreads the polls of members that have started together. */
+  readonly #jitter = 1 - Math.random() / 4
+  #searchDueMs = 0
+
+  constructor(settings: Settings) {
+    this.#settings = settings
+  }
+
+  async add(entries: (string | RegExp)[], fromBeginning: boolean): Promise<void> {
+    const { cluster, deadLetter, followNewTopics } = this.#settings
+    if (deadLetter && entries.includes(deadLetter.topic))
+      throw new kafkajs.KafkaJSNonRetriableError(
+        `A consumer cannot subscribe to its dead-letter topic ${deadLetter.topic}`
+      )
+    const patterns = entries.filter(each => typeof each !== 'string')
+    const existing = patterns.length > 0 ? (await cluster.metadata()).topicMetadata.map(each => each.topic) : []
+    const names = entries.flatMap(each =>
+      typeof each === 'string' ? each : existing.filter(topic => this.#matches(each, topic))
+    )
+    for (const name of names) this.topics.set(name, fromBeginning)
+    for (const each of entries) {
+      if (typeof each === 'string') this.#named.add(each)
+      else if (followNewTopics) this.#followed.push({ pattern: each, fromBeginning })
+    }
+    await cluster.addMultipleTargetTopics(names)
+  }
+
+  #matches(pattern: RegExp, topic: string): boolean {
+    const { deadLetter, followNewTopics } = this.#settings
+    if (topic === deadLetter?.topic || (followNewTopics && INTERNAL_TOPICS.has(topic))) return false
+    return topic.search(pattern) >= 0
+  }
+
+  /** Subscribes to those of the topics that match a followed pattern. */
+  follow(topics: Iterable<string>): void {
+    for (const topic of topics) {
+      const match = this.#followed.findLast(each => this.#matches(each.pattern, topic))
+      if (match === undefined || this.topics.has(topic)) continue
+      this.topics.set(topic, match.fromBeginning)
+      this.#settings.cluster.targetTopics.add(topic)
+    }
+  }
+
+  /** The number of partitions of each topic that exists. */
+  sizes(): Map<string, number> {
+    const sizes = new Map<string, number>()
+    for (const topic of this.topics.keys()) {
+      const { length } = this.#settings.cluster.partitionsOf(topic)
+      if (length > 0) sizes.set(topic, length)
+    }
+    return sizes
+  }
+
+  /** Starts the requests that are due. */
+  poll(): void {
+    const { cluster } = this.#settings
+    let partitions = 0
+    for (const topic of this.topics.keys()) partitions += cluster.partitionsOf(topic).length
+    const isDue = cluster.isOlder() || cluster.isOlder(this.#jitter * pollMsFor(partitions))
+    if (isDue && this.topics.size > 0) cluster.refresh().catch(ignore)
+    if (performance.now() >= this.#searchDueMs) void this.search()
+  }
+
+  /** Updates the topics of the followed patterns. If that fails, a later poll tries again. */
+  async search(): Promise<void> {
+    if (this.#followed.length === 0) return
+    const { cluster, metadataMaxAge } = this.#settings
+    this.#searchDueMs = Number.POSITIVE_INFINITY
+    const all = (await cluster.allTopics().catch(ignore)) ?? []
+    const partitions = all.reduce((sum, each) => sum + each.partitionMetadata.length, 0)
+    this.#searchDueMs = performance.now() + Math.min(this.#jitter * pollMsFor(partitions), metadataMaxAge)
+    this.follow(all.map(each => each.topic))
+    for (const topic of this.topics.keys()) {
+      if (this.#named.has(topic) || cluster.errorOfTopic(topic)?.type !== 'UNKNOWN_TOPIC_OR_PARTITION') continue
+      this.topics.delete(topic)
+      cluster.targetTopics.delete(topic)
+    }
+  }
+}

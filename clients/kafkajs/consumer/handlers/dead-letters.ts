@@ -1,0 +1,46 @@
+// Writes the records for which a handler keeps failing to the dead-letter topic, with the headers of KIP-1191.
+import type { KafkaMessage, Producer } from 'kafkajs'
+import type { Place } from '../../by-topic.ts'
+import { type Failure, kafkajs } from '../../internals.ts'
+import { createProducer } from '../../producer/producer.ts'
+import type { Settings } from '../settings.ts'
+
+const MAX_REASON_LENGTH = 1000
+
+export class DeadLetters {
+  readonly #settings: Settings
+  #producer: Producer | undefined
+
+  constructor(settings: Settings) {
+    this.#settings = settings
+  }
+
+  async write({ topic, partition }: Place, message: KafkaMessage, attempts: number, cause: Failure): Promise<void> {
+    const { cluster, logger, groupId, deadLetter } = this.#settings
+    const { key, value, offset } = message
+    const target = deadLetter!.topic
+    const reason = String(cause.message ?? cause).slice(0, MAX_REASON_LENGTH)
+    const facts = { topic, partition, offset, group: groupId, 'delivery.count': attempts, message: reason }
+    const headers = { ...message.headers }
+    for (const [name, fact] of Object.entries(facts)) headers[`__dlq.errors.${name}`] = String(fact)
+    this.#producer ??= createProducer({ cluster: cluster.duplicate(), logger, idempotent: true })
+    try {
+      await this.#producer.connect()
+      // Without compression, the added headers could take a record beyond the topic's size limit.
+      const compression = kafkajs.CompressionTypes.GZIP
+      await this.#producer.send({ topic: target, compression, messages: [{ key, value, headers }] })
+    } catch (error) {
+      const what = `Offset ${offset} of topic ${topic}, partition ${partition} was not written to the dead-letter topic ${target}`
+      throw Object.assign(new kafkajs.KafkaJSNonRetriableError(`${what}: ${(error as Error).message}`), {
+        cause: error
+      })
+    }
+    logger
+      .namespace('Runner')
+      .warn(`A record was written to the dead-letter topic ${target}`, { groupId, topic, partition, offset, attempts })
+  }
+
+  async close(): Promise<void> {
+    await this.#producer?.disconnect()
+  }
+}

@@ -1,0 +1,195 @@
+// Schedules the handlers. Partitions with buffered records take turns, at most `concurrency` at a time, and each has at
+// most one task, also across generations. A partition that waits for a retry does not count towards the concurrency.
+import { AsyncResource } from 'node:async_hooks'
+import type { Logger } from 'kafkajs'
+import type { Fetcher } from '../../fetch/fetcher.ts'
+import { read } from '../../fetch/read.ts'
+import type { Failure } from '../../internals.ts'
+import { Latch } from '../../waiting.ts'
+import type { AssignedPartition } from '../group/assigned-partition.ts'
+import type { Generation } from '../group/generation.ts'
+import { requiresRejoin } from '../group/membership.ts'
+import type { Positions } from '../group/positions.ts'
+import type { RunSettings } from '../settings.ts'
+import { createMarker, type Marker } from './awaiters.ts'
+import { DeadLetters } from './dead-letters.ts'
+import { decideRetry } from './retries.ts'
+import { type HandlerFailure, Task, type TaskOwner } from './task.ts'
+
+/** A handler that resolves no offset gets the same batch again after this time. */
+const REDELIVERY_MS = 5
+
+export interface Running {
+  readonly task: Task
+  readonly marker: Marker
+  /** Opens when the task has ended. */
+  readonly ended: Latch
+  /** Opens when the task has ended, or its generation has stopped waiting for it. */
+  readonly released: Latch
+  /** The `progressMs` for which a warning was logged. */
+  reportedMs?: number
+}
+
+interface Attempts {
+  readonly offset: number
+  readonly count: number
+  /** Up to this offset, `eachBatch` gets one message at a time, to find the one for the dead-letter topic. */
+  readonly singlyUpTo: number
+  /** Set when the record is to be written to the dead-letter topic. */
+  readonly finalError?: Failure
+}
+
+export class Runner implements TaskOwner {
+  readonly settings: RunSettings
+  readonly logger: Logger
+  readonly setPaused: TaskOwner['setPaused']
+  /** By the key of the partition. */
+  readonly running = new Map<string, Running>()
+  isRunning = true
+  yieldedMs = 0
+  readonly #fetcher: Fetcher
+  readonly #positions: Positions
+  readonly #deadLetters: DeadLetters
+  readonly #ready = new Set<AssignedPartition>()
+  readonly #attempts = new Map<string, Attempts>()
+  readonly #timers = new Set<NodeJS.Timeout>()
+  readonly #markers: Marker[] = []
+  /** Handlers run in the asynchronous context of run(), not in that of a caller of resume() or seek(). */
+  readonly #context = new AsyncResource('KafkaConsumer')
+  #generation: Generation | undefined
+
+  constructor(settings: RunSettings, fetcher: Fetcher, positions: Positions, setPaused: TaskOwner['setPaused']) {
+    this.settings = settings
+    this.logger = settings.logger.namespace('Runner')
+    this.setPaused = setPaused
+    this.#fetcher = fetcher
+    this.#positions = positions
+    this.#deadLetters = new DeadLetters(settings)
+  }
+
+  start(generation: Generation): void {
+    this.#generation = generation
+    for (const each of generation.partitions) this.update(each)
+    this.#fetcher.assign(generation.partitions.map(each => each.buffer))
+  }
+
+  /** Starts no further task, and waits for the running ones. */
+  async drain(): Promise<void> {
+    this.#generation = undefined
+    this.#fetcher.assign([])
+    this.#ready.clear()
+    for (const timer of this.#timers) clearTimeout(timer)
+    this.#timers.clear()
+    await Promise.all(Array.from(this.running.values(), each => each.released.opened))
+  }
+
+  close(): Promise<void> {
+    return this.#deadLetters.close()
+  }
+
+  /** Must be called after any change to a partition or its buffer. */
+  update({ key }: { key: string }): void {
+    const generation = this.#generation
+    const partition = generation?.byKey.get(key)
+    if (generation === undefined || partition === undefined || generation.isEnding) return
+    const { buffer } = partition
+    const isBusy = this.running.has(key)
+    if (!isBusy && partition.position >= 0 && partition.seek === undefined) {
+      if (this.#positions.adoptOverdue(partition)) generation.autoCommit()
+      buffer.moveTo(partition.position)
+    }
+    buffer.isSuspended =
+      partition.isPaused || partition.isBackingOff || partition.needsPosition || isBusy !== buffer.isInUse
+    if (partition.needsPosition) void generation.locate()
+    if (!isBusy && !buffer.isSuspended && (buffer.chunks.length > 0 || buffer.failure)) this.#ready.add(partition)
+    else this.#ready.delete(partition)
+    this.#fetcher.wake(buffer)
+    this.#startTasks()
+  }
+
+  #startTasks(): void {
+    const generation = this.#generation
+    for (const partition of this.#ready) {
+      if (generation === undefined || generation.isEnding || this.running.size >= this.settings.concurrency) return
+      this.#ready.delete(partition)
+      void this.#context.runInAsyncScope(() => this.#execute(new Task(this, generation, partition)))
+    }
+  }
+
+  async #execute(task: Task): Promise<void> {
+    const { partition, generation } = task
+    const running = { task, marker: this.#markers.pop() ?? createMarker(), ended: new Latch(), released: new Latch() }
+    this.running.set(partition.key, running)
+    partition.buffer.isInUse = true
+    this.#fetcher.wake(partition.buffer)
+    await running.marker(() => this.#attempt(task)).catch(generation.fail)
+    partition.buffer.isInUse = false
+    this.running.delete(partition.key)
+    this.#markers.push(running.marker)
+    generation.autoCommit()
+    running.ended.open()
+    running.released.open()
+    this.update(partition)
+    this.#startTasks()
+  }
+
+  async #attempt(task: Task): Promise<void> {
+    const { partition } = task
+    const { buffer, position, key } = partition
+    if (buffer.chunks.length === 0 && buffer.failure) throw buffer.failure
+    const earlier = this.#attempts.get(key)
+    if (earlier?.finalError) return await this.#writeDeadLetter(partition, earlier, earlier.finalError)
+    const failure = await task.run(earlier !== undefined && position <= earlier.singlyUpTo)
+    if (failure !== undefined) await this.#recover(task, failure)
+    else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
+    else if (earlier !== undefined && partition.position > Math.max(earlier.offset, earlier.singlyUpTo))
+      this.#attempts.delete(key)
+  }
+
+  async #recover(task: Task, { error, offsets }: HandlerFailure): Promise<void> {
+    const { partition, generation } = task
+    const { deadLetter } = this.settings
+    if (requiresRejoin(error)) throw error
+    // The record is not at fault if the handler fails because the application is shutting down.
+    if (deadLetter && (generation.isEnding || offsets.length === 0)) return
+    const earlier = this.#attempts.get(partition.key)
+    const offset = offsets[0] ?? partition.position
+    if (deadLetter && offsets.length > 1) {
+      this.#attempts.set(partition.key, { offset, count: 0, singlyUpTo: offsets.at(-1)! })
+      return
+    }
+    const count = earlier?.offset === offset ? earlier.count + 1 : 1
+    const singlyUpTo = deadLetter ? Math.max(offset, earlier?.singlyUpTo ?? -1) : -1
+    this.#attempts.set(partition.key, { offset, count, singlyUpTo })
+    const decision = decideRetry(error, count, this.settings)
+    if (decision.action === 'crash') throw decision.error
+    if (decision.action === 'retry') this.#backOff(task, decision.pauseMs)
+    else this.#attempts.set(partition.key, { offset, count, singlyUpTo, finalError: error })
+  }
+
+  /** The record is decoded again, because handlers can modify their messages. */
+  async #writeDeadLetter(partition: AssignedPartition, attempts: Attempts, cause: Failure): Promise<void> {
+    const { offset, count, singlyUpTo } = attempts
+    const { messages, endOffset } = await read(partition.buffer, partition.position, { maxBytes: 1, maxMessages: 1 })
+    const message = messages[0]
+    if (message === undefined) {
+      partition.position = endOffset
+      return
+    }
+    this.#attempts.set(partition.key, { offset, count: 0, singlyUpTo })
+    if (Number(message.offset) !== offset) return
+    await this.#deadLetters.write(partition, message, count, cause)
+    partition.position = offset + 1
+  }
+
+  #backOff({ partition, generation }: Task, ms: number): void {
+    if (generation.isEnding) return
+    partition.isBackingOff = true
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer)
+      partition.isBackingOff = false
+      this.update(partition)
+    }, ms)
+    this.#timers.add(timer)
+  }
+}

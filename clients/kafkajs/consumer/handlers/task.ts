@@ -1,0 +1,192 @@
+// Gives the next batch of one partition to `eachMessage` or `eachBatch`, and advances the partition's position.
+import type { Batch, EachBatchHandler, EachMessageHandler, KafkaMessage, Logger } from 'kafkajs'
+import { type Decoded, read } from '../../fetch/read.ts'
+import { type Failure, kafkajs, PlainBatch } from '../../internals.ts'
+import { afterIo } from '../../waiting.ts'
+import type { AssignedPartition } from '../group/assigned-partition.ts'
+import type { Generation } from '../group/generation.ts'
+import type { RunSettings } from '../settings.ts'
+
+/** `eachMessage` gets its records in portions of about this many, so that few decoded messages are alive at a time. */
+const MESSAGES_PER_TASK = Number(process.env.MPT ?? 1000)
+/** Handlers that await no I/O would block timers and sockets for as long as there are buffered records. */
+const YIELD_MS = 4
+
+export interface TaskOwner {
+  readonly settings: RunSettings
+  readonly logger: Logger
+  /** False once the application has called stop(). */
+  readonly isRunning: boolean
+  /** When a task last let the event loop run. */
+  yieldedMs: number
+  setPaused(partition: AssignedPartition, isPaused: boolean): void
+  update(partition: AssignedPartition): void
+}
+
+export interface HandlerFailure {
+  readonly error: Failure
+  /** The offsets of the messages that may have caused it: all that the handler has got and not resolved. */
+  readonly offsets: number[]
+}
+
+export class Task {
+  readonly generation: Generation
+  readonly partition: AssignedPartition
+  /** When the handler was last called, or last called `heartbeat()`. */
+  progressMs = performance.now()
+  readonly #owner: TaskOwner
+
+  constructor(owner: TaskOwner, generation: Generation, partition: AssignedPartition) {
+    this.#owner = owner
+    this.generation = generation
+    this.partition = partition
+  }
+
+  get #mayContinue(): boolean {
+    return !this.generation.isEnding && !this.partition.isPaused && this.partition.seek === undefined
+  }
+
+  /** With `isSingle`, the batch has at most one message. Rejects only for errors that are not the handler's. */
+  async run(isSingle: boolean): Promise<HandlerFailure | undefined> {
+    const { partition } = this
+    const { emitter, eachMessage, eachBatch, maxBytesPerPartition: maxBytes } = this.#owner.settings
+    const maxMessages = isSingle ? 1 : eachMessage ? MESSAGES_PER_TASK : Number.POSITIVE_INFINITY
+    if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
+    const decoded = await read(partition.buffer, partition.position, { maxBytes, maxMessages })
+    if (!this.#mayContinue) return undefined
+    if (decoded.rawMessages.length === 0) {
+      partition.position = decoded.endOffset
+      return undefined
+    }
+    const batch = batchOf(partition, isSingle ? firstMessageOf(decoded) : decoded)
+    const lastOffset = Number(batch.messages.at(-1)?.offset)
+    const summary = summaryOf(batch)
+    const startMs = Date.now()
+    emitter.emit('consumer.start_batch_process', summary)
+    let failure: HandlerFailure | undefined
+    if (batch.isEmpty()) partition.position = decoded.endOffset
+    else if (eachMessage) failure = await this.#eachMessage(eachMessage, batch.messages)
+    else if (eachBatch) failure = await this.#eachBatch(eachBatch, batch)
+    if (!failure) emitter.emit('consumer.end_batch_process', { ...summary, duration: Date.now() - startMs })
+    if (partition.position <= lastOffset || partition.seek) partition.buffer.clearIfModified()
+    if (this.#noteProgress()) await this.#yield()
+    return failure
+  }
+
+  /** Returns true if it is time to yield. */
+  #noteProgress(): boolean {
+    this.progressMs = performance.now()
+    return this.progressMs > this.#owner.yieldedMs + YIELD_MS
+  }
+
+  async #yield(): Promise<void> {
+    const { heartbeats, fail } = this.generation
+    await new Promise<void>(afterIo)
+    if (heartbeats.mayHaveExpired) await heartbeats.sendIfDue().catch(fail)
+    else this.#owner.yieldedMs = performance.now()
+  }
+
+  readonly #heartbeat = (): Promise<void> => {
+    this.#noteProgress()
+    return this.generation.checkMembership()
+  }
+
+  readonly #pause = (): (() => void) => {
+    this.#owner.setPaused(this.partition, true)
+    return () => this.#owner.setPaused(this.partition, false)
+  }
+
+  async #eachMessage(handler: EachMessageHandler, messages: KafkaMessage[]): Promise<HandlerFailure | undefined> {
+    const { topic, partition } = this.partition
+    const { commits } = this.generation
+    const { autoCommit } = this.#owner.settings
+    for (let index = 0; index < messages.length && this.#mayContinue; index++) {
+      const message = messages[index]!
+      const offset = Number(message.offset)
+      try {
+        await handler({ topic, partition, message, heartbeat: this.#heartbeat, pause: this.#pause })
+      } catch (error) {
+        return { error: this.#report('eachMessage', error, String(offset)), offsets: [offset] }
+      }
+      this.partition.position = offset + 1
+      if (this.#noteProgress()) await this.#yield()
+      if (autoCommit && commits.isDue && !this.generation.isEnding) await commits.commitPositions()
+    }
+    return undefined
+  }
+
+  async #eachBatch(handler: EachBatchHandler, batch: Batch): Promise<HandlerFailure | undefined> {
+    const { partition, generation } = this
+    const { seeks } = partition
+    // The handler may change its array.
+    const messages = [...batch.messages]
+    const lastVisible = Number(messages.at(-1)!.offset)
+    const endOffset = Number(batch.lastOffset()) + 1
+    let hasReturned = false
+    const isStale = (): boolean => partition.seeks !== seeks
+    const resolveOffset = (given: string): void => {
+      const offset = Number(BigInt(String(given)))
+      if (hasReturned && isStale()) return
+      // Only transaction markers and aborted records follow the last message.
+      partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
+      if (hasReturned) this.#owner.update(partition)
+    }
+    try {
+      await handler({
+        batch,
+        resolveOffset,
+        heartbeat: this.#heartbeat,
+        pause: this.#pause,
+        commitOffsetsIfNecessary: async offsets => {
+          if (offsets || generation.commits.isDue) await generation.commit(offsets?.topics)
+        },
+        uncommittedOffsets: () => generation.commits.uncommitted(),
+        isRunning: () => this.#owner.isRunning,
+        isStale
+      })
+      // A handler returns early from a stale batch, and a commit of its end would skip the rest if the seek is lost.
+      if (this.#owner.settings.eachBatchAutoResolve && !isStale()) partition.position = endOffset
+      return undefined
+    } catch (error) {
+      const offsets = messages.map(each => Number(each.offset)).filter(each => each >= partition.position)
+      return { error: this.#report('eachBatch', error, batch.firstOffset()), offsets }
+    } finally {
+      hasReturned = true
+    }
+  }
+
+  #report(handler: string, thrown: unknown, offset: string | null): Failure {
+    const { topic, partition } = this.partition
+    const error = (thrown ?? new Error(`The handler threw ${thrown}`)) as Failure
+    if (!(thrown instanceof kafkajs.KafkaJSError))
+      this.#owner.logger.error(`Error when calling ${handler}`, { topic, partition, offset, stack: error.stack, error })
+    return error
+  }
+}
+
+/** An object of kafkajs's class. The messages bypass its constructor, which filters them with BigInt arithmetic. */
+function batchOf({ topic, partition, position, buffer }: AssignedPartition, decoded: Decoded): Batch {
+  const { rawMessages, messagesWithinOffset, messages } = decoded
+  const empty = { partition, highWatermark: String(buffer.highWatermark), messages: [] }
+  return Object.assign(new PlainBatch(topic, String(position), empty), { rawMessages, messagesWithinOffset, messages })
+}
+
+function firstMessageOf(decoded: Decoded): Decoded {
+  const [first] = decoded.messages
+  return first === undefined ? decoded : { ...decoded, messagesWithinOffset: [first], messages: [first] }
+}
+
+/** The payload of the batch events. */
+function summaryOf(batch: Batch): object {
+  const { topic, partition, highWatermark } = batch
+  return {
+    topic,
+    partition,
+    highWatermark,
+    offsetLag: batch.offsetLag(),
+    offsetLagLow: batch.offsetLagLow(),
+    batchSize: batch.messages.length,
+    firstOffset: batch.firstOffset(),
+    lastOffset: batch.lastOffset()
+  }
+}

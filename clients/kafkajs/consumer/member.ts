@@ -1,0 +1,224 @@
+// A running consumer, from its first join until it stops or crashes: one generation of the group after another.
+import type { Consumer, Logger, TopicOffsets } from 'kafkajs'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { pause } from '../../pause.ts'
+import { keyOf, type Place } from '../by-topic.ts'
+import { Coordinator } from '../cluster/coordinator.ts'
+import { Fetcher } from '../fetch/fetcher.ts'
+import { errorOf, type Failure, kafkajs, Pauses } from '../internals.ts'
+import { withoutRepeats } from '../quiet-logger.ts'
+import { isRetriable, Latch, Patience, pauseMsAfter } from '../waiting.ts'
+import type { AssignedPartition } from './group/assigned-partition.ts'
+import { Generation, type GenerationOwner } from './group/generation.ts'
+import { type Joined, Membership } from './group/membership.ts'
+import type { Positions } from './group/positions.ts'
+import type { Subscription } from './group/subscription.ts'
+import { findAwaiters } from './handlers/awaiters.ts'
+import { Runner } from './handlers/runner.ts'
+import { checkHandlers, type Wait } from './handlers/watchdog.ts'
+import type { RunSettings } from './settings.ts'
+
+const CHECK_MS = 125
+
+export class Member implements GenerationOwner {
+  readonly settings: RunSettings
+  readonly coordinator: Coordinator
+  readonly positions: Positions
+  readonly pauses = new Pauses()
+  /** Opens when the member has joined and has its positions. */
+  readonly joined = new Latch()
+  /** Resolves when the member has left the group, with the error if it has crashed. */
+  readonly ended: Promise<Failure | undefined>
+  readonly #subscription: Subscription
+  readonly #patience: Patience
+  readonly #fetcher: Fetcher
+  readonly #runner: Runner
+  readonly #logger: Logger
+  /** Seeks wait here until their partition is assigned. */
+  readonly #seeks = new Map<string, AssignedPartition['seek']>()
+  /** The latest generation, which may have ended. */
+  #generation: Generation | undefined
+  #wait: Wait | undefined
+  #failure: Failure | undefined
+  #isEnding = false
+
+  constructor(settings: RunSettings, subscription: Subscription, positions: Positions) {
+    this.settings = settings
+    this.positions = positions
+    this.#subscription = subscription
+    this.#logger = settings.logger.namespace('ConsumerGroup')
+    this.#patience = new Patience(settings.retry)
+    this.coordinator = new Coordinator(settings.cluster, { groupId: settings.groupId }, this.#patience)
+    this.#fetcher = new Fetcher({
+      ...settings,
+      logger: withoutRepeats(this.#logger),
+      onFetched: buffer => this.#runner.update(buffer),
+      onFailure: error => this.fail(error)
+    })
+    this.#runner = new Runner(settings, this.#fetcher, positions, ({ topic, partition }, isPaused) =>
+      this.setPaused([{ topic, partitions: [partition] }], isPaused)
+    )
+    this.ended = this.#run()
+  }
+
+  onLocated(partition: AssignedPartition): void {
+    this.#runner.update(partition)
+  }
+
+  fail(error: Failure): void {
+    this.#failure ??= error
+    this.#end()
+  }
+
+  /** Starts the stop. The caller must await the result directly, and then `ended`. */
+  async stop(): Promise<void> {
+    this.#runner.isRunning = false
+    this.#end()
+    if (this.#runner.running.size === 0) return
+    const isAwaiting = await findAwaiters()
+    for (const each of this.#runner.running.values()) if (isAwaiting(each.marker)) each.released.open()
+  }
+
+  /** Resolves when the handlers have returned, including those that the member has stopped waiting for. */
+  handlersReturned(): Promise<unknown> {
+    return Promise.all(Array.from(this.#runner.running.values(), each => each.ended.opened))
+  }
+
+  #end(): void {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    this.#wait = { sinceMs: performance.now(), reason: 'stop' }
+    this.#patience.setEnding(true)
+    this.#generation?.end()
+  }
+
+  seek(place: Place, offset: number): void {
+    const generation = this.#generation
+    const partition = generation?.byKey.get(keyOf(place))
+    if (partition === undefined || generation?.isEnding) this.#seeks.set(keyOf(place), { offset })
+    if (partition === undefined) return
+    partition.seek = { offset }
+    partition.seeks++
+    this.#runner.update(partition)
+  }
+
+  setPaused(topicPartitions: Parameters<Consumer['pause']>[0], isPaused: boolean): void {
+    const message = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${topicPartitions.length} topics`
+    this.#logger.info(message, { topicPartitions })
+    this.pauses[isPaused ? 'pause' : 'resume'](topicPartitions)
+    for (const each of this.#generation?.partitions ?? []) {
+      if (each.isPaused === this.pauses.isPaused(each.topic, each.partition)) continue
+      each.isPaused = !each.isPaused
+      this.#runner.update(each)
+    }
+  }
+
+  async commit(topics: TopicOffsets[]): Promise<void> {
+    if (this.#generation === undefined) await Promise.race([this.joined.opened, this.ended])
+    if (this.#generation === undefined)
+      throw new kafkajs.KafkaJSNonRetriableError('The consumer has not joined its group')
+    await this.#generation.commit(topics)
+  }
+
+  async #run(): Promise<Failure | undefined> {
+    const { cluster, emitter } = this.settings
+    const membership = new Membership(this.settings, this.coordinator, this.#subscription)
+    const timer = setInterval(() => this.#check(), CHECK_MS)
+    try {
+      await cluster.connect()
+      emitter.emit('consumer.connect')
+      await cluster.refreshMetadataIfNecessary()
+      for (let failures = 0; !this.#isEnding; ) {
+        const startMs = Date.now()
+        this.positions.beforeJoin()
+        const joined = await membership.join()
+        failures = joined === undefined ? failures + 1 : 0
+        await (joined === undefined ? pause(pauseMsAfter(failures)) : this.#consume(joined, startMs))
+      }
+    } catch (error) {
+      if (!this.#isEnding) this.fail(error as Failure)
+    }
+    clearInterval(timer)
+    this.#fetcher.close()
+    await Promise.all([membership.leave(), this.#runner.close()])
+    this.coordinator.close()
+    return this.#failure
+  }
+
+  async #consume(joined: Joined, startMs: number): Promise<void> {
+    if (this.#isEnding) return
+    const generation = this.#open(joined)
+    try {
+      // Before run() resolves, so that the group gets every record that is sent afterwards.
+      await generation.locate()
+      if (!generation.isEnding) {
+        this.#reportJoin(joined, startMs)
+        this.#runner.start(generation)
+        this.joined.open()
+      }
+      await generation.ending
+    } finally {
+      generation.end()
+      this.#wait ??= { sinceMs: performance.now(), reason: 'rebalance' }
+      await this.#runner.drain()
+      await generation.close()
+    }
+    for (const { key, seek } of generation.partitions) {
+      if (seek === undefined) this.#seeks.delete(key)
+      else this.#seeks.set(key, seek)
+    }
+    if (this.#isEnding) return
+    this.#wait = undefined
+    this.#reportRejoin(generation)
+  }
+
+  #open(joined: Joined): Generation {
+    const generation = new Generation(this, joined)
+    this.#generation = generation
+    this.pauses.assign(joined.assignment)
+    for (const each of generation.partitions) {
+      each.isPaused = this.pauses.isPaused(each.topic, each.partition)
+      each.seek = this.#seeks.get(each.key)
+      if (this.#seeks.delete(each.key)) each.seeks++
+    }
+    return generation
+  }
+
+  #reportJoin({ memberId, leaderId, groupProtocol }: Joined, startMs: number): void {
+    const { groupId, emitter } = this.settings
+    const memberAssignment = Object.fromEntries(this.pauses.assigned().map(each => [each.topic, each.partitions]))
+    const isLeader = memberId === leaderId
+    const duration = Date.now() - startMs
+    const payload = { groupId, memberId, leaderId, isLeader, memberAssignment, groupProtocol, duration }
+    emitter.emit('consumer.group_join', payload)
+    this.#logger.info('Consumer has joined the group', payload)
+  }
+
+  #reportRejoin({ joined: { memberId }, rejoinCause }: Generation): void {
+    const { groupId, emitter } = this.settings
+    const details = { groupId, memberId, error: rejoinCause?.message }
+    if (rejoinCause?.type === 'UNKNOWN_MEMBER_ID') {
+      this.#runner.logger.error('The coordinator is not aware of this member, re-joining the group', details)
+      return
+    }
+    this.#runner.logger.warn('The group is rebalancing, re-joining', details)
+    emitter.emit('consumer.rebalancing', { groupId, memberId })
+  }
+
+  #check(): void {
+    const timeout = checkHandlers(this.#runner, this.#wait)
+    if (timeout !== undefined) this.fail(timeout)
+    const generation = this.#generation
+    if (generation === undefined || generation.isEnding) return
+    const { cluster } = this.settings
+    this.#subscription.poll()
+    for (const topic of this.#subscription.topics.keys()) {
+      const error = cluster.errorOfTopic(topic)
+      if (error !== undefined && !isRetriable(error)) this.fail(error)
+    }
+    const before = generation.joined.sizes
+    const sizes = this.#subscription.sizes()
+    if (sizes.size !== before.size || [...sizes].some(([topic, size]) => before.get(topic) !== size))
+      generation.fail(errorOf(ErrorCode.REBALANCE_IN_PROGRESS))
+  }
+}

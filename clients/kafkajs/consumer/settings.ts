@@ -1,0 +1,112 @@
+// The options of a consumer and of its run(), with their defaults.
+import type { Assigner, ConsumerConfig, ConsumerRunConfig, Logger, RetryOptions } from 'kafkajs'
+import { READ_COMMITTED } from '../../../protocol/constants.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { FetchSizes } from '../fetch/plan.ts'
+import { Emitter, HANDLER_RETRY_DEFAULTS, kafkajs } from '../internals.ts'
+import { checkPositive, invalidOption } from '../option-checks.ts'
+import type { ConsumerOptions, DeadLetterOptions } from '../options.ts'
+
+const MIB = 1024 * 1024
+/** A member learns of a rebalance from a heartbeat, and the whole group waits until the last one has. */
+const HEARTBEAT_MS = 500
+/** The default of max.poll.interval.ms in Kafka's Java client. */
+const HANDLER_TIMEOUT_MS = 300_000
+
+export interface GivenOptions extends ConsumerConfig, ConsumerOptions {
+  readonly cluster: Cluster
+  readonly logger: Logger
+  readonly instrumentationEmitter?: Emitter
+  readonly isolationLevel?: number | undefined
+  /** For failed handlers. `retry` is for requests. */
+  readonly handlerRetry?: RetryOptions
+}
+
+export interface Settings extends FetchSizes {
+  readonly cluster: Cluster
+  readonly logger: Logger
+  readonly emitter: Emitter
+  readonly groupId: string
+  readonly assigners: Assigner[]
+  readonly sessionTimeout: number
+  readonly rebalanceTimeout: number
+  readonly heartbeatInterval: number
+  readonly handlerTimeout: number
+  readonly metadataMaxAge: number
+  readonly maxBufferedBytes: number
+  readonly isolationLevel: number
+  readonly rackId: string
+  readonly retry: RetryOptions
+  readonly handlerRetry: Required<RetryOptions>
+  readonly deadLetter: Required<DeadLetterOptions> | undefined
+  readonly commitInitialOffsets: boolean | undefined
+  readonly followNewTopics: boolean
+}
+
+export interface RunSettings extends Settings {
+  readonly autoCommit: boolean
+  /** These two are infinite if they are not set. */
+  readonly autoCommitInterval: number
+  readonly autoCommitThreshold: number
+  readonly eachBatchAutoResolve: boolean
+  readonly concurrency: number
+  readonly eachMessage: ConsumerRunConfig['eachMessage']
+  readonly eachBatch: ConsumerRunConfig['eachBatch']
+}
+
+/** kafkajs accepts numbers as text, as they come from environment variables. */
+const numberOr = (value: number | null | undefined, otherwise: number): number => Number(value ?? otherwise)
+
+export function settingsOf(given: GivenOptions): Settings {
+  checkPositive(given, 'handlerTimeout', 'maxBufferedBytes')
+  const { cluster, groupId, retry = {}, partitionAssigners = [kafkajs.PartitionAssigners.roundRobin] } = given
+  const logger = given.logger.namespace('Consumer')
+  const sessionTimeout = numberOr(given.sessionTimeout, 30_000)
+  const maxBytes = numberOr(given.maxBytes, 10 * MIB)
+  const handlerRetry = Object.entries(given.handlerRetry ?? retry).filter(([, value]) => value !== undefined)
+  return {
+    cluster,
+    logger: given.logger,
+    emitter: given.instrumentationEmitter ?? new Emitter(),
+    groupId,
+    assigners: partitionAssigners.map(create => create({ groupId, logger, cluster: cluster as never })),
+    sessionTimeout,
+    rebalanceTimeout: numberOr(given.rebalanceTimeout, 60_000),
+    heartbeatInterval: numberOr(given.heartbeatInterval, HEARTBEAT_MS),
+    handlerTimeout: given.handlerTimeout ?? Math.max(HANDLER_TIMEOUT_MS, sessionTimeout),
+    metadataMaxAge: numberOr(given.metadataMaxAge, 300_000),
+    minBytes: numberOr(given.minBytes, 1),
+    maxBytes,
+    maxBytesPerPartition: numberOr(given.maxBytesPerPartition, MIB),
+    maxWaitMs: numberOr(given.maxWaitTimeInMs, 5000),
+    maxBufferedBytes: given.maxBufferedBytes ?? Math.max(32 * MIB, 2 * maxBytes),
+    isolationLevel: given.isolationLevel ?? READ_COMMITTED,
+    rackId: given.rackId ?? '',
+    retry,
+    handlerRetry: { ...HANDLER_RETRY_DEFAULTS, ...Object.fromEntries(handlerRetry) },
+    deadLetter: given.deadLetter ? deadLetterOf(given.deadLetter) : undefined,
+    commitInitialOffsets: given.commitInitialOffsets,
+    followNewTopics: Boolean(given.followNewTopics)
+  }
+}
+
+function deadLetterOf({ topic, attempts = 5 }: DeadLetterOptions): Required<DeadLetterOptions> {
+  if (typeof topic !== 'string' || topic === '') throw invalidOption('deadLetter.topic', 'the name of a topic', topic)
+  if (!Number.isInteger(attempts) || attempts < 1)
+    throw invalidOption('deadLetter.attempts', 'a positive integer', attempts)
+  return { topic, attempts }
+}
+
+export function runSettingsOf(settings: Settings, config: ConsumerRunConfig): RunSettings {
+  const { autoCommit = true, eachBatchAutoResolve = true, eachMessage, eachBatch } = config
+  return {
+    ...settings,
+    autoCommit,
+    autoCommitInterval: numberOr(config.autoCommitInterval, Number.POSITIVE_INFINITY),
+    autoCommitThreshold: numberOr(config.autoCommitThreshold, Number.POSITIVE_INFINITY),
+    eachBatchAutoResolve,
+    concurrency: Math.max(1, Number(config.partitionsConsumedConcurrently) || 1),
+    eachMessage,
+    eachBatch
+  }
+}

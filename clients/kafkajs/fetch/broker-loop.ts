@@ -1,0 +1,213 @@
+// The fetch loop for one broker. It has one request in flight, and runs while any of its partitions has free buffer space.
+import type { Logger } from 'kafkajs'
+import { ErrorCode, isRetriable as isRetriableCode } from '../../../protocol/errors.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
+import { pause } from '../../pause.ts'
+import { keyOf } from '../by-topic.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { type Connection, FETCHES } from '../cluster/connections.ts'
+import { type Emitter, errorOf, type Failure } from '../internals.ts'
+import { ignore, isRetriable, pauseMsAfter, SILENCE_MS, whileSilent } from '../waiting.ts'
+import { corruptionAt, type PartitionBuffer } from './partition-buffer.ts'
+import { type FetchSizes, isFetchable, type Plan, planFetch, type Target } from './plan.ts'
+import type { ReadReplicas } from './read-replicas.ts'
+import { FetchSession } from './session.ts'
+
+type Response = ResponseOf<typeof fetch>
+
+/** The newest version with topic names. It also tells moldau that this is not stock kafkajs. */
+const FETCH_VERSION = 12
+/** Waiting this long for an open request is cheaper than reconnecting. */
+const TOLERATED_WAIT_MS = 50
+const SESSION_ERRORS: number[] = [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH]
+
+export interface FetchOptions extends FetchSizes {
+  readonly cluster: Cluster
+  readonly logger: Logger
+  readonly emitter: Emitter
+  readonly isolationLevel: number
+  /** The buffer has got records or a failure. */
+  onFetched(buffer: PartitionBuffer): void
+  /** A whole request has failed, and a retry cannot help. */
+  onFailure(error: Failure): void
+}
+
+export interface LoopOwner {
+  readonly replicas: ReadReplicas
+  /** The memory limit for one broker. */
+  readonly shareBytes: number
+  route(): void
+}
+
+export class BrokerLoop {
+  readonly #nodeId: number
+  readonly #options: FetchOptions
+  readonly #owner: LoopOwner
+  readonly #targets = new Map<string, Target>()
+  readonly #session = new FetchSession()
+  #open: { plan: Plan; connection: Connection } | undefined
+  /** When the broker should have responded. */
+  #dueMs = 0
+  #isRunning = false
+  #wasAborted = false
+
+  constructor(nodeId: number, options: FetchOptions, owner: LoopOwner) {
+    this.#nodeId = nodeId
+    this.#options = options
+    this.#owner = owner
+  }
+
+  add(buffer: PartitionBuffer): void {
+    const target = { buffer, failures: 0, isBackingOff: false, omittedSinceMs: undefined }
+    this.#targets.set(buffer.key, target)
+    // A failover or rebalance is rare enough to be worth a new connection.
+    const isAsked = this.#open?.plan.wanted.get(buffer.key)?.fetchOffset === buffer.fetchOffset
+    if (!isAsked && isFetchable(target, this.#options) && this.#dueMs > performance.now() + TOLERATED_WAIT_MS)
+      this.abort()
+  }
+
+  remove(buffer: PartitionBuffer): void {
+    this.#targets.delete(buffer.key)
+  }
+
+  /** The protocol cannot cancel a fetch, so this closes its connection. */
+  abort(): void {
+    if (this.#open === undefined) return
+    this.#wasAborted = true
+    this.#open.connection.cut()
+    this.#open = undefined
+  }
+
+  wake(): void {
+    if (!this.#isRunning) void this.#run()
+  }
+
+  #plan(): Plan | undefined {
+    return planFetch(this.#targets, this.#options, this.#owner.shareBytes, performance.now())
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    for (let failures = 0; this.#plan() !== undefined; ) {
+      this.#wasAborted = false
+      try {
+        await whileSilent(this.#fetch(), () => this.#checkOverdue())
+        failures = 0
+      } catch (error) {
+        this.#open = undefined
+        this.#session.reset()
+        if (this.#wasAborted || this.#targets.size === 0) continue
+        if (!isRetriable(error)) {
+          this.#options.onFailure(error as Failure)
+          break
+        }
+        await this.#recover([...this.#targets.values()], ++failures)
+      }
+    }
+    this.#isRunning = false
+  }
+
+  async #checkOverdue(): Promise<void> {
+    if (performance.now() < this.#dueMs + SILENCE_MS / 2) return
+    if (this.#targets.size === 0) this.abort()
+    else await this.#options.cluster.refreshIfOlder()
+  }
+
+  async #fetch(): Promise<void> {
+    const { cluster, emitter, isolationLevel } = this.#options
+    const nodeId = String(this.#nodeId)
+    const startMs = Date.now()
+    this.#dueMs = performance.now()
+    const connection = await cluster.connectionTo(this.#nodeId, FETCHES)
+    const plan = this.#plan()
+    if (plan === undefined) return
+    const { wanted, ...sizes } = plan
+    const request = {
+      ...sizes,
+      ...this.#session.fieldsFor(wanted),
+      isolationLevel,
+      rackId: this.#owner.replicas.rackId
+    }
+    this.#open = { plan, connection }
+    this.#dueMs = performance.now() + plan.maxWaitMs
+    emitter.emit('consumer.fetch_start', { nodeId })
+    const timeoutMs = plan.maxWaitMs + cluster.requestTimeoutMs
+    const response = (await connection.call(fetch, request, { maxVersion: FETCH_VERSION, timeoutMs }))!
+    this.#open = undefined
+    // kafkajs always reports 0 batches.
+    emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
+    if (response.errorCode === ErrorCode.NONE) this.#accept(response, plan)
+    else if (SESSION_ERRORS.includes(response.errorCode) && request.sessionEpoch > 0) this.#session.confirm(wanted, 0)
+    else throw Object.assign(errorOf(response.errorCode), { retriable: isRetriableCode(response.errorCode) })
+  }
+
+  #accept({ sessionId, responses }: Response, { wanted }: Plan): void {
+    this.#session.confirm(wanted, sessionId)
+    const failed: Target[] = []
+    let isRedirected = false
+    for (const { topic, partitions } of responses) {
+      for (const fetched of partitions) {
+        const key = keyOf({ topic, partition: fetched.partitionIndex })
+        const target = this.#targets.get(key)
+        // The partition has moved to another broker or offset since the request.
+        if (target === undefined || !wanted.has(key) || target.buffer.fetchOffset !== wanted.get(key)!.fetchOffset)
+          continue
+        if (fetched.errorCode !== ErrorCode.NONE) {
+          if (this.#isTransient(target, fetched.errorCode)) failed.push(target)
+        } else if (fetched.preferredReadReplica >= 0 && fetched.preferredReadReplica !== this.#nodeId) {
+          this.#owner.replicas.prefer(target.buffer, fetched.preferredReadReplica)
+          isRedirected = true
+        } else this.#store(target, fetched)
+      }
+    }
+    if (isRedirected) this.#owner.route()
+    if (failed.length > 0) void this.#backOff(failed)
+  }
+
+  #store(target: Target, fetched: Response['responses'][number]['partitions'][number]): void {
+    const { buffer } = target
+    const { fetchOffset } = buffer
+    target.failures = 0
+    buffer.highWatermark = fetched.highWatermark
+    if (!fetched.records?.length) return
+    buffer.append(fetched.records, fetched.abortedTransactions)
+    // The others come first in the next full request, because the first partitions can fill the response (KIP-74).
+    if (buffer.fetchOffset !== fetchOffset && this.#targets.delete(buffer.key)) this.#targets.set(buffer.key, target)
+    this.#options.onFetched(buffer)
+  }
+
+  /** Passes any other error to the reader. */
+  #isTransient({ buffer }: Target, code: number): boolean {
+    const { cluster, logger, onFetched } = this.#options
+    const { topic, partition, fetchOffset: offset } = buffer
+    const error = errorOf(code)
+    if (code === ErrorCode.KAFKA_STORAGE_ERROR)
+      logger.warn(`A partition cannot be read: ${error.message}`, { topic, partition, offset: String(offset) })
+    const isCorrupt = code === ErrorCode.CORRUPT_MESSAGE
+    if (cluster.leaderOf(buffer) !== this.#nodeId || (isRetriableCode(code) && !isCorrupt)) return true
+    buffer.failure = isCorrupt ? corruptionAt(buffer, offset!, 'the broker cannot read it') : error
+    onFetched(buffer)
+    return false
+  }
+
+  async #backOff(targets: Target[]): Promise<void> {
+    let failures = Number.POSITIVE_INFINITY
+    for (const each of targets) {
+      each.isBackingOff = true
+      failures = Math.min(failures, ++each.failures)
+    }
+    await this.#recover(targets, failures)
+    for (const each of targets) each.isBackingOff = false
+    this.wake()
+  }
+
+  /** New metadata moves partitions to other loops. */
+  async #recover(targets: Target[], failures: number): Promise<void> {
+    const pauseMs = pauseMsAfter(failures)
+    if (this.#targets.size > 0) this.#options.cluster.refreshIfOlder(pauseMs / 2).catch(ignore)
+    for (const { buffer } of targets) this.#owner.replicas.avoid(buffer)
+    this.#owner.route()
+    await pause(pauseMs)
+  }
+}

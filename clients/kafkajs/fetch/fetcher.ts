@@ -1,0 +1,57 @@
+// Keeps the buffers of a set of partitions filled, through leader changes. It knows nothing of groups or handlers.
+import { BrokerLoop, type FetchOptions, type LoopOwner } from './broker-loop.ts'
+import type { PartitionBuffer } from './partition-buffer.ts'
+import { ReadReplicas } from './read-replicas.ts'
+
+export interface FetcherOptions extends FetchOptions {
+  readonly maxBufferedBytes: number
+  readonly rackId: string
+}
+
+export class Fetcher implements LoopOwner {
+  readonly replicas: ReadReplicas
+  shareBytes = 0
+  readonly #options: FetcherOptions
+  readonly #loops = new Map<number, BrokerLoop>()
+  #routes = new Map<PartitionBuffer, BrokerLoop | undefined>()
+
+  constructor(options: FetcherOptions) {
+    this.#options = options
+    this.replicas = new ReadReplicas(options.cluster, options.rackId)
+    options.cluster.onMetadata.add(this.route)
+  }
+
+  /** Replaces the set of partitions. */
+  assign(buffers: PartitionBuffer[]): void {
+    for (const [buffer, loop] of this.#routes) loop?.remove(buffer)
+    this.#routes = new Map(buffers.map(each => [each, undefined]))
+    this.route()
+  }
+
+  /** Must be called after the reader has changed a buffer. */
+  wake(buffer: PartitionBuffer): void {
+    this.#routes.get(buffer)?.wake()
+  }
+
+  readonly route = (): void => {
+    const used = new Set<BrokerLoop>()
+    for (const [buffer, previous] of this.#routes) {
+      const nodeId = this.replicas.nodeOf(buffer)
+      const loop = this.#loops.get(nodeId) ?? new BrokerLoop(nodeId, this.#options, this)
+      this.#loops.set(nodeId, loop)
+      used.add(loop)
+      if (loop === previous) continue
+      previous?.remove(buffer)
+      loop.add(buffer)
+      this.#routes.set(buffer, loop)
+    }
+    this.shareBytes = this.#options.maxBufferedBytes / used.size
+    for (const loop of used) loop.wake()
+  }
+
+  close(): void {
+    this.#options.cluster.onMetadata.delete(this.route)
+    this.assign([])
+    for (const loop of this.#loops.values()) loop.abort()
+  }
+}

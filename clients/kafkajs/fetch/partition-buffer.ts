@@ -1,0 +1,109 @@
+// The fetched records of one partition, as bytes. They are kept until the reader has moved past them, so that a pause or a
+// retry needs no further fetch.
+import { baseOffset, endOfBatch, hasRightCrc, lastOffset, MAGIC, magic } from '../../../protocol/records/batch.ts'
+import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
+import { isBadBatch } from '../../../protocol/records/records.ts'
+import { keyOf, type Place } from '../by-topic.ts'
+import { type Failure, kafkajs } from '../internals.ts'
+
+/** Records are copied out of a response that is this many times larger, so that they do not keep it in memory. */
+const COPY_RATIO = 8
+
+/** The complete batches of one response, with verified checksums. */
+export interface Chunk {
+  readonly fromOffset: number
+  readonly endOffset: number
+  readonly records: Buffer
+  readonly aborted: readonly AbortedTransaction[] | null
+}
+
+export class PartitionBuffer implements Place {
+  readonly topic: string
+  readonly partition: number
+  readonly key: string
+  /** Without gaps, up to `fetchOffset`. */
+  readonly chunks: Chunk[] = []
+  bytes = 0
+  highWatermark = -1
+  /** Undefined while the reader has no position. */
+  fetchOffset: number | undefined
+  /** Why `fetchOffset` cannot be fetched. It concerns the reader only after the last chunk. */
+  failure: Failure | undefined
+  /** Set by the reader. The partition is not fetched, and its records are dropped if others need the memory. */
+  isSuspended = false
+  /** Set by the reader. The records do not count towards the memory limit, so a slow partition stops no other. */
+  isInUse = false
+  #position: number | undefined
+
+  constructor(place: Place) {
+    this.topic = place.topic
+    this.partition = place.partition
+    this.key = keyOf(place)
+  }
+
+  /** Sets the offset that the reader needs next. */
+  moveTo(position: number): void {
+    this.#position = position
+    const firstOffset = this.chunks[0]?.fromOffset ?? this.fetchOffset
+    if (firstOffset === undefined || position < firstOffset || position > this.fetchOffset!) this.clear()
+    while (this.chunks.length > 0 && this.chunks[0]!.endOffset <= position)
+      this.bytes -= this.chunks.shift()!.records.length
+  }
+
+  /** The records from the reader's position on will be fetched again. */
+  clear(): void {
+    this.chunks.length = 0
+    this.bytes = 0
+    this.failure = undefined
+    this.fetchOffset = this.#position
+  }
+
+  /** Messages are views of the chunks, and a handler may have written to those that it gets again. */
+  clearIfModified(): void {
+    if (this.chunks.some(each => scan(each.records).isCorrupt)) this.clear()
+  }
+
+  /** Takes the response for `fetchOffset`. */
+  append(fetched: Buffer, aborted: Chunk['aborted']): void {
+    const fromOffset = this.fetchOffset!
+    const { length, endOffset, isCorrupt } = scan(fetched)
+    if (endOffset > fromOffset) {
+      const view = fetched.subarray(0, length)
+      const records = length * COPY_RATIO < fetched.buffer.byteLength ? Buffer.from(view) : view
+      this.chunks.push({ fromOffset, endOffset, records, aborted })
+      this.bytes += length
+      this.fetchOffset = endOffset
+    }
+    if (isCorrupt) this.failure = corruptionAt(this, this.fetchOffset!, 'its checksum or length is wrong')
+  }
+}
+
+/** Retriable, because another fetch or replica may return intact records. */
+export function corruptionAt({ topic, partition }: Place, offset: number, reason: string): Failure {
+  const message = `The batch at offset ${offset} of topic ${topic}, partition ${partition} is corrupt: ${reason}`
+  const details = { type: 'CORRUPT_MESSAGE', code: 2, retriable: true }
+  return new kafkajs.KafkaJSProtocolError(Object.assign(new Error(message), details))
+}
+
+/** In message formats 0 and 1, an entry has the offset of its last message. */
+export function endOffsetOf(records: Buffer, at: number): number {
+  return (magic(records, at) === MAGIC ? lastOffset(records, at) : baseOffset(records, at)) + 1
+}
+
+/** Finds the end of the intact batches. A broker may end a response within a batch. */
+function scan(records: Buffer): { length: number; endOffset: number; isCorrupt: boolean } {
+  let length = 0
+  let endOffset = -1
+  try {
+    for (let end = endOfBatch(records, 0); end >= 0; end = endOfBatch(records, end)) {
+      if (magic(records, length) === MAGIC && !hasRightCrc(records, length))
+        return { length, endOffset, isCorrupt: true }
+      endOffset = endOffsetOf(records, length)
+      length = end
+    }
+  } catch (error) {
+    if (!isBadBatch(error)) throw error
+    return { length, endOffset, isCorrupt: true }
+  }
+  return { length, endOffset, isCorrupt: false }
+}

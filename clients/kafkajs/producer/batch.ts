@@ -1,0 +1,136 @@
+// One record batch on its way to a partition. Sends encode their messages directly into it.
+import {
+  attributesOf,
+  BATCH_HEADER_BYTES,
+  NO_PRODUCER_ID,
+  NO_TIMESTAMP,
+  setCrc,
+  writeHeader
+} from '../../../protocol/records/batch.ts'
+import { RecordsWriter } from '../../../protocol/records/builder.ts'
+import { RecordCursor } from '../../../protocol/records/records.ts'
+import { compressed } from '../codecs.ts'
+import type { Identity } from '../internals.ts'
+import type { Failures } from '../waiting.ts'
+import type { CheckedMessage } from './messages.ts'
+import type { Send, Settings } from './open-sends.ts'
+
+const PRODUCER_ID_AT = 43
+
+/** The records that one send has in a batch. */
+interface Part {
+  readonly send: Send
+  /** The position of this part's result among those of the send. */
+  readonly index: number
+  readonly count: number
+}
+
+export interface Stamp {
+  readonly identity: Identity
+  readonly sequence: number
+}
+
+export class Batch {
+  readonly firstSend: Send
+  readonly parts: Part[] = []
+  readonly failures: Failures = { count: 0, sinceMs: 0 }
+  recordCount = 0
+  /** True while further sends may be added. */
+  isOpen = true
+  /** True if the batch must not share a request with other sends. */
+  isIsolated = false
+  /** True if an attempt may have stored the batch. */
+  isInDoubt = false
+  /** The same in all attempts, so that the leader recognizes a duplicate. */
+  stamp: Stamp | undefined
+  readonly #writer: RecordsWriter
+  #compressed: Buffer | undefined
+  #baseTimestamp = NO_TIMESTAMP
+  #maxTimestamp = NO_TIMESTAMP
+
+  constructor(firstSend: Send, expectedBytes: number) {
+    this.firstSend = firstSend
+    this.#writer = new RecordsWriter(expectedBytes, BATCH_HEADER_BYTES)
+  }
+
+  /** Before compression. */
+  get bytes(): number {
+    return this.#writer.sizeInBytes
+  }
+
+  /** True if all its sends have missed their deadlines. */
+  get isAbandoned(): boolean {
+    return this.parts.every(each => each.send.hasEnded)
+  }
+
+  hasSettings({ acks, timeout, compression }: Settings): boolean {
+    const own = this.firstSend.settings
+    return own.acks === acks && own.timeout === timeout && own.compression === compression
+  }
+
+  append(send: Send, index: number, messages: readonly CheckedMessage[]): void {
+    const nowMs = Date.now()
+    for (const each of messages) this.#writer.record(this.#deltaOf(each.timestamp ?? nowMs), this.recordCount++, each)
+    this.parts.push({ send, index, count: messages.length })
+    // Differences to such a base would round the timestamps of other sends.
+    if (!Number.isSafeInteger(this.#baseTimestamp)) this.isOpen = false
+  }
+
+  #deltaOf(timestamp: number): number {
+    if (this.recordCount === 0) this.#baseTimestamp = timestamp
+    if (timestamp > this.#maxTimestamp) this.#maxTimestamp = timestamp
+    return timestamp - this.#baseTimestamp
+  }
+
+  /** One batch for each send, without a stamp. */
+  split(): Batch[] {
+    const cursor = new RecordCursor(this.#withHeader(this.#writer.written, 0), 0)
+    return this.parts.map(part => {
+      const single = new Batch(part.send, 0)
+      single.isOpen = false
+      single.parts.push(part)
+      while (single.recordCount < part.count && cursor.next()) {
+        const delta = single.#deltaOf(this.#baseTimestamp + cursor.timestampDelta)
+        single.#writer.recordOf(delta, single.recordCount++, cursor.payload.subarray(cursor.bodyAt, cursor.end))
+      }
+      return single
+    })
+  }
+
+  async compress(): Promise<void> {
+    if (this.#compressed !== undefined) return
+    const { written } = this.#writer
+    const records = await compressed(this.firstSend.settings.compression, written.subarray(BATCH_HEADER_BYTES))
+    this.#compressed = Buffer.concat([written.subarray(0, BATCH_HEADER_BYTES), records])
+  }
+
+  /** The bytes for a Produce request. */
+  seal(transactional: boolean): Buffer {
+    const attributes = attributesOf({ transactional })
+    return this.#compressed === undefined
+      ? this.#withHeader(this.#writer.written, attributes)
+      : this.#withHeader(this.#compressed, attributes | this.firstSend.settings.compression)
+  }
+
+  /** Fields that do not apply are 0, as in kafkajs. Consumers see them in `batchContext`. */
+  #withHeader(bytes: Buffer, attributes: number): Buffer {
+    const producerId = this.stamp?.identity.getProducerId() ?? NO_PRODUCER_ID
+    writeHeader(bytes, {
+      baseOffset: 0,
+      partitionLeaderEpoch: 0,
+      attributes,
+      lastOffsetDelta: this.recordCount - 1,
+      baseTimestamp: this.#baseTimestamp,
+      maxTimestamp: this.#maxTimestamp,
+      producerId: Number(producerId),
+      producerEpoch: this.stamp?.identity.getProducerEpoch() ?? 0,
+      baseSequence: this.stamp?.sequence ?? 0,
+      recordCount: this.recordCount
+    })
+    if (!Number.isSafeInteger(Number(producerId))) {
+      bytes.writeBigInt64BE(BigInt(producerId), PRODUCER_ID_AT)
+      setCrc(bytes, 0)
+    }
+    return bytes
+  }
+}

@@ -1,0 +1,27 @@
+// Limits the log of an outage, during which each broker is tried several times a second.
+import type { Logger } from 'kafkajs'
+
+const QUIET_MS = 60_000
+
+/** Logs a warning or error at the debug level if it was logged for the same broker and topic in the last minute. */
+export function withoutRepeats(logger: Logger, loggedMs = new Map<string, number>()): Logger {
+  const logAt =
+    (level: 'warn' | 'error') =>
+    (message: string, extra?: { broker?: string; topic?: string; error?: string }): void => {
+      const nowMs = performance.now()
+      for (const [key, ms] of loggedMs) {
+        if (nowMs < ms + QUIET_MS) break
+        loggedMs.delete(key)
+      }
+      const key = `${message} ${extra?.broker} ${extra?.topic} ${extra?.error}`
+      const isRepeat = loggedMs.has(key)
+      if (!isRepeat) loggedMs.set(key, nowMs)
+      logger[isRepeat ? 'debug' : level](message, extra)
+    }
+  return {
+    ...logger,
+    warn: logAt('warn'),
+    error: logAt('error'),
+    namespace: (name, level) => withoutRepeats(logger.namespace(name, level), loggedMs)
+  }
+}

@@ -1,0 +1,185 @@
+// The handlers of a `moldau/kafkajs` consumer: slow, hung, failing, pausing and stopping.
+// Runs alone: its brokers stop when the last test of the process has ended.
+import type { ConsumerConfig, ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
+import tap, { type Test, test } from 'tap'
+import { Latch } from '../../../clients/kafkajs/waiting.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { nextEvent, numbers, Stage, spread } from './stage.ts'
+
+type Crash = { error: Error & { retryCount?: number }; restart: boolean }
+
+const broker = await startBroker()
+tap.teardown(() => broker.stop())
+const retry = { initialRetryTime: 1 }
+
+/** A consumer that will read `count` records, which are spread over the partitions. */
+async function backlog(
+  t: Test,
+  count: number,
+  partitions = 1,
+  config: Partial<ConsumerConfig> = {},
+  client: Partial<KafkaConfig> = {}
+) {
+  const stage = await new Stage(t, broker, client).create(partitions)
+  await broker.produce(stage.topic, spread(numbers(count), partitions))
+  const consumer = await stage.consumer({ heartbeatInterval: 20, ...config })
+  await consumer.subscribe({ topic: stage.topic, fromBeginning: true })
+  /** Each message counts as handled before `action` runs. */
+  const run = (action: (value: string, payload: EachMessagePayload) => unknown, more: ConsumerRunConfig = {}) =>
+    consumer.run({
+      ...more,
+      async eachMessage(payload) {
+        await stage.eachMessage(payload)
+        await action(String(payload.message.value), payload)
+      }
+    })
+  return { stage, consumer, run }
+}
+
+test('heartbeats continue while a handler waits, and so do the other partitions', async t => {
+  const { stage, consumer, run } = await backlog(t, 2, 2, { maxBufferedBytes: 1 })
+  const slow = new Latch()
+  await run(value => value === '0' && slow.opened, { partitionsConsumedConcurrently: 2 })
+  await stage.handledWith(numbers(2))
+  await nextEvent(consumer, 'consumer.heartbeat', 3)
+  await broker.produce(stage.topic, spread(['2', '3'], 2))
+  t.strictSame(await stage.handledWith(['3']), ['0', '1', '3'])
+  slow.open()
+  t.strictSame([await stage.handledWith(['2']), stage.joins], [numbers(4), 1])
+})
+
+test('a hung handler is reported and gives up its partitions; if it returns, its record is not repeated', async t => {
+  const { stage, consumer, run } = await backlog(t, 3, 1, { handlerTimeout: 500, retry })
+  const hung = new Latch()
+  const crash = nextEvent<Crash>(consumer, 'consumer.crash')
+  await run(value => value === '1' && hung.opened)
+  t.match(await crash, { restart: true, error: { message: /offset 1 .* handlerTimeout of 500 ms/ } })
+  t.strictSame([await stage.memberCount(), await stage.committed()], [0, ['1']])
+  hung.open()
+  t.strictSame(await stage.handledWith(['2']), numbers(3))
+})
+
+test('a member rejoins in a rebalance that its handler outlasts', async t => {
+  const { stage, consumer, run } = await backlog(t, 1, 1, { rebalanceTimeout: 200 })
+  const slow = new Latch()
+  await run(() => slow.opened)
+  await stage.handledWith(['0'])
+  await Promise.all([nextEvent(consumer, 'consumer.group_join'), stage.consumer().then(each => each.run(stage))])
+  t.equal(await stage.memberCount(), 2)
+  slow.open()
+})
+
+test('heartbeat() rejects during a rebalance, which commits the resolved offsets and is no crash', async t => {
+  const { stage, consumer } = await backlog(t, 2, 1, { retry: { retries: 0 } })
+  consumer.on('consumer.crash', () => t.fail('crashed'))
+  await consumer.run({
+    async eachBatch({ batch, resolveOffset, heartbeat }) {
+      await stage.eachMessage({ message: batch.messages[0] } as EachMessagePayload)
+      resolveOffset(batch.firstOffset()!)
+      while (batch.firstOffset() === '0') await stage.memberCount().then(heartbeat)
+    }
+  })
+  await stage.handledWith(['0'])
+  await (await stage.consumer()).run(stage)
+  t.strictSame(await stage.handledWith(['1']), numbers(2))
+})
+
+test('a commit during a stop is stored, and one after it is rejected', async t => {
+  const { stage, consumer, run } = await backlog(t, 1)
+  const commit = () => consumer.commitOffsets([{ topic: stage.topic, partition: 0, offset: '1' }])
+  await run(() => nextEvent(consumer, 'consumer.heartbeat', 2).then(commit), { autoCommit: false })
+  await stage.handledWith(['0'])
+  await consumer.disconnect()
+  t.strictSame(await stage.committed(), ['1'])
+  await t.rejects(commit())
+})
+
+for (const [isAwaited, committed] of [
+  [true, '1'],
+  [false, '2']
+] as const) {
+  test(`disconnect() in a handler, awaited: ${isAwaited}`, async t => {
+    const { stage, consumer, run } = await backlog(t, 3, 1, { rebalanceTimeout: 1_000_000 })
+    const disconnected = nextEvent(consumer, 'consumer.disconnect')
+    await run(async value => {
+      if (value !== '1') return
+      const done = consumer.disconnect()
+      await (isAwaited ? done : nextEvent(consumer, 'consumer.heartbeat', 2))
+    })
+    await disconnected
+    t.strictSame([stage.handled, await stage.committed(), await stage.memberCount()], [numbers(2), [committed], 0])
+  })
+}
+
+test('pause(), resume() and seek() open no connection', async t => {
+  const { stage, consumer, run } = await backlog(t, 6, 2)
+  await run((_, { pause }) => void nextEvent(consumer, 'consumer.heartbeat').then(pause()))
+  await stage.handledWith(['0'])
+  const { connections } = stage
+  await stage.handledWith(numbers(6))
+  consumer.seek({ topic: stage.topic, partition: 1, offset: '2' })
+  await stage.until(() => stage.handled.length === 7)
+  t.strictSame([stage.handled.at(-1), stage.connections], ['5', connections])
+})
+
+test('a paused partition does not keep the memory that another one needs', async t => {
+  const { stage, run } = await backlog(t, 4, 2, { maxBufferedBytes: 1 })
+  await run((value, { pause }) => value === '0' && pause())
+  await stage.handledWith(['0'])
+  await broker.produce(stage.topic, spread(['5'], 2))
+  t.strictSame(await stage.handledWith(['5']), ['0', '1', '3', '5'])
+})
+
+test("a handler is retried five times, whatever the client's retries, and gets an unmodified message", async t => {
+  const client = { retry: { ...retry, retries: 100, restartOnFailure: async () => false } }
+  const { stage, consumer, run } = await backlog(t, 1, 1, { maxWaitTimeInMs: 10 }, client)
+  const crash = nextEvent<Crash>(consumer, 'consumer.crash')
+  await run((_, { message }) => Promise.reject(new Error(String(message.value!.fill('x')))))
+  t.match((await crash).error, { name: 'KafkaJSNumberOfRetriesExceeded', retryCount: 5 })
+  t.strictSame(stage.handled, Array(6).fill('0'))
+})
+
+test('the pause before a retry holds up neither another partition nor disconnect()', async t => {
+  const { stage, consumer, run } = await backlog(t, 1, 2, { retry: { initialRetryTime: 1e6, maxRetryTime: 1e6 } })
+  await run(value => value === '0' && Promise.reject(new Error('failed')))
+  await stage.handledWith(['0'])
+  await broker.produce(stage.topic, spread(['1'], 2))
+  await stage.handledWith(['1'])
+  await consumer.disconnect()
+  t.strictSame(await stage.committed(), ['-1', '1'])
+})
+
+for (const handler of ['eachMessage', 'eachBatch']) {
+  test(`${handler}: only the record that keeps failing goes to the dead-letter topic`, async t => {
+    const deadLetter = { topic: `dead-${handler}`, attempts: 3 }
+    const { stage, consumer } = await backlog(t, 4, 1, { deadLetter, retry })
+    const handle = async (messages: EachMessagePayload['message'][]): Promise<void> => {
+      const bad = messages.find(each => each.offset === '1')
+      if (bad) bad.value = null
+      if (bad) throw new SyntaxError('no JSON')
+      for (const message of messages) await stage.eachMessage({ message } as EachMessagePayload)
+    }
+    await consumer.run(
+      handler === 'eachBatch'
+        ? { eachBatch: each => handle(each.batch.messages) }
+        : { eachMessage: each => handle([each.message]) }
+    )
+    t.strictSame(await stage.handledWith(['3']), ['0', '2', '3'])
+    const reader = await stage.consumer({ groupId: deadLetter.topic })
+    await reader.subscribe({ topic: deadLetter.topic, fromBeginning: true })
+    const { message } = await new Promise<EachMessagePayload>(resolve =>
+      reader.run({ eachMessage: async each => resolve(each) })
+    )
+    const facts = ['topic', 'offset', 'delivery.count', 'message'].map(name => message.headers![`__dlq.errors.${name}`])
+    t.strictSame([message.value, ...facts].map(String), ['1', stage.topic, '1', '3', 'no JSON'])
+    t.equal((await broker.records(deadLetter.topic)).length, 1)
+  })
+}
+
+test('a record that cannot be written to the dead-letter topic is not skipped', async t => {
+  const { stage, consumer, run } = await backlog(t, 3, 1, { deadLetter: { topic: 'not a name', attempts: 1 } })
+  const crash = nextEvent<Crash>(consumer, 'consumer.crash')
+  await run(value => value === '1' && Promise.reject(new Error('failed')))
+  t.match((await crash).error.message, /Offset 1 .* was not written to the dead-letter topic/)
+  t.strictSame([stage.handled, await stage.committed()], [numbers(2), ['1']])
+})
