@@ -161,7 +161,8 @@ export class Positions {
     const [firsts, ends] = await Promise.all([list(EARLIEST), list(LATEST)])
     const offsets = new Map<AssignedPartition, number>()
     for (const each of partitions) {
-      const [first, end] = [firsts.get(each.key), ends.get(each.key)]
+      const first = firsts.get(each.key)
+      const end = ends.get(each.key)
       if (first !== undefined && end !== undefined) offsets.set(each, this.#offsetWithin(each, first, end))
     }
     const moved = [...offsets].filter(([each, offset]) => offset !== each.position)
