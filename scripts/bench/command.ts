@@ -1,4 +1,5 @@
 // What the commands of the benchmark share: they list and select rows, run them, and show the progress.
+import { type ParseArgsConfig, parseArgs } from 'node:util'
 import type { RowResult } from './report.ts'
 import { type RunOptions, runRow } from './run.ts'
 import type { Subject } from './subjects/subject.ts'
@@ -11,6 +12,38 @@ export const elapsed = (): string => `${Math.round((performance.now() - startedM
 export function failWith(text: string): never {
   console.error(`bench: ${text}`)
   process.exit(2)
+}
+
+export function valuesOf<T extends NonNullable<ParseArgsConfig['options']>>(
+  args: string[],
+  options: T
+): ReturnType<typeof parseArgs<{ args: string[]; options: T }>>['values'] {
+  try {
+    return parseArgs({ args, options }).values
+  } catch (error) {
+    return failWith(`${(error as Error).message}; --help lists the options`)
+  }
+}
+
+export function chosen<T extends { readonly name: string }>(
+  kind: string,
+  all: readonly T[],
+  list: string | undefined
+): T[] {
+  const names = list?.split(',') ?? all.map(each => each.name)
+  const unknown = names.find(name => !all.some(each => each.name === name))
+  if (unknown !== undefined) failWith(`no ${kind} is called ${unknown}; --help lists them`)
+  return all.filter(each => names.includes(each.name))
+}
+
+export function numberOf<Flag extends string>(
+  values: Record<NoInfer<Flag>, string>,
+  flag: Flag,
+  least: number
+): number {
+  const number = Number(values[flag])
+  if (Number.isFinite(number) && number >= least) return number
+  return failWith(`--${flag} takes a number of at least ${least}, not ${values[flag]}`)
 }
 
 export const WARM_OPTIONS = { warm: { type: 'string' }, 'warm-limit': { type: 'string', default: '240' } } as const

@@ -58,6 +58,12 @@ export function selfTimes(profile: CpuProfile, { fromMicros, untilMicros }: Span
   return [...micros].map(([name, each]) => ({ name, ms: each / 1000, share: each / total })).sort((a, b) => b.ms - a.ms)
 }
 
+export function printSelfTimes(times: readonly SelfTime[]): void {
+  for (const { name, ms, share } of times.slice(0, LINES)) {
+    console.log(`  ${(share * 100).toFixed(1).padStart(5)} %  ${ms.toFixed(0).padStart(6)} ms  ${name}`)
+  }
+}
+
 function nameOf({ functionName, url, lineNumber }: ProfileNode['callFrame']): string {
   if (url === '') return functionName || '(native)'
   const file = url.startsWith('node:') ? url : url.split('/').slice(-3).join('/')
@@ -120,9 +126,7 @@ async function profiled(row: Row, build: string, place: SubjectOptions, options:
     untilMicros: fromMicros + options.seconds * 1e6
   })
   console.log(`\nself time of the broker's functions while it was measured: ${join(directory, file)}`)
-  for (const { name, ms, share } of times.slice(0, LINES)) {
-    console.log(`  ${(share * 100).toFixed(1).padStart(5)} %  ${ms.toFixed(0).padStart(6)} ms  ${name}`)
-  }
+  printSelfTimes(times)
   if (row.secured?.[0] !== 'with-authorizer') return
   const share = times.filter(({ name }) => AUTHORIZATION.test(name)).reduce((sum, each) => sum + each.share, 0)
   console.log(`\nauthorization takes ${(share * 100).toFixed(2)} % of the busy time of the event loop`)

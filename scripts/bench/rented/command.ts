@@ -1,10 +1,9 @@
 // `npm run bench -- rented`: its options and subjects.
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
-import { elapsed, failWith, progress } from '../command.ts'
+import { chosen, elapsed, failWith, numberOf, progress, valuesOf } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
 import { OWN_PROGRAM } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
@@ -58,33 +57,13 @@ interface Run {
   readonly plan: Plan
 }
 
-function valuesOf(args: string[]) {
-  try {
-    return parseArgs({ args, options: OPTIONS }).values
-  } catch (error) {
-    return failWith(`${(error as Error).message}; --help lists the options`)
-  }
-}
-
-function chosen<T extends { readonly name: string }>(kind: string, all: readonly T[], list: string | undefined): T[] {
-  const names = list?.split(',') ?? all.map(each => each.name)
-  const unknown = names.find(name => !all.some(each => each.name === name))
-  if (unknown !== undefined) failWith(`no ${kind} is called ${unknown}; --help lists them`)
-  return all.filter(each => names.includes(each.name))
-}
-
-function planOf(values: ReturnType<typeof valuesOf>): Plan {
-  const numberOf = (flag: 'warm' | 'rounds' | 'seconds', least: number) => {
-    const number = Number(values[flag])
-    if (Number.isFinite(number) && number >= least) return number
-    return failWith(`--${flag} takes a number of at least ${least}, not ${values[flag]}`)
-  }
+function planOf(values: ReturnType<typeof valuesOf<typeof OPTIONS>>): Plan {
   return {
     subjects: [...new Set(values.subjects.split(','))],
     disks: chosen('disk', DISKS, values.disks),
-    warmSeconds: numberOf('warm', 0),
-    rounds: numberOf('rounds', 1),
-    seconds: numberOf('seconds', 0.1)
+    warmSeconds: numberOf(values, 'warm', 0),
+    rounds: numberOf(values, 'rounds', 1),
+    seconds: numberOf(values, 'seconds', 0.1)
   }
 }
 
@@ -128,7 +107,7 @@ async function measureAll(runs: readonly Run[], rows: readonly Row[], isProxy: b
 
 /** Returns the exit status. */
 export async function benchRented(args: string[]): Promise<number> {
-  const values = valuesOf(args)
+  const values = valuesOf(args, OPTIONS)
   if (values.help) {
     console.log(HELP)
     return 0

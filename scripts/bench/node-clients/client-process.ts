@@ -1,0 +1,57 @@
+// Starts the process of a client, and lets it run rounds.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { atWorst, ended } from '../subjects/launch.ts'
+import type { Round } from './meter.ts'
+import type { Order, Task } from './program.ts'
+
+const HANG_MS = 120_000
+
+export class ClientProcess {
+  readonly name: string
+  /** Why the process runs no further rounds. The other clients of the row continue. */
+  failure: string | undefined
+  readonly #child: ChildProcess
+  readonly #exited = new AbortController()
+
+  constructor(task: Task) {
+    this.name = task.client.name
+    this.#child = fork(join(import.meta.dirname, 'program.js'), [JSON.stringify(task)], {
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      // Stock kafkajs causes a warning about negative timeouts in each process.
+      execArgv: ['--no-warnings'],
+      serialization: 'advanced'
+    })
+    const cancel = atWorst(() => this.#child.kill('SIGKILL'))
+    this.#child.once('exit', (code, signal) => {
+      cancel()
+      this.failure ??= `its process ended with ${signal ?? `status ${code}`}`
+      this.#exited.abort()
+    })
+  }
+
+  /** Undefined after a failure. */
+  async run(order: Order): Promise<Round | undefined> {
+    if (this.failure !== undefined) return undefined
+    const giveUp = () => {
+      this.failure = 'a round did not end'
+      this.#child.kill('SIGKILL')
+    }
+    const timer = setTimeout(giveUp, 2 * order.seconds * 1000 + HANG_MS)
+    try {
+      this.#child.send(order)
+      const [round] = await once(this.#child, 'message', { signal: this.#exited.signal })
+      return round
+    } catch (error) {
+      this.failure ??= String(error)
+      return undefined
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  end(): Promise<void> {
+    return ended(this.#child, 'SIGKILL')
+  }
+}

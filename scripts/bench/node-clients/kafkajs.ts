@@ -1,0 +1,44 @@
+// Runs the workloads with stock kafkajs, or with a build of `moldau/kafkajs`.
+import type Kafkajs from 'kafkajs'
+import { compress, decompress } from '../../../protocol/records/compression.ts'
+import type { Library, Place } from './library.ts'
+
+const MAX_BATCH_BYTES = 2 ** 30
+
+/** Stock kafkajs has no lz4. It gets moldau's codec, so that the rows compare the clients alone. */
+export function addLz4({ CompressionCodecs, CompressionTypes }: typeof Kafkajs): void {
+  CompressionCodecs[CompressionTypes.LZ4] = () => ({
+    compress: async (encoder: { buffer: Buffer }) => compress('lz4', encoder.buffer),
+    decompress: async (bytes: Buffer) => decompress('lz4', bytes, MAX_BATCH_BYTES)
+  })
+}
+
+export function withKafkajs({ Kafka, CompressionTypes, logLevel }: typeof Kafkajs, { brokers, topic }: Place): Library {
+  const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+  return {
+    async producer({ isIdempotent = false, codec }) {
+      const compression = codec === 'lz4' ? CompressionTypes.LZ4 : CompressionTypes.None
+      const producer = kafka.producer({ idempotent: isIdempotent })
+      await producer.connect()
+      return messages => producer.send({ topic, messages, compression })
+    },
+
+    async consumer({ groupId, handler, maxWaitMs, onRecord }) {
+      const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: maxWaitMs })
+      let assigned = 0
+      consumer.on('consumer.group_join', ({ payload }) => {
+        assigned = payload.memberAssignment[topic]?.length ?? 0
+      })
+      const handlers: Kafkajs.ConsumerRunConfig = {
+        eachMessage: async ({ message }) => onRecord(message),
+        eachBatch: async ({ batch }) => {
+          for (const message of batch.messages) onRecord(message)
+        }
+      }
+      await consumer.connect()
+      await consumer.subscribe({ topic, fromBeginning: true })
+      await consumer.run({ [handler]: handlers[handler] })
+      return { assignedPartitions: () => assigned, close: () => consumer.disconnect() }
+    }
+  }
+}
