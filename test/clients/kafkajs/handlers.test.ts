@@ -1,7 +1,8 @@
 // The handlers of a `moldau/kafkajs` consumer: slow, hung, failing, pausing and stopping.
 // Runs alone: its brokers stop when the last test of the process has ended.
-import type { ConsumerConfig, ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
+import type { ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
 import tap, { type Test, test } from 'tap'
+import type { ConsumerConfig } from '../../../clients/kafkajs/types.ts'
 import { Latch } from '../../../clients/kafkajs/waiting.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { nextEvent, numbers, Stage, spread } from './stage.ts'

@@ -2,16 +2,11 @@
 // kafkajs, to show that a test fails there. Its time limits are an hour, so a client that waits for one fails the test.
 import { EventEmitter, once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import plain, {
-  type ConsumerConfig,
-  type EachMessagePayload,
-  type KafkaConfig,
-  type LogEntry,
-  type ProducerConfig
-} from 'kafkajs'
+import plain, { type EachMessagePayload, type KafkaConfig, type LogEntry } from 'kafkajs'
 import type { Test } from 'tap'
 import type { Inspection } from '../../../clients/index.ts'
 import { Kafka } from '../../../clients/kafkajs/index.ts'
+import type { Kafka as Client, ConsumerConfig, ProducerConfig } from '../../../clients/kafkajs/types.ts'
 
 const HOUR_MS = 3_600_000
 const KEYS = { Produce: 0, Fetch: 1, JoinGroup: 11, EndTxn: 26, SaslAuthenticate: 36 }
@@ -38,7 +33,7 @@ let stages = 0
 export class Stage {
   /** Also the id of the group. */
   readonly topic = `topic-${stages++}`
-  readonly kafka: plain.Kafka
+  readonly kafka: Client
   readonly admin: plain.Admin
   readonly logs: LogEntry['log'][] = []
   readonly handled: string[] = []
