@@ -43,7 +43,7 @@ export class Cluster extends PlainCluster {
       return seeds.latest
     }
     super({ ...options, brokers: noteSeeds })
-    this.requestTimeoutMs = options.requestTimeout ?? REQUEST_TIMEOUT_MS
+    this.requestTimeoutMs = Number(options.requestTimeout ?? REQUEST_TIMEOUT_MS)
     this.#options = { ...options, requestTimeout: this.requestTimeoutMs, logger: withoutRepeats(options.logger) }
     this.#seeds = seeds
     this.#patience = new Patience(options.retry)

@@ -25,7 +25,7 @@ export class Coordinator {
   }
 
   #failIfClosed(): void {
-    if (this.#isClosed) throw new kafkajs.KafkaJSNonRetriableError('The consumer has stopped')
+    if (this.#isClosed) throw new kafkajs.KafkaJSNonRetriableError('The client has stopped')
   }
 
   ask<T>(request: (broker: Broker) => Promise<T>): Promise<T> {

@@ -1,7 +1,7 @@
 // The consumer's interface. A stock consumer that never runs provides the events and the logger. It also gets every
 // invalid call, so that applications see the errors of kafkajs.
 import { types } from 'node:util'
-import type { Consumer, TopicPartitionOffset } from 'kafkajs'
+import type { Consumer, ConsumerEvents, TopicPartitionOffset, ValueOf } from 'kafkajs'
 import { EARLIEST } from '../../../protocol/constants.ts'
 import { byTopic } from '../by-topic.ts'
 import { type Failure, kafkajs, longOf, plainConsumer } from '../internals.ts'
@@ -25,6 +25,9 @@ export function createConsumer(options: GivenOptions): Consumer {
     }
   return {
     ...stock,
+    // kafkajs logs the failure of an asynchronous listener, but would let a synchronous one interrupt the consumer.
+    on: (name: ValueOf<ConsumerEvents>, listener: (event: never) => void) =>
+      stock.on(name, async event => listener(event as never)),
     run: (config = {}) => lifecycle.run(config),
     stop: () => lifecycle.stop(),
     disconnect: () => lifecycle.disconnect(),

@@ -7,6 +7,8 @@ import type { Subscription } from './group/subscription.ts'
 import { Member } from './member.ts'
 import { type RunSettings, runSettingsOf, type Settings } from './settings.ts'
 
+const HUNG_REMINDER_MS = 60_000
+
 /** One call of run(), with its restarts. */
 interface Run {
   readonly settings: RunSettings
@@ -79,8 +81,10 @@ export class Lifecycle {
     if (error === undefined) return
     if (!run.cancelled.isOpen) await this.#closeConnections()
     const restart = !run.cancelled.isOpen && (await this.#mayRestart(error)) && !run.cancelled.isOpen
-    if (restart) void this.#restart(run, member, error)
-    emitter.emit('consumer.crash', { error, groupId, restart })
+    const { hungHandlers } = member
+    if (restart) void this.#restart(run, hungHandlers, error)
+    // A handler may never return, and applications exit or raise an alarm only if no restart is promised.
+    emitter.emit('consumer.crash', { error, groupId, restart: restart && hungHandlers === undefined })
   }
 
   async #mayRestart(error: Failure): Promise<boolean> {
@@ -97,10 +101,19 @@ export class Lifecycle {
     }
   }
 
-  async #restart(run: Run, crashed: Member, { retryCount, retryTime: errorMs }: Failure): Promise<void> {
+  async #restart(
+    run: Run,
+    hungHandlers: Promise<unknown> | undefined,
+    { retryCount, retryTime: errorMs }: Failure
+  ): Promise<void> {
     const { retry, groupId } = this.#settings
     const retryTime = errorMs || retry.initialRetryTime || RETRY_DEFAULTS.initialRetryTime
-    await crashed.handlersReturned()
+    if (hungHandlers !== undefined) {
+      const remind = () => this.#logger.error('The consumer cannot restart until its handler returns', { groupId })
+      const timer = setInterval(remind, HUNG_REMINDER_MS)
+      await Promise.race([hungHandlers, run.cancelled.opened])
+      clearInterval(timer)
+    }
     if (run.cancelled.isOpen) return
     this.#logger.error(`Restarting the consumer in ${retryTime}ms`, { retryCount, retryTime, groupId })
     await within(retryTime, run.cancelled.opened)

@@ -2,7 +2,7 @@
 import type { Consumer, Logger, TopicOffsets } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { pause } from '../../pause.ts'
-import { keyOf, type Place } from '../by-topic.ts'
+import { flatten, keyOf, type Place } from '../by-topic.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
 import { Fetcher } from '../fetch/fetcher.ts'
 import { errorOf, type Failure, kafkajs, Pauses } from '../internals.ts'
@@ -40,7 +40,7 @@ export class Member implements GenerationOwner {
   #generation: Generation | undefined
   #wait: Wait | undefined
   #failure: Failure | undefined
-  #isEnding = false
+  readonly #ending = new Latch()
 
   constructor(settings: RunSettings, subscription: Subscription, positions: Positions) {
     this.settings = settings
@@ -61,6 +61,10 @@ export class Member implements GenerationOwner {
     this.ended = this.#run()
   }
 
+  get #isEnding(): boolean {
+    return this.#ending.isOpen
+  }
+
   onLocated(partition: AssignedPartition): void {
     this.#runner.update(partition)
   }
@@ -79,14 +83,15 @@ export class Member implements GenerationOwner {
     for (const each of this.#runner.running.values()) if (isAwaiting(each.marker)) each.released.open()
   }
 
-  /** Resolves when the handlers have returned, including those that the member has stopped waiting for. */
-  handlersReturned(): Promise<unknown> {
-    return Promise.all(Array.from(this.#runner.running.values(), each => each.ended.opened))
+  /** After the end: resolves when the handlers have returned that the member did not wait for. Undefined without any. */
+  get hungHandlers(): Promise<unknown> | undefined {
+    const { running } = this.#runner
+    return running.size === 0 ? undefined : Promise.all(Array.from(running.values(), each => each.ended.opened))
   }
 
   #end(): void {
     if (this.#isEnding) return
-    this.#isEnding = true
+    this.#ending.open()
     this.#wait = { sinceMs: performance.now(), reason: 'stop' }
     this.#patience.setEnding(true)
     this.#generation?.end()
@@ -117,17 +122,31 @@ export class Member implements GenerationOwner {
     if (this.#generation === undefined) await Promise.race([this.joined.opened, this.ended])
     if (this.#generation === undefined)
       throw new kafkajs.KafkaJSNonRetriableError('The consumer has not joined its group')
+    const { byKey } = this.#generation
+    // A handler that has outlasted its generation must not rewind the partition's new owner.
+    if (
+      flatten(topics)
+        .map(keyOf)
+        .some(key => this.#runner.running.has(key) && !byKey.has(key))
+    )
+      throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     await this.#generation.commit(topics)
   }
 
-  async #run(): Promise<Failure | undefined> {
+  async #connect(): Promise<void> {
     const { cluster, emitter } = this.settings
+    await cluster.connect()
+    await this.#subscription.idle()
+    if (this.#isEnding) return
+    emitter.emit('consumer.connect')
+    await cluster.refreshMetadataIfNecessary()
+  }
+
+  async #run(): Promise<Failure | undefined> {
     const membership = new Membership(this.settings, this.coordinator, this.#subscription)
     const timer = setInterval(() => this.#check(), CHECK_MS)
     try {
-      await cluster.connect()
-      emitter.emit('consumer.connect')
-      await cluster.refreshMetadataIfNecessary()
+      await Promise.race([this.#connect(), this.#ending.opened])
       for (let failures = 0; !this.#isEnding; ) {
         const startMs = Date.now()
         this.positions.beforeJoin()

@@ -32,6 +32,8 @@ export interface Surroundings {
   readonly cluster: Cluster
   readonly patience: Patience
   readonly logger: Logger
+  /** With `maxInFlightRequests: 1`, an application asks for ordered retries without idempotence. */
+  readonly isSequential: boolean
 }
 
 /** moldau recognises stock kafkajs by version 7, and may store a write of it that it rejects. This producer retries every
@@ -55,7 +57,7 @@ export class Delivery {
     this.#sends = sends
     this.#identities = identities
     this.#dispatcher = new Dispatcher({
-      isIdempotent: identities !== undefined,
+      isSequential: identities !== undefined || surroundings.isSequential,
       leaderOf: place => surroundings.cluster.leaderOf(place),
       deliver: request => this.#deliver(request)
     })

@@ -22,8 +22,8 @@ export interface Request {
 }
 
 interface Options {
-  /** An idempotent producer has one batch per partition in flight, so that a failure leaves no gap in the sequence. */
-  readonly isIdempotent: boolean
+  /** One batch per partition in flight, so that a retry keeps the order and leaves no gap in the sequence numbers. */
+  readonly isSequential: boolean
   leaderOf(place: Place): number | undefined
   /** Never rejects. */
   deliver(request: Request): Promise<void>
@@ -87,7 +87,7 @@ export class Dispatcher {
     let bytes = 0
     for (const queue of due) {
       const batch = queue.waiting[0]
-      const mayOverlap = !this.#options.isIdempotent && !queue.isFailing && queue.leader === leader
+      const mayOverlap = !this.#options.isSequential && queue.mayOverlapAt(leader)
       if (batch === undefined || queue.isBackingOff || (queue.inFlight > 0 && !mayOverlap)) {
         due.delete(queue)
         continue

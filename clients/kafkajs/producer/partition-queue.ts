@@ -28,6 +28,10 @@ export class PartitionQueue implements Place {
   #sharedBytes = SHARED_BYTES
   /** The size of the last batch predicts that of the next, which saves growing its buffer. */
   #lastBytes = 0
+  /** The size of the largest batch that the partition has stored. */
+  #acceptedBytes = 0
+  /** True if the last batch taken may be rejected only because sends were combined. */
+  #mayBeTooLarge = false
   #next: Stamp | undefined
 
   constructor(topic: string, partition: number) {
@@ -56,9 +60,15 @@ export class PartitionQueue implements Place {
     )
   }
 
+  /** Whether another batch may be sent before those in flight are acknowledged. It would overtake their retries. */
+  mayOverlapAt(leader: number | undefined): boolean {
+    return !this.isFailing && !this.#mayBeTooLarge && this.leader === leader
+  }
+
   take(leader: number | undefined): Batch {
     const batch = this.waiting.shift()!
     batch.isOpen = false
+    this.#mayBeTooLarge = batch.parts.length > 1 && batch.bytes > this.#acceptedBytes
     this.inFlight++
     this.leader = leader
     return batch
@@ -82,7 +92,7 @@ export class PartitionQueue implements Place {
   }
 
   /** There is no response with acks 0. */
-  confirm({ parts, stamp, recordCount }: Batch, response: PartitionResponse | undefined): void {
+  confirm({ parts, stamp, recordCount, bytes }: Batch, response: PartitionResponse | undefined): void {
     const { topic: topicName, partition } = this
     const logAppendTime = String(response?.logAppendTimeMs)
     const logStartOffset = String(response?.logStartOffset)
@@ -96,6 +106,7 @@ export class PartitionQueue implements Place {
       if (offset >= 0) offset += count
     }
     this.isFailing = false
+    this.#acceptedBytes = Math.max(this.#acceptedBytes, bytes)
     this.#next = stamp && { identity: stamp.identity, sequence: sequenceAfter(stamp.sequence, recordCount) }
   }
 }

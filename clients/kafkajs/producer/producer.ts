@@ -38,6 +38,7 @@ export function createProducer(
     patience.setEnding(true)
     await Promise.all([sender.idle(), transactions?.sender.idle()])
     await cluster.disconnect()
+    transactions?.closeCoordinators()
     status = 'disconnected'
   }
   // kafkajs's producer checks the settings and emits the events. It sends nothing, so it gets no producer id.
@@ -52,7 +53,8 @@ export function createProducer(
     }
   })
   const logger = withoutRepeats(plain.logger())
-  const shared = { cluster, patience, partitioner, limits, logger, getConnectionStatus: () => status }
+  const isSequential = Number(options.maxInFlightRequests) === 1
+  const shared = { isSequential, cluster, patience, partitioner, limits, logger, getConnectionStatus: () => status }
   const identities = options.idempotent ? renewedIdentities(cluster) : undefined
   const sender = new Sender(shared, identities)
   const transactions = transactionalId

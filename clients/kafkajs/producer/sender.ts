@@ -8,7 +8,7 @@ import { ignore } from '../waiting.ts'
 import { Delivery, type Identities, type Surroundings } from './delivery.ts'
 import { bytesOf, type CheckedMessage, checkMessage } from './messages.ts'
 import { MetadataWait } from './metadata-wait.ts'
-import { type Limits, OpenSends, type Send } from './open-sends.ts'
+import { type Limits, OpenSends, type Send, type Settings } from './open-sends.ts'
 import type { Partitioner } from './partitioner.ts'
 
 export interface SenderOptions extends Surroundings {
@@ -57,11 +57,14 @@ export class Sender {
   }
 
   #start(given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
-    const { acks = -1, timeout = ACK_TIMEOUT_MS, compression } = given
-    const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(compression) || 0 })
+    const { timeout = ACK_TIMEOUT_MS, compression } = given
+    // Other Kafka clients spell -1 as 'all'.
+    const acks = (given.acks as unknown) === 'all' ? -1 : (given.acks ?? -1)
+    const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(compression ?? 0) })
     try {
       const isAllowed = this.#options.getConnectionStatus() === 'connected' && (acks === -1 || !this.#identities)
       if (!isAllowed) throw new kafkajs.KafkaJSNonRetriableError('The producer cannot send')
+      checkSettings(send.settings)
       this.#accept(send, contentsOf(topicMessages))
     } catch (error) {
       // Applications compare errors, so that of kafkajs takes precedence. The send stays open for that moment, which lets
@@ -119,6 +122,13 @@ export class Sender {
     let index = 0
     for (const part of parts) this.#delivery.add(part, send, index++, part.messages)
   }
+}
+
+/** Text would be encoded as 0, which for `acks` means that nothing is acknowledged. */
+function checkSettings({ acks, compression }: Settings): void {
+  if (Number.isNaN(acks)) throw new kafkajs.KafkaJSNonRetriableError('acks must be -1, 0 or 1')
+  if (Number.isNaN(compression))
+    throw new kafkajs.KafkaJSNonRetriableError('compression must be one of CompressionTypes')
 }
 
 /** One entry for each topic. */

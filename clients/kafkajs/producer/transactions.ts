@@ -22,7 +22,7 @@ export class Transactions implements Identities {
   readonly transactionalId: string
   readonly sender: Sender
   readonly #options: Options
-  readonly #coordinators = new Map<string, object>()
+  readonly #coordinators = new Map<string, Coordinator>()
   readonly #starting = new Shared<null, TransactionalIdentity>()
   #identity: TransactionalIdentity | undefined
   /** Why it is not known what the open transaction contains. */
@@ -65,14 +65,16 @@ export class Transactions implements Identities {
 
   #coordinatorOf(key: CoordinatorKey): object {
     const name = `${key.coordinatorType} ${key.groupId}`
-    if (!this.#coordinators.has(name)) {
-      const coordinator = new Coordinator(this.#options.cluster, key, this.#options.patience)
-      this.#coordinators.set(
-        name,
-        coordinator.methods('initProducerId', 'addPartitionsToTxn', 'addOffsetsToTxn', 'txnOffsetCommit', 'endTxn')
-      )
-    }
-    return this.#coordinators.get(name)!
+    const { cluster, patience } = this.#options
+    const coordinator = this.#coordinators.get(name) ?? new Coordinator(cluster, key, patience)
+    this.#coordinators.set(name, coordinator)
+    return coordinator.methods('initProducerId', 'addPartitionsToTxn', 'addOffsetsToTxn', 'txnOffsetCommit', 'endTxn')
+  }
+
+  /** Ends the retries for sends that have missed their deadlines. */
+  closeCoordinators(): void {
+    for (const each of this.#coordinators.values()) each.close()
+    this.#coordinators.clear()
   }
 
   async #newIdentity(): Promise<TransactionalIdentity> {

@@ -184,3 +184,42 @@ test('a consumer that fails while it stops is not restarted', async t => {
   await broker.produce(stage.topic, ['0'])
   t.equal(await restarts, false)
 })
+
+test('an offset in a transaction also stores where the other partitions have started', async t => {
+  const stage = await new Stage(t, standard).create(2)
+  const { topic } = stage
+  const transaction = await (await stage.producer({ transactionalId: topic })).transaction()
+  const consumer = await stage.consumer()
+  await consumer.run({
+    autoCommit: false,
+    async eachMessage(payload) {
+      await transaction.sendOffsets({
+        consumerGroupId: topic,
+        topics: [{ topic, partitions: [{ partition: 0, offset: '1' }] }]
+      })
+      await transaction.commit()
+      await stage.eachMessage(payload)
+    }
+  })
+  await standard.produce(topic, spread(['0']))
+  await stage.handledWith(['0'])
+  await consumer.disconnect()
+  t.equal((await stage.committed())[1], '0')
+})
+
+test('a subscribe() that is not awaited starts at the end too', async t => {
+  const stage = await new Stage(t, standard).create()
+  await stage.create(1, 'second')
+  await standard.produce('second', spread(['0']))
+  const consumer = await stage.consumer()
+  await Promise.all([consumer.subscribe({ topic: 'second' }), consumer.run(stage)])
+  await standard.produce('second', spread(['1']))
+  t.strictSame(await stage.handledWith(['1']), ['1'])
+})
+
+test('disconnect() does not wait for a broker that run() cannot reach', async t => {
+  const stage = new Stage(t, broker)
+  stage.silent.add(broker.port)
+  const consumer = stage.kafka.consumer({ groupId: stage.topic })
+  await t.resolves(Promise.all([consumer.run(stage), consumer.disconnect()]))
+})

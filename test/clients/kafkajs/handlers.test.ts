@@ -54,7 +54,7 @@ test('a hung handler is reported and gives up its partitions; if it returns, its
   const hung = new Latch()
   const crash = nextEvent<Crash>(consumer, 'consumer.crash')
   await run(value => value === '1' && hung.opened)
-  t.match(await crash, { restart: true, error: { message: /offset 1 .* handlerTimeout of 500 ms/ } })
+  t.match(await crash, { restart: false, error: { message: /offset 1 .* handlerTimeout of 500 ms/ } })
   t.strictSame([await stage.memberCount(), await stage.committed()], [0, ['1']])
   hung.open()
   t.strictSame(await stage.handledWith(['2']), numbers(3))
@@ -183,4 +183,38 @@ test('a record that cannot be written to the dead-letter topic is not skipped', 
   await run(value => value === '1' && Promise.reject(new Error('failed')))
   t.match((await crash).error.message, /Offset 1 .* was not written to the dead-letter topic/)
   t.strictSame([stage.handled, await stage.committed()], [numbers(2), ['1']])
+})
+
+test('the automatic commit at a stop does not replace a commit of the application', async t => {
+  const { stage, consumer, run } = await backlog(t, 3)
+  const disconnected = nextEvent(consumer, 'consumer.disconnect')
+  await run(async () => {
+    await consumer.commitOffsets([{ topic: stage.topic, partition: 0, offset: '1' }])
+    await consumer.disconnect()
+  })
+  await disconnected
+  t.strictSame(await stage.committed(), ['1'])
+})
+
+test('a handler that has lost its partition cannot commit, and its heartbeat() is harmless once it has returned', async t => {
+  const { stage, consumer, run } = await backlog(t, 2, 2, { rebalanceTimeout: 200 })
+  const { topic } = stage
+  const slow = new Latch()
+  const heartbeats: (() => Promise<void>)[] = []
+  await run((_, { heartbeat }) => heartbeats.push(heartbeat) && slow.opened, { partitionsConsumedConcurrently: 2 })
+  await stage.handledWith(numbers(2))
+  const joined = nextEvent<{ memberAssignment: Record<string, number[]> }>(consumer, 'consumer.group_join')
+  await (await stage.consumer()).run(stage)
+  const partition = 1 - (await joined).memberAssignment[topic]![0]!
+  await t.rejects(consumer.commitOffsets([{ topic, partition, offset: '0' }]), /generation/)
+  slow.open()
+  await nextEvent(consumer, 'consumer.end_batch_process', 2)
+  await t.resolves(heartbeats[0]!())
+})
+
+test('the deletion of a topic during its handler does not hold up the group', async t => {
+  const { stage, consumer, run } = await backlog(t, 1, 1, { retry: { retries: 1000 } })
+  const joined = nextEvent<{ memberAssignment: object }>(consumer, 'consumer.group_join', 2)
+  await run(() => stage.admin.deleteTopics({ topics: [stage.topic] }))
+  t.strictSame((await joined).memberAssignment, {})
 })

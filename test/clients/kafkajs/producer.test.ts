@@ -298,3 +298,21 @@ test('a small send does not overtake one that is still being compressed', async 
   await Promise.all([send({ topic: stage.topic, messages, compression: plain.CompressionTypes.GZIP }), put(['2'])])
   t.strictSame((await stage.stored()).map(Number), [0, 1, 2])
 })
+
+test('without idempotence, no send overtakes a combined batch that is too large for the topic', async t => {
+  const stage = new Stage(t, broker)
+  const configEntries = [{ name: 'max.message.bytes', value: '128000' }]
+  await stage.admin.createTopics({ topics: [{ topic: stage.topic, configEntries }] })
+  const { put } = await stage.producer()
+  await Promise.all(numbers(30).map(each => put([each.padEnd(10_000)])))
+  t.strictSame((await stage.stored()).map(Number), numbers(30).map(Number))
+})
+
+test('text is not taken for acks 0 or for no compression', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { send } = await stage.producer()
+  const record = { topic: stage.topic, messages: spread(['0']) }
+  await t.rejects(send({ ...record, acks: 'leader' as never }), /acks must be/)
+  await t.rejects(send({ ...record, compression: 'gzip' as never }), /CompressionTypes/)
+  t.match(await send({ ...record, acks: 'all' as never }), [{ baseOffset: '0' }])
+})

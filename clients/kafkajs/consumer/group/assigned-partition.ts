@@ -15,6 +15,8 @@ export class AssignedPartition implements Place {
   seek: { readonly offset: number } | undefined
   /** Counts the seeks, so that a handler can tell that its batch is stale. */
   seeks = 0
+  /** True from a commit by the application until the handler next makes progress. Automatic commits leave it alone. */
+  hasManualCommit = false
   isPaused = false
   /** True between a failure of the handler and the next attempt. */
   isBackingOff = false

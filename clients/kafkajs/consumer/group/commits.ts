@@ -63,8 +63,8 @@ export class Commits {
   }
 
   /** As in kafkajs, and contrary to its types, the partitions are strings. */
-  uncommitted(): OffsetsByTopicPartition {
-    const changed = this.#partitions.filter(each => each.position >= 0 && each.position !== this.baseOf(each))
+  uncommitted(among = this.#partitions): OffsetsByTopicPartition {
+    const changed = among.filter(each => each.position >= 0 && each.position !== this.baseOf(each))
     const topics = byTopic(changed).map(({ topic, partitions }) => ({
       topic,
       partitions: partitions.map(each => ({
@@ -88,14 +88,16 @@ export class Commits {
   commitPositions(): Promise<void> {
     this.#queued ??= this.inOrder(() => {
       this.#queued = undefined
-      return this.commit(this.uncommitted().topics)
+      const { topics } = this.uncommitted(this.#partitions.filter(each => !each.hasManualCommit && !each.seek))
+      // A topic that is deleted in the meantime would fail every retry.
+      return this.commit(topics, topic => this.#settings.cluster.partitionsOf(topic).length > 0)
     })
     return this.#queued
   }
 
   /** Only within `inOrder`. */
-  async commit(topics: TopicOffsets[]): Promise<void> {
-    await this.#send(topics)
+  async commit(topics: TopicOffsets[], isWanted?: (topic: string) => boolean): Promise<void> {
+    await this.#send(topics, isWanted)
     this.#committedMs = Date.now()
     if (topics.length > 0) this.#settings.emitter.emit('consumer.commit_offsets', { ...this.#member, topics })
   }
@@ -107,9 +109,11 @@ export class Commits {
     )
   }
 
-  async #send(topics: TopicOffsets[]): Promise<void> {
+  async #send(topics: TopicOffsets[], isWanted = (_topic: string) => true): Promise<void> {
     if (topics.length === 0) return
-    await this.#coordinator.ask(broker => broker.offsetCommit({ ...this.#member, topics }))
+    await this.#coordinator.ask(broker =>
+      broker.offsetCommit({ ...this.#member, topics: topics.filter(each => isWanted(each.topic)) })
+    )
     for (const each of flatten(topics)) this.setBase(each)
   }
 

@@ -1,10 +1,11 @@
 // What a member owns from one join to the next: its partitions, their commits, and the heartbeats.
 import type { TopicOffsets } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { pause } from '../../../pause.ts'
 import { type ByKey, flatten, keyOf } from '../../by-topic.ts'
 import type { Coordinator } from '../../cluster/coordinator.ts'
 import { errorOf, type Failure } from '../../internals.ts'
-import { ignore, Latch, pauseMsAfter, within } from '../../waiting.ts'
+import { ignore, Latch, pauseMsAfter } from '../../waiting.ts'
 import type { RunSettings } from '../settings.ts'
 import { AssignedPartition } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
@@ -38,7 +39,6 @@ export class Generation {
   readonly #ending = new Latch()
   #isLocating = false
   #isClosed = false
-  #backoff = new Latch()
 
   constructor(owner: GenerationOwner, joined: Joined) {
     const { settings, coordinator } = owner
@@ -62,7 +62,6 @@ export class Generation {
   end(): void {
     this.isEnding = true
     this.#ending.open()
-    this.#backoff.open()
   }
 
   readonly fail = (error: Failure): void => {
@@ -90,8 +89,7 @@ export class Generation {
       for (const each of found) this.#owner.onLocated(each)
       if (found.length === partitions.length || this.isEnding) continue
       if (++failures === START_ATTEMPTS) onDelay()
-      this.#backoff = new Latch()
-      await within(pauseMsAfter(failures), this.#backoff.opened)
+      await pause(pauseMsAfter(failures))
       if (!this.isEnding) await settings.cluster.refresh().catch(ignore)
     }
     this.#isLocating = false
@@ -102,17 +100,29 @@ export class Generation {
     if (this.#owner.settings.autoCommit && !this.#isClosed) this.commits.commitPositions().catch(this.fail)
   }
 
+  /** Called when a handler has returned. Its transaction may have made the application's first commit. */
+  afterTask(partition: AssignedPartition): void {
+    const { commits, partitions } = this
+    partition.hasManualCommit = false
+    this.autoCommit()
+    const start = partition.uncommittedStart
+    if (start === undefined || start === commits.baseOf(partition) || this.#isClosed) return
+    partition.uncommittedStart = undefined
+    // A commit for a partition that another transaction is working on could replace the offset of that transaction.
+    const untouched = () => partitions.filter(each => each.position === each.uncommittedStart && !each.buffer.isInUse)
+    commits.inOrder(() => this.#owner.positions.commitStarts(untouched(), commits)).catch(this.fail)
+  }
+
   /** A commit that the application has asked for, by default of the positions. */
   async commit(given?: TopicOffsets[]): Promise<void> {
     const { commits } = this
+    const ownedOf = (topics: TopicOffsets[]) => flatten(topics).flatMap(each => this.byKey.get(keyOf(each)) ?? [])
+    for (const each of ownedOf(given ?? [])) each.hasManualCommit = true
     try {
       await commits.inOrder(async () => {
         const topics = given ?? commits.uncommitted().topics
         await commits.commit(topics)
-        for (const each of flatten(topics)) {
-          const partition = this.byKey.get(keyOf(each))
-          if (partition !== undefined) partition.uncommittedStart = undefined
-        }
+        for (const each of ownedOf(topics)) each.uncommittedStart = undefined
         if (topics.length > 0) await this.#owner.positions.commitStarts(this.partitions, commits).catch(this.fail)
       })
     } catch (error) {

@@ -20,12 +20,24 @@ export class Subscription {
   /** Spreads the polls of members that have started together. */
   readonly #jitter = 1 - Math.random() / 4
   #searchDueMs = 0
+  #adding: Promise<unknown> = Promise.resolve()
 
   constructor(settings: Settings) {
     this.#settings = settings
   }
 
-  async add(entries: (string | RegExp)[], fromBeginning: boolean): Promise<void> {
+  add(entries: (string | RegExp)[], fromBeginning: boolean): Promise<void> {
+    const added = this.#add(entries, fromBeginning)
+    this.#adding = Promise.allSettled([this.#adding, added])
+    return added
+  }
+
+  /** An application may call run() without awaiting subscribe(). Its topics must not be taken for newly created ones. */
+  idle(): Promise<unknown> {
+    return this.#adding
+  }
+
+  async #add(entries: (string | RegExp)[], fromBeginning: boolean): Promise<void> {
     const { cluster, deadLetter, followNewTopics } = this.#settings
     if (deadLetter && entries.includes(deadLetter.topic))
       throw new kafkajs.KafkaJSNonRetriableError(

@@ -33,8 +33,8 @@ export interface Running {
 interface Attempts {
   readonly offset: number
   readonly count: number
-  /** Up to this offset, `eachBatch` gets one message at a time, to find the one for the dead-letter topic. */
-  readonly singlyUpTo: number
+  /** A batch that has failed is halved, to find the record for the dead-letter topic. */
+  readonly halved?: { readonly lastOffset: number; readonly limit: number } | undefined
   /** Set when the record is to be written to the dead-letter topic. */
   readonly finalError?: Failure
 }
@@ -126,7 +126,7 @@ export class Runner implements TaskOwner {
     partition.buffer.isInUse = false
     this.running.delete(partition.key)
     this.#markers.push(running.marker)
-    generation.autoCommit()
+    generation.afterTask(partition)
     running.ended.open()
     running.released.open()
     this.update(partition)
@@ -139,10 +139,10 @@ export class Runner implements TaskOwner {
     if (buffer.chunks.length === 0 && buffer.failure) throw buffer.failure
     const earlier = this.#attempts.get(key)
     if (earlier?.finalError) return await this.#writeDeadLetter(partition, earlier, earlier.finalError)
-    const failure = await task.run(earlier !== undefined && position <= earlier.singlyUpTo)
+    const failure = await task.run(earlier?.halved?.limit ?? Number.POSITIVE_INFINITY)
     if (failure !== undefined) await this.#recover(task, failure)
     else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
-    else if (earlier !== undefined && partition.position > Math.max(earlier.offset, earlier.singlyUpTo))
+    else if (earlier !== undefined && partition.position > (earlier.halved?.lastOffset ?? earlier.offset))
       this.#attempts.delete(key)
   }
 
@@ -154,29 +154,27 @@ export class Runner implements TaskOwner {
     if (deadLetter && (generation.isEnding || offsets.length === 0)) return
     const earlier = this.#attempts.get(partition.key)
     const offset = offsets[0] ?? partition.position
-    if (deadLetter && offsets.length > 1) {
-      this.#attempts.set(partition.key, { offset, count: 0, singlyUpTo: offsets.at(-1)! })
-      return
-    }
-    const count = earlier?.offset === offset ? earlier.count + 1 : 1
-    const singlyUpTo = deadLetter ? Math.max(offset, earlier?.singlyUpTo ?? -1) : -1
-    this.#attempts.set(partition.key, { offset, count, singlyUpTo })
+    const previous = earlier?.offset === offset ? earlier.count : 0
+    const count = deadLetter && offsets.length > 1 ? 0 : previous + 1
+    const halved = deadLetter && { lastOffset: offsets.at(-1)!, limit: Math.ceil(offsets.length / 2) }
+    this.#attempts.set(partition.key, { offset, count, halved })
+    if (count === 0) return
     const decision = decideRetry(error, count, this.settings)
     if (decision.action === 'crash') throw decision.error
     if (decision.action === 'retry') this.#backOff(task, decision.pauseMs)
-    else this.#attempts.set(partition.key, { offset, count, singlyUpTo, finalError: error })
+    else this.#attempts.set(partition.key, { offset, count, finalError: error })
   }
 
   /** The record is decoded again, because handlers can modify their messages. */
   async #writeDeadLetter(partition: AssignedPartition, attempts: Attempts, cause: Failure): Promise<void> {
-    const { offset, count, singlyUpTo } = attempts
+    const { offset, count } = attempts
     const { messages, endOffset } = await read(partition.buffer, partition.position, { maxBytes: 1, maxMessages: 1 })
     const message = messages[0]
     if (message === undefined) {
       partition.position = endOffset
       return
     }
-    this.#attempts.set(partition.key, { offset, count: 0, singlyUpTo })
+    this.#attempts.delete(partition.key)
     if (Number(message.offset) !== offset) return
     await this.#deadLetters.write(partition, message, count, cause)
     partition.position = offset + 1

@@ -35,6 +35,7 @@ export class Task {
   /** When the handler was last called, or last called `heartbeat()`. */
   progressMs = performance.now()
   readonly #owner: TaskOwner
+  #hasEnded = false
 
   constructor(owner: TaskOwner, generation: Generation, partition: AssignedPartition) {
     this.#owner = owner
@@ -46,19 +47,21 @@ export class Task {
     return !this.generation.isEnding && !this.partition.isPaused && this.partition.seek === undefined
   }
 
-  /** With `isSingle`, the batch has at most one message. Rejects only for errors that are not the handler's. */
-  async run(isSingle: boolean): Promise<HandlerFailure | undefined> {
+  /** The batch has at most `limit` messages. Rejects only for errors that are not the handler's. */
+  async run(limit: number): Promise<HandlerFailure | undefined> {
     const { partition } = this
     const { emitter, eachMessage, eachBatch, maxBytesPerPartition: maxBytes } = this.#owner.settings
-    const maxMessages = isSingle ? 1 : eachMessage ? MESSAGES_PER_TASK : Number.POSITIVE_INFINITY
+    const maxMessages = eachMessage ? MESSAGES_PER_TASK : limit
     if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
+    // A commit of the starting position must not follow an offset that the handler commits in a transaction.
+    if (partition.uncommittedStart === partition.position) await this.generation.commits.idle()
     const decoded = await read(partition.buffer, partition.position, { maxBytes, maxMessages })
     if (!this.#mayContinue) return undefined
     if (decoded.rawMessages.length === 0) {
       partition.position = decoded.endOffset
       return undefined
     }
-    const batch = batchOf(partition, isSingle ? firstMessageOf(decoded) : decoded)
+    const batch = batchOf(partition, truncated(decoded, limit))
     const lastOffset = Number(batch.messages.at(-1)?.offset)
     const summary = summaryOf(batch)
     const startMs = Date.now()
@@ -67,6 +70,7 @@ export class Task {
     if (batch.isEmpty()) partition.position = decoded.endOffset
     else if (eachMessage) failure = await this.#eachMessage(eachMessage, batch.messages)
     else if (eachBatch) failure = await this.#eachBatch(eachBatch, batch)
+    this.#hasEnded = true
     if (!failure) emitter.emit('consumer.end_batch_process', { ...summary, duration: Date.now() - startMs })
     if (partition.position <= lastOffset || partition.seek) partition.buffer.clearIfModified()
     if (this.#noteProgress()) await this.#yield()
@@ -86,9 +90,9 @@ export class Task {
     else this.#owner.yieldedMs = performance.now()
   }
 
-  readonly #heartbeat = (): Promise<void> => {
+  readonly #heartbeat = async (): Promise<void> => {
     this.#noteProgress()
-    return this.generation.checkMembership()
+    if (!this.#hasEnded) await this.generation.checkMembership()
   }
 
   readonly #pause = (): (() => void) => {
@@ -109,6 +113,7 @@ export class Task {
         return { error: this.#report('eachMessage', error, String(offset)), offsets: [offset] }
       }
       this.partition.position = offset + 1
+      this.partition.hasManualCommit = false
       if (this.#noteProgress()) await this.#yield()
       if (autoCommit && commits.isDue && !this.generation.isEnding) await commits.commitPositions()
     }
@@ -122,14 +127,13 @@ export class Task {
     const messages = [...batch.messages]
     const lastVisible = Number(messages.at(-1)!.offset)
     const endOffset = Number(batch.lastOffset()) + 1
-    let hasReturned = false
     const isStale = (): boolean => partition.seeks !== seeks
     const resolveOffset = (given: string): void => {
       const offset = Number(BigInt(String(given)))
-      if (hasReturned && isStale()) return
+      if (this.#hasEnded && isStale()) return
       // Only transaction markers and aborted records follow the last message.
       partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
-      if (hasReturned) this.#owner.update(partition)
+      if (this.#hasEnded) this.#owner.update(partition)
     }
     try {
       await handler({
@@ -150,8 +154,6 @@ export class Task {
     } catch (error) {
       const offsets = messages.map(each => Number(each.offset)).filter(each => each >= partition.position)
       return { error: this.#report('eachBatch', error, batch.firstOffset()), offsets }
-    } finally {
-      hasReturned = true
     }
   }
 
@@ -171,9 +173,10 @@ function batchOf({ topic, partition, position, buffer }: AssignedPartition, deco
   return Object.assign(new PlainBatch(topic, String(position), empty), { rawMessages, messagesWithinOffset, messages })
 }
 
-function firstMessageOf(decoded: Decoded): Decoded {
-  const [first] = decoded.messages
-  return first === undefined ? decoded : { ...decoded, messagesWithinOffset: [first], messages: [first] }
+function truncated(decoded: Decoded, limit: number): Decoded {
+  if (decoded.messages.length <= limit) return decoded
+  const messages = decoded.messages.slice(0, limit)
+  return { ...decoded, messagesWithinOffset: [...messages], messages }
 }
 
 /** The payload of the batch events. */
