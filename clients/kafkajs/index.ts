@@ -1,8 +1,12 @@
 // `moldau/kafkajs`: all that kafkajs exports. Only the client and the table of codecs are other objects than there.
-import { kafkajs } from './internals.ts'
+import { CompressionCodecs as ownCodecs } from './codecs.ts'
+import { substitute } from './hooks/substitute.ts'
+import { Kafka as OwnKafka } from './kafka.ts'
+import { kafkajs } from './stock.ts'
 
-export { CompressionCodecs } from './codecs.ts'
-export { Kafka } from './kafka.ts'
+export const CompressionCodecs = (substitute?.CompressionCodecs ?? ownCodecs) as typeof ownCodecs
+export const Kafka = (substitute === undefined ? OwnKafka : substitute.Kafka) as typeof OwnKafka
+export type Kafka = OwnKafka
 
 export const {
   AclOperationTypes,
@@ -47,4 +51,4 @@ export const {
   Partitioners,
   ResourcePatternTypes,
   logLevel
-} = kafkajs
+} = substitute ?? kafkajs

@@ -1,7 +1,10 @@
-// The client: kafkajs's class, whose producers, consumers and admins work on the mended cluster.
+// The client: kafkajs's class, whose producers, consumers and admins work on the cluster of this folder.
 import type { Admin, AdminConfig, Consumer, ISocketFactory, KafkaConfig, Producer } from 'kafkajs'
 import { Cluster } from './cluster/cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
+import { hookedConsumer, hookedProducer } from './hooks/inner-hooks.ts'
+import { spiedClass } from './hooks/substitute.ts'
+import { throughWrappers } from './hooks/wrappers.ts'
 import { Emitter, kafkajs, plainAdmin, plainSockets } from './internals.ts'
 import { createProducer } from './producer/producer.ts'
 import type { ConsumerConfig, ProducerConfig } from './types.ts'
@@ -24,20 +27,30 @@ export class Kafka extends kafkajs.Kafka {
   constructor(config: KafkaConfig) {
     super(config)
     this.#config = { ...config }
+    const Spied = spiedClass()
+    // biome-ignore lint/correctness/noConstructorReturn: a test has replaced the class, and expects no real client
+    if (Spied !== undefined) return new Spied(config) as Kafka
   }
 
-  override producer(config: ProducerConfig = {}): Producer {
-    return createProducer({ ...config, ...this.#partsFor(config) })
+  override producer(...args: [config?: ProducerConfig | undefined]): Producer {
+    return throughWrappers(this, 'producer', args, (config = {}) => {
+      const options = { ...config, ...this.#partsFor(config) }
+      return hookedProducer(createProducer(options), options)
+    })
   }
 
-  override consumer(config = {} as ConsumerConfig): Consumer {
-    const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
-    const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
-    return createConsumer(options)
+  override consumer(...args: [config?: ConsumerConfig]): Consumer {
+    return throughWrappers(this, 'consumer', args, (config = {} as ConsumerConfig) => {
+      const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
+      const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
+      return hookedConsumer(createConsumer(options), options)
+    })
   }
 
-  override admin(config: AdminConfig = {}): Admin {
-    return plainAdmin(this.#partsFor({ ...config, allowAutoTopicCreation: false, metadataMaxAge: 0 }))
+  override admin(...args: [config?: AdminConfig | undefined]): Admin {
+    return throughWrappers(this, 'admin', args, (config = {}) =>
+      plainAdmin(this.#partsFor({ ...config, allowAutoTopicCreation: false, metadataMaxAge: 0 }))
+    )
   }
 
   #partsFor(own: ProducerConfig | ConsumerConfig, isolationLevel?: number) {

@@ -1,0 +1,21 @@
+// Finds out whether the application has replaced kafkajs: with a mock, or with the client-only package. The replacement
+// then takes the place of this client too, so that a test with a mocked kafkajs never reaches a broker.
+import type * as Public from 'kafkajs'
+// jest applies `__mocks__/kafkajs.js` and `moduleNameMapper` only to the package's name.
+import named from 'kafkajs'
+import { isStockClass, type kafkajs, main } from '../stock.ts'
+
+/** If the name is an alias of this module, its exports are still undefined. */
+const seen = (named.Kafka === undefined ? main : named) as typeof kafkajs
+
+export const substitute = isStockClass(seen.Kafka) ? undefined : seen
+
+/** Recognizes the functions of jest, vitest, node:test and sinon. */
+export function isMock(value: unknown): boolean {
+  return typeof value === 'function' && Boolean(Reflect.get(value, 'mock') ?? Reflect.get(value, 'isSinonProxy'))
+}
+
+/** The result of `jest.spyOn(kafkajs, 'Kafka')`, for as long as that spy is installed. */
+export function spiedClass(): typeof Public.Kafka | undefined {
+  return isMock(seen.Kafka) ? seen.Kafka : undefined
+}
