@@ -11,6 +11,7 @@ import { Membership } from './membership.ts'
 import { type QueueOptions, usageError } from './options.ts'
 import { connectionOf, prepareGroup } from './preparation.ts'
 import { Sessions } from './sessions.ts'
+import { runTraced } from './tracing.ts'
 
 const STOP_TIMEOUT_MS = 10_000
 /** How long a stopping worker waits for the responses to its last acknowledgements. The same timeout applies to leaving
@@ -78,7 +79,7 @@ export class Worker {
 
   async #handle({ job, lock }: Delivery, handler: (job: Job) => unknown): Promise<void> {
     try {
-      await handler(job)
+      await runTraced(handler, job, this.#o.group)
       lock.settle('accept')
     } catch (cause) {
       lock.settle('release', cause)
