@@ -12,6 +12,7 @@ import { createRequire, isBuiltin } from 'node:module'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { deflateSync } from 'node:zlib'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const target = join(root, 'build')
@@ -177,7 +178,6 @@ function entryOptions(source, name, plugins) {
     packages: 'external',
     external: ['./queue.cjs'],
     plugins,
-    loader: { '.wasm': 'base64' },
     // Native codecs and the broker are looked for from this file. In an application's bundle, it may have no name.
     define: { 'import.meta.url': 'ownUrl' },
     banner: {
@@ -208,12 +208,14 @@ const builtInsWithoutRequire = {
 
 /** In place of protocol/records/zstd-package.ts. Before Node 22.15, a bundled application has no other zstd. */
 function containedZstd() {
+  const resolveDir = dirname(createRequire(join(root, 'package.json')).resolve('@bokuweb/zstd-wasm'))
+  const deflated = deflateSync(fs.readFileSync(join(resolveDir, 'zstd.wasm'))).toString('base64')
   return {
-    resolveDir: dirname(createRequire(join(root, 'package.json')).resolve('@bokuweb/zstd-wasm')),
+    resolveDir,
     contents: `/*! Contains @bokuweb/zstd-wasm (MIT licence), a build of Meta's Zstandard (BSD licence). */
       export const zstdPackage = () => ({
         wasm: require('./module.js').Module,
-        code: Buffer.from(require('./zstd.wasm'), 'base64'),
+        code: require('node:zlib').inflateSync(Buffer.from('${deflated}', 'base64')),
         compress: require('./simple/compress.js').compress
       })`
   }
