@@ -114,10 +114,12 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     ],
     full: [
       'avro-java',
+      'client-package',
       'connect',
       'group-protocols-three',
       'java-cluster',
       'java-groups',
+      'kafkajs-mocks',
       'librdkafka',
       'librdkafka-acls',
       'librdkafka-consumer',
@@ -132,7 +134,8 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'queue-client',
       'running-groups',
       'schemas',
-      'streams'
+      'streams',
+      'tracing'
     ],
     release: ['librdkafka-delayed']
   },

@@ -28,6 +28,9 @@ import { alerts } from './container/alerts.ts'
 import { container } from './container/container.ts'
 import { differential } from './differential/differential.ts'
 import { differentialRights } from './differential/rights.ts'
+import { clientPackage } from './drop-in/client-package.ts'
+import { kafkajsMocks } from './drop-in/mocks.ts'
+import { tracing } from './drop-in/tracing.ts'
 import { type Build, NEWEST_RELEASE } from './frame/cache.ts'
 import type { Suite } from './frame/suite.ts'
 import { groupProtocols, groupProtocolsThree } from './groups/group-protocols.ts'
@@ -64,6 +67,9 @@ export const SUITES: readonly Suite[] = [
   testKit,
   installedPackage,
   installers,
+  clientPackage,
+  tracing,
+  kafkajsMocks,
   kafkajsOwnTests,
   kcat,
   python,
@@ -165,6 +171,9 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         alerts,
         protoc,
         installedPackage,
+        clientPackage,
+        tracing,
+        kafkajsMocks,
         python,
         replicas,
         voters,
@@ -210,6 +219,8 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'node-rdkafka': ['librdkafka', 'node-rdkafka'],
     'test-kit': ['test-runners'],
     installed: ['test-runners'],
+    'client-package': isFast ? [] : ['test-runners'],
+    'kafkajs-mocks': ['test-runners'],
     manual: ['schemas-npm', 'guides', 'test-runners', 'librdkafka', 'confluent-binding'],
     schemas: ['schemas-npm', 'schemas-pip', 'schemas-go'],
     'avro-java': ['avro'],

@@ -17,7 +17,7 @@ import { PROGRAMS } from './programs.ts'
 
 const LIMIT = { limitMs: 600_000 }
 
-interface Way {
+export interface Way {
   /** The package manager as NAME@VERSION and its command. By default, this machine's npm. */
   readonly tool?: readonly [string, string]
   readonly fromGit?: boolean
@@ -25,9 +25,9 @@ interface Way {
 }
 
 /** The last line of pnpm that runs on Node.js 20. */
-const PNPM = ['pnpm@10.34.9', 'pnpm'] as const
-const YARN_1 = ['yarn@1.22.22', 'yarn'] as const
-const YARN_4 = ['@yarnpkg/cli-dist@4.18.1', 'yarn'] as const
+export const PNPM = ['pnpm@10.34.9', 'pnpm'] as const
+export const YARN_1 = ['yarn@1.22.22', 'yarn'] as const
+export const YARN_4 = ['@yarnpkg/cli-dist@4.18.1', 'yarn'] as const
 /** The loader of level takes the system from these variables. It finds no binary, and its build fails at once. */
 const WINDOWS_ON_ARM = {
   npm_config_platform: 'win32',
@@ -78,7 +78,7 @@ function newProject(variables: Way['env'] = {}): InProject {
 }
 
 /** Yarn asks the registry that npm asks. Its cache is new, because it may hold another packed file of this version. */
-async function variablesOf(tool: Way['tool'], scratch: string): Promise<Record<string, string>> {
+export async function variablesOf(tool: Way['tool'], scratch: string): Promise<Record<string, string>> {
   if (tool !== YARN_1 && tool !== YARN_4) return {}
   const registry = (await succeed(scratch, 'npm', ['config', 'get', 'registry', '--silent'])).trim()
   const cache = join(scratch, 'yarn')

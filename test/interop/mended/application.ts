@@ -33,7 +33,8 @@ main(process.argv.slice(2))`
 const TYPED = `import { type Job, queue } from 'moldau/queue'
 import { CompressionTypes, type Consumer, Kafka } from 'moldau/kafkajs'
 const kafka = new Kafka({ brokers: [] })
-export const consumer: Consumer = kafka.consumer({ groupId: 'billing' })
+export const consumer: Consumer = kafka.consumer({ groupId: 'billing', deadLetter: { topic: 'failed' } })
+kafka.producer({ idempotent: true, deliveryTimeout: 1000 })
 queue('jobs', { group: 'billing' }).run((job: Job) => job.accept())
 // @ts-expect-error
 queue('jobs', {})

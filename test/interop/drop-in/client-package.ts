@@ -1,0 +1,149 @@
+// The client-only package, installed in place of kafkajs with the entries of package.json that the guide shows.
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { build } from 'esbuild'
+import { notBuilt } from '../../missing-tools.ts'
+import { FOR_DOWNLOADS, repository, testRunners } from '../frame/cache.ts'
+import { packedFile } from '../frame/packed.ts'
+import type { Checks, Suite, Target } from '../frame/suite.ts'
+import { PNPM, variablesOf, type Way, YARN_1, YARN_4 } from '../installers/installers.ts'
+import { blocksOf } from '../manual/blocks.ts'
+import { installed, succeed } from '../mended/tools.ts'
+import { PROGRAMS } from './aliased-programs.ts'
+import { LIMIT, Project } from './project.ts'
+import { runService, serviceFiles } from './traced-service.ts'
+import { TRACERS } from './tracers.ts'
+import { summaryOfStock, tracing } from './tracing.ts'
+
+const INSTALLED_BYTES_MAX = 5_000_000
+const CODECS = 'None,GZIP,Snappy,LZ4,ZSTD\n'
+const TSC = join(testRunners, 'node_modules/typescript/bin/tsc')
+const RESOLUTIONS = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }
+const NEST = [
+  '@nestjs/common@12.7.2',
+  '@nestjs/core@12.7.0',
+  '@nestjs/microservices@12.6.3',
+  'reflect-metadata@0.2.2',
+  'rxjs@7.8.2'
+]
+/** npm refuses an installation that violates this range. */
+const PLUGIN = { name: 'plugin', version: '1.0.0', peerDependencies: { kafkajs: '~2.2.4' } }
+const ENV = {
+  ...FOR_DOWNLOADS,
+  npm_config_audit: 'false',
+  npm_config_ignore_scripts: 'true',
+  npm_config_install_links: 'true',
+  npm_config_prefer_offline: 'true',
+  npm_config_update_notifier: 'false'
+}
+
+const MUTABLE = { YARN_ENABLE_IMMUTABLE_INSTALLS: 'false' }
+const MANAGERS: Readonly<Record<string, Way>> = {
+  npm: {},
+  pnpm: { tool: PNPM },
+  'yarn 1': { tool: YARN_1, env: { YARN_IGNORE_ENGINES: 'true' } },
+  'yarn 4 with node_modules': { tool: YARN_4, env: { ...MUTABLE, YARN_NODE_LINKER: 'node-modules' } },
+  "yarn 4 with Plug'n'Play": { tool: YARN_4, env: MUTABLE }
+}
+
+interface Setting extends Target {
+  /** The name of the file in `scratch`. */
+  readonly tarball: string
+}
+
+export const clientPackage: Suite = {
+  name: 'client-package',
+  settings: tracing.settings,
+  async run(target, checks) {
+    const output = await succeed(target.scratch, process.execPath, [join(repository, 'build/scripts/pack-client.js')])
+    const setting = { ...target, tarball: output.trim() }
+    await checks.check('an alias with npm, below 5 MB', () => checkAlias(setting), LIMIT)
+    if (target.fast) return
+    await checkTools(target, checks)
+    for (const [name, way] of Object.entries(MANAGERS))
+      await checks.check(`an override with ${name}: moldau, NestJS, tracing`, () => checkOverride(way, setting), LIMIT)
+  }
+}
+
+function manifestOfGuide(): { dependencies: object } {
+  const block = blocksOf('docs/building/client-package.md').find(each => each.language === 'json')!
+  return JSON.parse(block.lines.join('\n'))
+}
+
+async function install({ tool, env }: Way, manifest: object, { scratch, tarball }: Setting): Promise<Project> {
+  const files = {
+    ...PROGRAMS,
+    ...serviceFiles(TRACERS.OpenTelemetry, 'kafkajs'),
+    'package.json': JSON.stringify({ name: 'shop', private: true, ...manifest }),
+    plugin: { 'package.json': JSON.stringify(PLUGIN) },
+    vendor: { [tarball]: readFileSync(join(scratch, tarball)) }
+  }
+  const project = new Project(files, { ...ENV, ...(await variablesOf(tool, scratch)), ...env })
+  const manager = tool === undefined ? 'npm' : join(await installed(tool[1], tool[0]), '.bin', tool[1])
+  await project.run(manager, ['install'])
+  if (tool === YARN_4) project.launcher = [manager, 'node']
+  return project
+}
+
+async function prints(project: Project, file: string, { bootstrap }: Target, text: string): Promise<void> {
+  assert.equal(await project.node([file, bootstrap, randomUUID()]), text)
+}
+
+async function checkClient(project: Project, target: Target): Promise<void> {
+  await project.node(['contents.cjs'])
+  for (const file of ['required.cjs', 'imported.mjs']) await prints(project, file, target, CODECS)
+}
+
+async function checkAlias(setting: Setting): Promise<void> {
+  const dependencies = { ...manifestOfGuide().dependencies, plugin: 'file:plugin' }
+  const project = await install({}, { dependencies }, setting)
+  const modules = join(project.folder, 'node_modules')
+  const sizes = readdirSync(modules, { recursive: true, encoding: 'utf8' }).map(
+    each => lstatSync(join(modules, each)).size
+  )
+  // kafkajs has hundreds of small files, so whole blocks are counted.
+  const bytes = sizes.reduce((sum, size) => sum + 4096 * Math.ceil(size / 4096), 0)
+  console.log(`# the client package takes ${bytes} bytes on disk`)
+  assert.ok(bytes < INSTALLED_BYTES_MAX, `${bytes} bytes`)
+  await checkClient(project, setting)
+}
+
+/** moldau depends on exactly kafkajs 2.2.4, so only the override gives it the package. */
+async function checkOverride(way: Way, setting: Setting): Promise<void> {
+  const guide = manifestOfGuide()
+  const others = Object.fromEntries([...NEST, ...TRACERS.OpenTelemetry.packages].map(each => each.split(/\b@/)))
+  const dependencies = { ...guide.dependencies, ...others, snappy: '7.4.3', moldau: `file:${await packedFile()}` }
+  const project = await install(way, { ...guide, dependencies }, setting)
+  await checkClient(project, setting)
+  for (const file of ['with-moldau.cjs', 'with-snappy.cjs']) await project.node([file])
+  await prints(project, 'nest.cjs', setting, '42\n')
+  const { summary } = await runService(project, 'require', setting.bootstrap, 'LZ4')
+  assert.deepEqual(summary, await summaryOfStock(TRACERS.OpenTelemetry, 'require', setting.bootstrap))
+}
+
+async function checkTools(target: Target, checks: Checks): Promise<void> {
+  const project = new Project(PROGRAMS).withClientPackage('kafkajs')
+  await checks.check('esbuild', async () => {
+    const outfile = join(target.scratch, 'bundle.cjs')
+    await build({
+      entryPoints: [join(project.folder, 'imported.mjs')],
+      outfile,
+      bundle: true,
+      minify: true,
+      platform: 'node'
+    })
+    await prints(project, outfile, target, CODECS)
+  })
+  if (!existsSync(TSC)) return checks.skip('types', notBuilt('test-runners'))
+  project.link('@types/node', join(testRunners, 'node_modules/@types/node'))
+  for (const [resolution, module] of Object.entries(RESOLUTIONS)) {
+    const flags = ['--strict', '--noEmit', '--lib', 'es2020', '--module', module, '--moduleResolution', resolution]
+    await checks.check(
+      `types with moduleResolution ${resolution}`,
+      () => project.node([TSC, ...flags, 'typed.ts', 'typed.mts']),
+      LIMIT
+    )
+  }
+}
