@@ -36,10 +36,11 @@ require('moldau').startBroker({ topics: ['orders:1'] }).then(async broker => {
   await assert.rejects(broker.kafka().producer().send({}), require('kafkajs').KafkaJSError)
   await broker.stop()
 })`,
-  'nest.cjs': `require('reflect-metadata')
-const { Controller, Module } = require('@nestjs/common')
-const { NestFactory } = require('@nestjs/core')
-const { ClientProxyFactory, MessagePattern, Transport } = require('@nestjs/microservices')
+  'nest.mjs': `import 'reflect-metadata'
+import { Controller, Module } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { ClientProxyFactory, MessagePattern, Transport } from '@nestjs/microservices'
+import { firstValueFrom } from 'rxjs'
 const [bootstrap, topic] = process.argv.slice(2)
 class Doubler { double({ count }) { return { count: 2 * count } } }
 MessagePattern(topic)(Doubler.prototype, 'double', Object.getOwnPropertyDescriptor(Doubler.prototype, 'double'))
@@ -53,7 +54,7 @@ async function main() {
   await app.listen()
   const client = ClientProxyFactory.create({ transport: Transport.KAFKA, options })
   client.subscribeToResponseOf(topic)
-  console.log((await require('rxjs').firstValueFrom(client.send(topic, { count: 21 }))).count)
+  console.log((await firstValueFrom(client.send(topic, { count: 21 }))).count)
   await Promise.all([client.close(), app.close()])
 }
 main()`

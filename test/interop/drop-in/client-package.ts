@@ -118,7 +118,7 @@ async function checkOverride(way: Way, setting: Setting): Promise<void> {
   const project = await install(way, { ...guide, dependencies }, setting)
   await checkClient(project, setting)
   for (const file of ['with-moldau.cjs', 'with-snappy.cjs']) await project.node([file])
-  await prints(project, 'nest.cjs', setting, '42\n')
+  await prints(project, 'nest.mjs', setting, '42\n')
   const { summary } = await runService(project, 'require', setting.bootstrap, 'LZ4')
   assert.deepEqual(summary, await summaryOfStock(TRACERS.OpenTelemetry, 'require', setting.bootstrap))
 }
