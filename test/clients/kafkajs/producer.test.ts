@@ -314,5 +314,5 @@ test('text is not taken for acks 0 or for no compression', async t => {
   const record = { topic: stage.topic, messages: spread(['0']) }
   await t.rejects(send({ ...record, acks: 'leader' as never }), /acks must be/)
   await t.rejects(send({ ...record, compression: 'gzip' as never }), /CompressionTypes/)
-  t.match(await send({ ...record, acks: 'all' as never }), [{ baseOffset: '0' }])
+  t.equal((await send({ ...record, acks: 'all' as never }))[0]?.baseOffset, '0')
 })
