@@ -145,7 +145,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     tools: ['clients', 'java'],
     budget: 370,
     ci: ['differential'],
-    full: ['differential-rights', 'mirror', 'mixed', 'move', 'move-in']
+    full: ['differential-rights', 'mirror', 'mixed', 'mixed-group', 'move', 'move-in']
   },
   {
     name: 'operations',

@@ -44,6 +44,7 @@ import { javaGroups } from './java/groups.ts'
 import { javaTools } from './java/tools.ts'
 import { manual } from './manual/manual.ts'
 import { installedPackage } from './mended/installed.ts'
+import { mixedGroup } from './mended/mixed-group.ts'
 import { kafkajsOwnTests } from './mended/own-tests.ts'
 import { mirror } from './mirror/mirror.ts'
 import { mirrorUpgrade } from './mirror/upgrade.ts'
@@ -71,6 +72,7 @@ export const SUITES: readonly Suite[] = [
   tracing,
   kafkajsMocks,
   kafkajsOwnTests,
+  mixedGroup,
   kcat,
   python,
   javaTools,
