@@ -11,7 +11,8 @@ export interface Part {
   readonly about: string
   /** For bash. $FRESH_SEED is new in each run, and $TOOLS is the directory of the installed tools. */
   readonly command: string
-  /** Seconds of CPU, with an empty cache. Parts that run only for a release have none. */
+  /** Seconds of CPU, when the tools are cached. Building them takes about 400 s more.
+   *  Parts that run only for a release have none. */
   readonly budget?: number
   /** The groups of tools that .ci/install must provide. */
   readonly tools?: readonly string[]
@@ -21,7 +22,7 @@ export interface Part {
 }
 
 /** The steps before the parts: `npm ci` with the build, and .ci/install. */
-export const PREPARATION_BUDGETS: Readonly<Record<string, number>> = { 'set-up': 80, tools: 80 }
+export const PREPARATION_BUDGETS: Readonly<Record<string, number>> = { 'set-up': 100, tools: 30 }
 
 const ALWAYS = ['ci', 'full', 'release'] as const
 const FROM_FULL = ['full', 'release'] as const
@@ -35,7 +36,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ALWAYS,
     about: 'format, lint and unused code',
     command: 'npm run --silent lint',
-    budget: 50,
+    budget: 60,
     counts: 'as one'
   },
   {
@@ -59,7 +60,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'the test files up to the set full, in their long form and with a fresh seed',
     command: 'npm test -- --set full --seed $FRESH_SEED',
-    budget: 2250,
+    budget: 2400,
     tools: ['browser', 'cluster']
   },
   {
@@ -76,7 +77,7 @@ const SOURCE_PARTS: readonly Part[] = [
     command:
       `[ -x "${NODE_24}/node" ] || exec echo 'skip    node-24: missing tool: node-24'; ` +
       `PATH="${NODE_24}:$PATH" npm test -- --long ${BY_VERSION_OF_NODE}`,
-    budget: 220,
+    budget: 200,
     tools: ['node-24'],
     counts: 'failures only'
   }
@@ -96,7 +97,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'clients',
     about: "Kafka's clients, tools and frameworks",
     tools: ['clients', 'java', 'compilers', 'go'],
-    budget: 850,
+    budget: 700,
     ci: [
       'compression',
       'group-protocols',
@@ -143,7 +144,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'kafka',
     about: 'comparison with Apache Kafka, migration and mirroring',
     tools: ['clients', 'java'],
-    budget: 370,
+    budget: 400,
     ci: ['differential'],
     full: ['differential-rights', 'mirror', 'mixed', 'mixed-group', 'move', 'move-in']
   },
@@ -151,7 +152,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'operations',
     about: 'commands, rolling upgrades, object stores, the package and the manual',
     tools: ['clients', 'java', 'compilers', 's3', 'prometheus'],
-    budget: 900,
+    budget: 810,
     ci: ['commands', 'installed', 'upgrade'],
     full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
     release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0']
@@ -214,7 +215,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'simulated clusters with fresh seeds',
     command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 2 --hours 0.03',
-    budget: 150,
+    budget: 160,
     counts: 'as one'
   },
   {
@@ -260,7 +261,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'test files catch each bug of mutation/bug-list.ts',
     command: 'node build/test/mutation/known-bugs.js --no-control',
-    budget: 70
+    budget: 80
   },
   {
     name: 'known-bugs-control',
@@ -273,7 +274,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: FROM_FULL,
     about: 'the simulator finds each planted bug, with its stored seed',
     command: 'node build/test/simulate/plants/main.js',
-    budget: 750
+    budget: 830
   },
   {
     name: 'plants-control',

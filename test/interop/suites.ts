@@ -175,6 +175,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         installedPackage,
         clientPackage,
         tracing,
+        mixedGroup,
         kafkajsMocks,
         python,
         replicas,

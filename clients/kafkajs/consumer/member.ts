@@ -230,6 +230,7 @@ export class Member implements GenerationOwner {
     const generation = this.#generation
     if (generation === undefined || generation.isEnding) return
     const { cluster } = this.settings
+    generation.commitDeferred()
     this.#subscription.poll()
     for (const topic of this.#subscription.topics.keys()) {
       const error = cluster.errorOfTopic(topic)

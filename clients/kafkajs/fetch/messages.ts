@@ -103,6 +103,7 @@ function nameOf({ payload, headerKeyAt: at, headerKeyLength: length }: RecordCur
     if (equal === length) return last
   }
   const name = payload.toString('utf8', at, at + length)
-  if (index < CACHED_NAMES) lastNames[index] = name
+  // V8 interns the names of properties, and stores under an interned name faster.
+  if (index < CACHED_NAMES) lastNames[index] = Object.keys({ [name]: null })[0]!
   return name
 }

@@ -70,9 +70,9 @@ export class Delivery {
       queue = new PartitionQueue(topic, partition)
       this.#queues.set(topic, (this.#queues.get(topic) ?? new Map()).set(partition, queue))
     }
-    const wasEmpty = queue.waiting.length === 0
+    const batches = queue.waiting.length
     queue.add(send, index, messages)
-    if (wasEmpty) this.#dispatcher.wake(queue)
+    if (queue.waiting.length > batches) this.#dispatcher.wake(queue)
   }
 
   /** Frees the waiting batches whose sends have missed their deadlines. */

@@ -6,7 +6,11 @@ import type { Batch } from './batch.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 
 const REQUEST_BYTES = 1024 * 1024
-const MAX_IN_FLIGHT = Number(process.env.MIF ?? 5)
+/** For each broker. */
+const MAX_IN_FLIGHT = 5
+/** With this many sends in flight to a broker, only a full batch starts another request. A request costs a replicated
+ *  cluster as much CPU time as hundreds of records, so waiting for the next response is then faster. */
+const BUSY_SENDS = 16
 
 export interface Entry extends Place {
   readonly queue: PartitionQueue
@@ -33,6 +37,7 @@ interface Destination {
   readonly leader: number | undefined
   readonly due: Set<PartitionQueue>
   inFlight: number
+  sendsInFlight: number
   unwritten: Request | undefined
 }
 
@@ -52,7 +57,7 @@ export class Dispatcher {
     const leader = this.#options.leaderOf(queue)
     let destination = this.#destinations.get(leader ?? queue.topic)
     if (destination === undefined) {
-      destination = { leader, due: new Set(), inFlight: 0, unwritten: undefined }
+      destination = { leader, due: new Set(), inFlight: 0, sendsInFlight: 0, unwritten: undefined }
       this.#destinations.set(leader ?? queue.topic, destination)
     }
     destination.due.add(queue)
@@ -77,7 +82,7 @@ export class Dispatcher {
   readonly #dispatch = (): void => {
     this.#isScheduled = false
     for (const destination of this.#destinations.values()) {
-      const entries = mayStart(destination) ? this.#take(destination) : []
+      const entries = mayStart(destination) && isWorthStarting(destination) ? this.#take(destination) : []
       if (entries.length > 0) void this.#start(destination, entries)
     }
   }
@@ -110,9 +115,12 @@ export class Dispatcher {
     }
     const request = { leader: destination.leader, entries, markWritten }
     destination.unwritten = request
+    const sends = sendCountOf(entries)
+    destination.sendsInFlight += sends
     destination.inFlight++
     this.#inFlight++
     await this.#options.deliver(request)
+    destination.sendsInFlight -= sends
     destination.inFlight--
     for (const { queue } of entries) {
       queue.inFlight--
@@ -125,6 +133,21 @@ export class Dispatcher {
 
 function mayStart({ due, inFlight, unwritten }: Destination): boolean {
   return due.size > 0 && unwritten === undefined && inFlight < MAX_IN_FLIGHT
+}
+
+function isWorthStarting({ due, sendsInFlight }: Destination): boolean {
+  if (sendsInFlight < BUSY_SENDS) return true
+  for (const queue of due) if (queue.waiting.length > 1) return true
+  return false
+}
+
+/** Counts no further than is needed. */
+function sendCountOf(entries: Entry[]): number {
+  const sends = new Set<unknown>()
+  for (const { batch } of entries) {
+    for (const { send } of batch.parts) if (sends.add(send).size === BUSY_SENDS) return BUSY_SENDS
+  }
+  return sends.size
 }
 
 function mayShareRequest(one: Batch, other: Batch): boolean {

@@ -1,5 +1,6 @@
 // The topic and the clients of one row, which are removed together.
-import { Kafka, logLevel, Partitioners, type Producer, type ProducerConfig } from 'kafkajs'
+import type Kafkajs from 'kafkajs'
+import type { Producer, ProducerConfig } from 'kafkajs'
 import { Pipe } from '../client/pipe.ts'
 import { ClusterAdmin, type Topic } from '../client/preparation.ts'
 import { batchOf, produceFrame } from '../client/request.ts'
@@ -9,18 +10,20 @@ import { IDS } from './machine.ts'
 export class Clients {
   readonly admin: ClusterAdmin
   readonly topic: Topic
+  readonly #library: typeof Kafkajs
   readonly #pipes: Pipe[] = []
   readonly #producers: Producer[] = []
 
-  private constructor(admin: ClusterAdmin, topic: Topic) {
+  private constructor(admin: ClusterAdmin, topic: Topic, library: typeof Kafkajs) {
+    this.#library = library
     this.admin = admin
     this.topic = topic
   }
 
-  static async during<T>(bootstrap: string, partitions: number, use: (clients: Clients) => Promise<T>): Promise<T> {
+  static async during<T>(bootstrap: string, library: typeof Kafkajs, partitions: number, use: (clients: Clients) => Promise<T>): Promise<T> {
     const admin = await ClusterAdmin.open(bootstrap)
     try {
-      const clients = new Clients(admin, await admin.createTopic(partitions, {}, IDS.length))
+      const clients = new Clients(admin, await admin.createTopic(partitions, {}, IDS.length), library)
       try {
         await clients.#untilWritable()
         return await use(clients)
@@ -38,8 +41,8 @@ export class Clients {
     return pipe
   }
 
-  /** Of unchanged kafkajs. */
   async producer(config: ProducerConfig = {}): Promise<Producer> {
+    const { Kafka, logLevel, Partitioners } = this.#library
     const retry = { retries: 20 }
     const kafka = new Kafka({ brokers: [...this.topic.leaders], logLevel: logLevel.NOTHING, retry })
     const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner, ...config })

@@ -1,5 +1,6 @@
 // `npm run bench -- rented`: its options and subjects.
 import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
@@ -17,6 +18,7 @@ import { ROWS, type Row } from './rows.ts'
 const OPTIONS = {
   only: { type: 'string' },
   subjects: { type: 'string', default: 'moldau,page-cache,kafka,kafka-flush' },
+  client: { type: 'string', default: 'kafkajs' },
   disks: { type: 'string' },
   warm: { type: 'string', default: '2' },
   rounds: { type: 'string', default: '2' },
@@ -34,6 +36,7 @@ const HELP = `npm run bench -- rented [options]
   --only NAME,NAME      run only these rows
   --subjects NAME,NAME  moldau, page-cache (moldau without fsyncs), kafka, kafka-flush (flush.messages=1), or a directory
                         with another build of moldau (the first four)
+  --client NAME         kafkajs (default), moldau/kafkajs, or a directory with another build of moldau
   --disks NAME,NAME     unlimited, gp3 (both); gp3 takes 3,000 operations and 125 MiB in a stretched second
   --warm N              seconds of load before each row (2); ${JVM_FACTOR} times as long for Apache Kafka
   --rounds N            rounds of each row, subject and disk (2)
@@ -57,9 +60,17 @@ interface Run {
   readonly plan: Plan
 }
 
+function libraryOf(name: string): Plan['library'] {
+  const require = createRequire(import.meta.url)
+  if (name === 'kafkajs' || name === 'moldau/kafkajs') return require(name)
+  const file = resolve(name, 'bin/kafkajs.cjs')
+  return existsSync(file) ? require(file) : failWith(`no client or directory with a build is called ${name}`)
+}
+
 function planOf(values: ReturnType<typeof valuesOf<typeof OPTIONS>>): Plan {
   return {
     subjects: [...new Set(values.subjects.split(','))],
+    library: libraryOf(values.client),
     disks: chosen('disk', DISKS, values.disks),
     warmSeconds: numberOf(values, 'warm', 0),
     rounds: numberOf(values, 'rounds', 1),

@@ -1,4 +1,5 @@
 // Warms a row up on one cluster, and measures it with each disk and each subject that this cluster plays, in turn.
+import type Kafkajs from 'kafkajs'
 import { pause } from '../../../clients/pause.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ask } from '../client/preparation.ts'
@@ -13,6 +14,7 @@ import { emptyResult, type Result } from './results.ts'
 import { FLEET, type Loop, type Row } from './rows.ts'
 
 export interface Plan {
+  readonly library: typeof Kafkajs
   readonly subjects: readonly string[]
   readonly disks: readonly Disk[]
   readonly warmSeconds: number
@@ -59,8 +61,8 @@ function warm({ pids }: Cluster, row: Row, loops: readonly Loop[], seconds: numb
   )
 }
 
-export function warmNewCluster(cluster: Cluster, { warmSeconds }: Plan): Promise<void> {
-  return Clients.during(cluster.bootstrap, FLEET.partitions, async clients =>
+export function warmNewCluster(cluster: Cluster, { warmSeconds, library }: Plan): Promise<void> {
+  return Clients.during(cluster.bootstrap, library, FLEET.partitions, async clients =>
     warm(cluster, FLEET, await FLEET.loopsOf(clients), warmSeconds * COLD_FACTOR)
   )
 }
@@ -84,7 +86,7 @@ async function addRound(result: Result, { disks, link }: Cluster, loops: readonl
 export function measureRow(cluster: Cluster, row: Row, plan: Plan): Promise<Result[]> {
   const results = plan.subjects.flatMap(subject => plan.disks.map(disk => emptyResult(row, disk, subject)))
   const hasFlush = plan.subjects.includes(KAFKA_FLUSH)
-  return Clients.during(cluster.bootstrap, row.partitions, async clients => {
+  return Clients.during(cluster.bootstrap, plan.library, row.partitions, async clients => {
     progress(`${row.name}: ${plan.subjects[0]} warms up`)
     cluster.disks.limit(UNLIMITED)
     if (hasFlush) await setFlush(clients, false)

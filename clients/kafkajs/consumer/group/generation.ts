@@ -15,6 +15,9 @@ import type { Positions } from './positions.ts'
 
 /** The start of a generation waits for this many attempts, about a second, for partitions without a leader. */
 const START_ATTEMPTS = 9
+/** In a backlog, a commit after each batch would cost more CPU time than the batch itself. */
+const BACKLOG_COMMIT_MS = 100
+const BACKLOG_OFFSETS = 1000
 
 export interface GenerationOwner {
   readonly settings: RunSettings
@@ -39,6 +42,8 @@ export class Generation {
   readonly #ending = new Latch()
   #isLocating = false
   #isClosed = false
+  #autoCommitMs = Number.NEGATIVE_INFINITY
+  #isCommitDeferred = false
 
   constructor(owner: GenerationOwner, joined: Joined) {
     const { settings, coordinator } = owner
@@ -97,14 +102,23 @@ export class Generation {
 
   /** Handlers do not wait for this commit. Progress during it is merged into the next one. */
   autoCommit(): void {
+    this.#autoCommitMs = performance.now()
+    this.#isCommitDeferred = false
     if (this.#owner.settings.autoCommit && !this.#isClosed) this.commits.commitPositions().catch(this.fail)
+  }
+
+  /** Called periodically, because the next batch may take long. */
+  commitDeferred(): void {
+    if (this.#isCommitDeferred && performance.now() >= this.#autoCommitMs + BACKLOG_COMMIT_MS) this.autoCommit()
   }
 
   /** Called when a handler has returned. Its transaction may have made the application's first commit. */
   afterTask(partition: AssignedPartition): void {
     const { commits, partitions } = this
     partition.hasManualCommit = false
-    this.autoCommit()
+    this.#isCommitDeferred = true
+    if (partition.buffer.highWatermark - partition.position > BACKLOG_OFFSETS) this.commitDeferred()
+    else this.autoCommit()
     const start = partition.uncommittedStart
     if (start === undefined || start === commits.baseOf(partition) || this.#isClosed) return
     partition.uncommittedStart = undefined

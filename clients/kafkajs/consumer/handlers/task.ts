@@ -8,7 +8,7 @@ import type { Generation } from '../group/generation.ts'
 import type { RunSettings } from '../settings.ts'
 
 /** `eachMessage` gets its records in portions of about this many, so that few decoded messages are alive at a time. */
-const MESSAGES_PER_TASK = Number(process.env.MPT ?? 1000)
+const MESSAGES_PER_TASK = 1000
 /** Handlers that await no I/O would block timers and sockets for as long as there are buffered records. */
 const YIELD_MS = 4
 
@@ -103,10 +103,14 @@ export class Task {
   async #eachMessage(handler: EachMessageHandler, messages: KafkaMessage[]): Promise<HandlerFailure | undefined> {
     const { topic, partition } = this.partition
     const { commits } = this.generation
-    const { autoCommit } = this.#owner.settings
+    const { autoCommit, autoCommitInterval, autoCommitThreshold } = this.#owner.settings
+    const mayCommit = autoCommit && Number.isFinite(Math.min(autoCommitInterval, autoCommitThreshold))
+    // Parsing each offset is slow.
+    const firstOffset = Number(messages[0]!.offset)
+    const hasGaps = Number(messages.at(-1)!.offset) - firstOffset >= messages.length
     for (let index = 0; index < messages.length && this.#mayContinue; index++) {
       const message = messages[index]!
-      const offset = Number(message.offset)
+      const offset = hasGaps ? Number(message.offset) : firstOffset + index
       try {
         await handler({ topic, partition, message, heartbeat: this.#heartbeat, pause: this.#pause })
       } catch (error) {
@@ -115,7 +119,7 @@ export class Task {
       this.partition.position = offset + 1
       this.partition.hasManualCommit = false
       if (this.#noteProgress()) await this.#yield()
-      if (autoCommit && commits.isDue && !this.generation.isEnding) await commits.commitPositions()
+      if (mayCommit && commits.isDue && !this.generation.isEnding) await commits.commitPositions()
     }
     return undefined
   }
