@@ -231,6 +231,7 @@ export class Member implements GenerationOwner {
     if (generation === undefined || generation.isEnding) return
     const { cluster } = this.settings
     generation.commitDeferred()
+    if (this.joined.isOpen && this.#runner.running.size === 0) this.#fetcher.reportIfIdle()
     this.#subscription.poll()
     for (const topic of this.#subscription.topics.keys()) {
       const error = cluster.errorOfTopic(topic)

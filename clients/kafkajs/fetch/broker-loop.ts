@@ -79,6 +79,10 @@ export class BrokerLoop {
     this.#open = undefined
   }
 
+  get isRunning(): boolean {
+    return this.#isRunning
+  }
+
   wake(): void {
     if (!this.#isRunning) void this.#run()
   }

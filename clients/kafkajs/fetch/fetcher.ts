@@ -1,6 +1,7 @@
 // Keeps the buffers of a set of partitions filled, through leader changes. It knows nothing of groups or handlers.
 import { BrokerLoop, type FetchOptions, type LoopOwner } from './broker-loop.ts'
 import type { PartitionBuffer } from './partition-buffer.ts'
+import { LONGEST_WAIT_MS } from './plan.ts'
 import { ReadReplicas } from './read-replicas.ts'
 
 export interface FetcherOptions extends FetchOptions {
@@ -14,6 +15,7 @@ export class Fetcher implements LoopOwner {
   readonly #options: FetcherOptions
   readonly #loops = new Map<number, BrokerLoop>()
   #routes = new Map<PartitionBuffer, BrokerLoop | undefined>()
+  #reportedMs = performance.now()
 
   constructor(options: FetcherOptions) {
     this.#options = options
@@ -47,6 +49,18 @@ export class Fetcher implements LoopOwner {
     }
     this.shareBytes = this.#options.maxBufferedBytes / used.size
     for (const loop of used) loop.wake()
+  }
+
+  /** kafkajs emits fetch events also without an active partition, and applications use them to see that it is alive. */
+  reportIfIdle(): void {
+    const { cluster, emitter, maxWaitMs } = this.#options
+    if (performance.now() < this.#reportedMs + Math.min(maxWaitMs, LONGEST_WAIT_MS)) return
+    this.#reportedMs = performance.now()
+    if ([...this.#loops.values()].some(each => each.isRunning)) return
+    for (const nodeId of cluster.getNodeIds()) {
+      emitter.emit('consumer.fetch_start', { nodeId })
+      emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: 0, nodeId })
+    }
   }
 
   close(): void {

@@ -4,7 +4,7 @@ import type { PartitionBuffer } from './partition-buffer.ts'
 import type { Wanted } from './session.ts'
 
 /** A fetch cannot be cancelled, so this bounds the delay of a seek. A missing response also reveals a frozen broker. */
-const LONGEST_WAIT_MS = 500
+export const LONGEST_WAIT_MS = 500
 const SHORTEST_WAIT_MS = 2
 
 export interface FetchSizes {

@@ -218,3 +218,21 @@ test('the deletion of a topic during its handler does not hold up the group', as
   await run(() => stage.admin.deleteTopics({ topics: [stage.topic] }))
   t.strictSame((await joined).memberAssignment, {})
 })
+
+test('the deferred commit of a backlog is made while a handler waits', async t => {
+  const { stage, consumer, run } = await backlog(t, 1000)
+  for (const from of [1000, 2000, 3000]) await broker.produce(stage.topic, spread(numbers(1000, from)))
+  const slow = new Latch()
+  await run(value => value === '2000' && slow.opened)
+  await stage.until(() => stage.handled.length > 2000)
+  while (Number(await stage.committed()) < 2000) await nextEvent(consumer, 'consumer.heartbeat')
+  t.strictSame(await stage.committed(), ['2000'])
+  slow.open()
+})
+
+test('a consumer whose partitions are paused still emits fetch events', async t => {
+  const { stage, consumer, run } = await backlog(t, 1, 1, { maxWaitTimeInMs: 10 })
+  await run((_, { pause }) => pause())
+  await stage.handledWith(['0'])
+  await t.resolves(nextEvent(consumer, 'consumer.fetch', 3))
+})

@@ -2,6 +2,10 @@
 export const DIFFERENCES: readonly string[] = [
   // Snappy, lz4 and zstd work.
   'compression not configured throws an error',
+  // It expects no heartbeat while a handler awaits.
+  'heartbeats are exposed in the eachMessage handler',
+  // Its two sends share a request, so none is queued.
+  'Producer emits the request queue size event',
   // These replace or count calls between private methods that look up brokers and metadata, which are mended.
   'Cluster > findBroker',
   'Cluster > findGroupCoordinator refresh the metadata and try again',

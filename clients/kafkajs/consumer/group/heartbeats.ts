@@ -10,7 +10,8 @@ export class Heartbeats {
   readonly #member: MemberIdentity
   readonly #onFailure: (error: Failure) => void
   readonly #open = new Shared<null, void>()
-  readonly #timer: NodeJS.Timeout
+  #timer: NodeJS.Timeout | undefined
+  #dueMs = 0
   /** When the last heartbeat was sent that has extended the session. */
   #confirmedMs = performance.now()
   #isStopped = false
@@ -25,7 +26,7 @@ export class Heartbeats {
     this.#coordinator = coordinator
     this.#member = member
     this.#onFailure = onFailure
-    this.#timer = setInterval(() => this.#send().catch(ignore), settings.heartbeatInterval)
+    this.#schedule()
   }
 
   /** If true, the coordinator may have given the partitions to another member. */
@@ -35,13 +36,21 @@ export class Heartbeats {
 
   /** For code that may have kept the timer from running. */
   async sendIfDue(): Promise<void> {
-    const isDue = performance.now() >= this.#confirmedMs + this.#settings.heartbeatInterval
+    const isDue = performance.now() >= this.#dueMs || this.mayHaveExpired
     if (isDue && !this.#isStopped) await this.#send()
   }
 
   stop(): void {
     this.#isStopped = true
-    clearInterval(this.#timer)
+    clearTimeout(this.#timer)
+  }
+
+  /** As in kafkajs, the interval starts at the response. Timers can fire up to a millisecond early. */
+  #schedule(): void {
+    const { heartbeatInterval } = this.#settings
+    clearTimeout(this.#timer)
+    this.#dueMs = performance.now() + heartbeatInterval
+    if (!this.#isStopped) this.#timer = setTimeout(() => this.#send().catch(ignore), heartbeatInterval + 1)
   }
 
   #send(): Promise<void> {
@@ -58,6 +67,8 @@ export class Heartbeats {
         if ((error as Failure).type === 'REBALANCE_IN_PROGRESS') this.#confirmedMs = sentMs
         if (!this.#isStopped) this.#onFailure(error as Failure)
         throw error
+      } finally {
+        this.#schedule()
       }
     })
   }
