@@ -48,6 +48,7 @@ interface RequestQueue {
   readonly pending: unknown[]
   readonly inflight: ReadonlyMap<number, unknown>
   push(request: { entry: object; expectResponse: boolean; requestTimeout: number; sendRequest(): void }): void
+  checkPendingRequests(): void
   maybeThrottle(ms: number): void
   scheduleCheckPendingRequests(): void
   destroy(): void

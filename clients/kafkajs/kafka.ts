@@ -3,7 +3,8 @@ import type { Admin, AdminConfig, Consumer, ISocketFactory, KafkaConfig, Produce
 import { Cluster } from './cluster/cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
 import { hookedConsumer, hookedProducer } from './hooks/inner-hooks.ts'
-import { spiedClass } from './hooks/substitute.ts'
+import { markHandlers } from './hooks/marked-handlers.ts'
+import { isMock, spiedClient } from './hooks/substitute.ts'
 import { throughWrappers } from './hooks/wrappers.ts'
 import { Emitter, kafkajs, plainAdmin, plainSockets } from './internals.ts'
 import { createProducer } from './producer/producer.ts'
@@ -27,9 +28,9 @@ export class Kafka extends kafkajs.Kafka {
   constructor(config: KafkaConfig) {
     super(config)
     this.#config = { ...config }
-    const Spied = spiedClass()
+    const spied = spiedClient(config)
     // biome-ignore lint/correctness/noConstructorReturn: a test has replaced the class, and expects no real client
-    if (Spied !== undefined) return new Spied(config) as Kafka
+    if (spied !== undefined) return spied as Kafka
   }
 
   override producer(...args: [config?: ProducerConfig | undefined]): Producer {
@@ -40,11 +41,16 @@ export class Kafka extends kafkajs.Kafka {
   }
 
   override consumer(...args: [config?: ConsumerConfig]): Consumer {
-    return throughWrappers(this, 'consumer', args, (config = {} as ConsumerConfig) => {
+    let ownRun: unknown
+    const consumer = throughWrappers(this, 'consumer', args, (config = {} as ConsumerConfig) => {
       const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
       const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
-      return hookedConsumer(createConsumer(options), options)
+      const own = hookedConsumer(createConsumer(options), options)
+      ownRun = own.run
+      return own
     })
+    if (ownRun !== undefined && consumer.run !== ownRun && !isMock(consumer.run)) markHandlers(consumer)
+    return consumer
   }
 
   override admin(...args: [config?: AdminConfig | undefined]): Admin {

@@ -114,6 +114,8 @@ export class Connection extends PlainConnection {
     try {
       const { payload } = await new Promise<{ payload: Buffer }>((resolve, reject) => {
         const entry = { apiKey, apiName, apiVersion, correlationId, resolve, reject }
+        // When a throttle has just expired, kafkajs would send this request before those that are queued.
+        this.requestQueue.checkPendingRequests()
         this.requestQueue.push({ entry, expectResponse, requestTimeout, sendRequest })
       })
       if (!expectResponse) return await this.#drained()

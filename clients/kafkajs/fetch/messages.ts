@@ -1,5 +1,4 @@
 // Decodes one record batch into the message objects of kafkajs. Keys and values are views of the batch.
-import type { KafkaMessage } from 'kafkajs'
 import * as batch from '../../../protocol/records/batch.ts'
 import { RecordCursor } from '../../../protocol/records/records.ts'
 
@@ -22,15 +21,14 @@ function viewOf(memory: ArrayBufferLike, at: number, length: number): Buffer | n
   return hasViewClass ? new View!(memory, at, length) : Buffer.from(memory, at, length)
 }
 
-/** `payload` has the decompressed records of a compressed batch. */
-export function decodeBatch(records: Buffer, at: number, payload: Buffer | undefined): KafkaMessage[] {
+/** Appends to `messages`. `payload` has the decompressed records of a compressed batch. */
+export function decodeBatch(records: Buffer, at: number, payload: Buffer | undefined, messages: object[]): void {
   const cursor = new RecordCursor(records, at, { payload })
   const { buffer: memory, byteOffset } = cursor.payload
   const batchContext = contextOf(records, at)
   const firstOffset = batch.baseOffset(records, at)
   const firstTimestamp = batch.baseTimestamp(records, at)
   const isAppendTime = batchContext.timestampType === 1
-  const messages: unknown[] = []
   let timestamp = isAppendTime ? batchContext.maxTimestamp : batchContext.firstTimestamp
   let delta = 0
   while (cursor.next()) {
@@ -51,7 +49,6 @@ export function decodeBatch(records: Buffer, at: number, payload: Buffer | undef
       batchContext
     })
   }
-  return messages as KafkaMessage[]
 }
 
 function contextOf(records: Buffer, at: number) {

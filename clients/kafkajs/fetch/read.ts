@@ -22,7 +22,7 @@ export interface Decoded {
   /** Those for the application. */
   readonly messages: KafkaMessage[]
   /** The offset after the last decoded batch. Compaction may have removed the records before it. */
-  endOffset: number
+  readonly endOffset: number
 }
 
 /** Both limits are checked between batches, and at least one batch is decoded. */
@@ -32,47 +32,47 @@ export interface ReadLimits {
 }
 
 export async function read(buffer: PartitionBuffer, position: number, limits: ReadLimits): Promise<Decoded> {
-  const result: Decoded = { rawMessages: [], messagesWithinOffset: [], messages: [], endOffset: position }
+  const rawMessages: KafkaMessage[] = []
+  const hidden = new Set<KafkaMessage>()
+  let endOffset = position
   let bytes = 0
+  const result = (): Decoded => {
+    const first = rawMessages.findIndex(each => Number(each.offset) >= position)
+    const within = first < 0 ? [] : rawMessages.slice(first)
+    const messages = hidden.size === 0 ? within.slice() : within.filter(each => !hidden.has(each))
+    return { rawMessages, messagesWithinOffset: within, messages, endOffset }
+  }
   for (const { records, aborted } of [...buffer.chunks]) {
     const committed = new CommittedBatches(aborted)
     for (let at = 0, size = 0; at < records.length; at += size) {
       size = sizeInBytes(records, at)
       const isVisible = magic(records, at) !== MAGIC || committed.includes(records, at)
-      const endOffset = endOffsetOf(records, at)
-      if (endOffset <= result.endOffset) continue
-      if (bytes > 0 && (bytes + size > limits.maxBytes || result.rawMessages.length >= limits.maxMessages))
-        return result
+      const batchEnd = endOffsetOf(records, at)
+      if (batchEnd <= endOffset) continue
+      const count = rawMessages.length
+      if (bytes > 0 && (bytes + size > limits.maxBytes || count >= limits.maxMessages)) return result()
       try {
-        const messages = decode(records, at, size)
-        add(result, Array.isArray(messages) ? messages : await messages, isVisible)
+        if (magic(records, at) === MAGIC && codecNumber(records, at) === 0)
+          decodeBatch(records, at, undefined, rawMessages)
+        else await decodeWithCodec(records.subarray(at, at + size), rawMessages)
       } catch (error) {
+        rawMessages.length = count
         // The reader gets the intact batches first, and the error when it has reached this one.
-        if (bytes > 0) return result
+        if (bytes > 0) return result()
         throw (error as Failure).retriable === false ? error : corruptionAt(buffer, position, (error as Error).message)
       }
-      result.endOffset = endOffset
+      if (!isVisible) for (const each of rawMessages.slice(count)) hidden.add(each)
+      endOffset = batchEnd
       bytes += size
     }
   }
-  return result
+  return result()
 }
 
-function decode(records: Buffer, at: number, size: number): KafkaMessage[] | Promise<KafkaMessage[]> {
-  if (magic(records, at) !== MAGIC) return decodeMessageSet(records.subarray(at, at + size))
-  if (recordCount(records, at) === 0) return []
-  const codec = codecNumber(records, at)
-  if (codec === 0) return decodeBatch(records, at, undefined)
-  const payload = decompressed(codec, records.subarray(at + BATCH_HEADER_BYTES, at + size))
-  return Promise.resolve(payload).then(bytes => decodeBatch(records, at, bytes))
-}
-
-function add(result: Decoded, messages: KafkaMessage[], isVisible: boolean): void {
-  let isWithin = false
-  for (const message of messages) {
-    result.rawMessages.push(message)
-    isWithin ||= Number(message.offset) >= result.endOffset
-    if (isWithin) result.messagesWithinOffset.push(message)
-    if (isWithin && isVisible) result.messages.push(message)
+async function decodeWithCodec(batch: Buffer, messages: KafkaMessage[]): Promise<void> {
+  if (magic(batch, 0) !== MAGIC) {
+    for (const each of await decodeMessageSet(batch)) messages.push(each)
+  } else if (recordCount(batch, 0) > 0) {
+    decodeBatch(batch, 0, await decompressed(codecNumber(batch, 0), batch.subarray(BATCH_HEADER_BYTES)), messages)
   }
 }

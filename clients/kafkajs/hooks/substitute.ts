@@ -15,7 +15,15 @@ export function isMock(value: unknown): boolean {
   return typeof value === 'function' && Boolean(Reflect.get(value, 'mock') ?? Reflect.get(value, 'isSinonProxy'))
 }
 
-/** The result of `jest.spyOn(kafkajs, 'Kafka')`, for as long as that spy is installed. */
-export function spiedClass(): typeof Public.Kafka | undefined {
-  return isMock(seen.Kafka) ? seen.Kafka : undefined
+let isInSpy = false
+
+/** What `jest.spyOn(kafkajs, 'Kafka')` creates, while that spy is installed. The spy may itself create this client. */
+export function spiedClient(config: Public.KafkaConfig): Public.Kafka | undefined {
+  if (isInSpy || !isMock(seen.Kafka)) return undefined
+  isInSpy = true
+  try {
+    return new seen.Kafka(config)
+  } finally {
+    isInSpy = false
+  }
 }

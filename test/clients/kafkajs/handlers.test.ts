@@ -1,7 +1,9 @@
 // The handlers of a `moldau/kafkajs` consumer: slow, hung, failing, pausing and stopping.
 // Runs alone: its brokers stop when the last test of the process has ended.
+
 import type { ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
 import tap, { type Test, test } from 'tap'
+import { markHandlers } from '../../../clients/kafkajs/hooks/marked-handlers.ts'
 import type { ConsumerConfig } from '../../../clients/kafkajs/types.ts'
 import { Latch } from '../../../clients/kafkajs/waiting.ts'
 import { startBroker } from '../../harness/brokers.ts'
@@ -11,6 +13,7 @@ type Crash = { error: Error & { retryCount?: number }; restart: boolean }
 
 const broker = await startBroker()
 tap.teardown(() => broker.stop())
+tap.afterEach(() => broker.faults.clear())
 const retry = { initialRetryTime: 1 }
 
 /** A consumer that will read `count` records, which are spread over the partitions. */
@@ -235,4 +238,31 @@ test('a consumer whose partitions are paused still emits fetch events', async t 
   await run((_, { pause }) => pause())
   await stage.handledWith(['0'])
   await t.resolves(nextEvent(consumer, 'consumer.fetch', 3))
+})
+
+test('a member that is removed for an offset reset continues at the committed offset, also after a slow handler', async t => {
+  const { stage, consumer, run } = await backlog(t, 3, 1, { rebalanceTimeout: 200, sessionTimeout: 1_000_000 })
+  const slow = new Latch()
+  await run(value => value === '1' && slow.opened)
+  await stage.handledWith(['1'])
+  for (const api of ['Heartbeat', 'OffsetCommit'] as const) broker.faults.fail(api, 'UNKNOWN_MEMBER_ID')
+  await nextEvent(consumer, 'consumer.group_join')
+  slow.open()
+  await stage.handledWith(['2'])
+  t.strictSame(stage.handled, ['0', '1', '0', '1', '2'])
+})
+
+test('a handler can await disconnect() although a tracer listens to its promise', async t => {
+  const { consumer, run } = await backlog(t, 1, 1, { rebalanceTimeout: 1_000_000 })
+  const untraced = consumer.run
+  consumer.run = config =>
+    untraced({
+      eachMessage(payload) {
+        const handled = config!.eachMessage!(payload)
+        void handled.then(() => t.pass('the handler has returned'))
+        return handled
+      }
+    })
+  markHandlers(consumer)
+  await Promise.all([nextEvent(consumer, 'consumer.end_batch_process'), run(() => consumer.disconnect())])
 })

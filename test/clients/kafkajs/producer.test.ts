@@ -253,15 +253,29 @@ for (const waitsFor of ['a response', 'metadata']) {
   })
 }
 
-test('a send that has missed its deadline is not written later, and the outage logs each message once', async t => {
+test('sends that have missed their deadline are not written later', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true, deliveryTimeout: 300 })
+  let stalled: Socket | undefined
+  stage.atNext('Produce', socket => {
+    stalled = socket
+    stage.silent.add(broker.port)
+  })
+  for (const each of numbers(2)) await t.rejects(put([each]), /deliveryTimeout/)
+  stage.silent.clear()
+  stalled?.destroy()
+  await Promise.allSettled([put(['2'])])
+  t.strictSame(
+    (await stage.stored()).filter(each => each !== '2'),
+    []
+  )
+})
+
+test('an outage logs each message once', async t => {
   const stage = await new Stage(t, broker).create(4)
-  const { put } = await stage.producer({ idempotent: true, deliveryTimeout: 2000 })
+  const { put } = await stage.producer({ retry })
   refuseAll()
-  await t.rejects(put(numbers(4), 4), /last error was: .*fewer in-sync replicas/)
-  await stage.admin.listTopics()
-  broker.faults.clear()
-  await put(numbers(4, 4), 4)
-  t.strictSame(sorted(await stage.stored()), numbers(4, 4))
+  await t.rejects(put(numbers(4), 4), /fewer in-sync replicas/)
   const messages = stage.logs.map(each => each.message)
   t.strictSame(messages, [...new Set(messages)])
 })

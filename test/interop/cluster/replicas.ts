@@ -1,8 +1,9 @@
-// Kafka's reassignment tool with a throttle, and the Java consumer and kcat reading from the follower in their rack.
+// Kafka's reassignment tool with a throttle, and consumers reading from the follower in their rack.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
+import { Kafka as OwnKafka } from '../../../clients/kafkajs/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
@@ -56,6 +57,19 @@ async function checkNearest(target: Target, tools: Tools, checks: Checks): Promi
     const args = `${range} --isolation-level read_committed --consumer-property client.rack=RACK2`
     assert.deepEqual(lines(await call('kafka-console-consumer', args)).slice(-2), ['first', 'last'])
     assert.deepEqual(await servingBrokers(target, topic), [2])
+  })
+  await checks.check('moldau/kafkajs reads only committed records, from the follower in its rack', async () => {
+    const kafka = new OwnKafka({ brokers: target.bootstrap.split(','), logLevel: logLevel.NOTHING })
+    const consumer = kafka.consumer({ groupId: topic, rackId: 'RACK2' })
+    const values: string[] = []
+    try {
+      await consumer.subscribe({ topic, fromBeginning: true })
+      await consumer.run({ eachMessage: async ({ message }) => void values.push(String(message.value)) })
+      await until('the last record has arrived', 30_000, async () => values.includes('last') || undefined)
+    } finally {
+      await consumer.disconnect()
+    }
+    assert.deepEqual([values, await servingBrokers(target, topic)], [['first', 'last'], [2]])
   })
   if (which('kcat') === undefined) return checks.skip('kcat', missingTool('kcat'))
   await checks.check('kcat reads only committed records, from the follower in its rack', async () => {

@@ -42,6 +42,8 @@ export class Generation {
   readonly #ending = new Latch()
   #isLocating = false
   #isClosed = false
+  /** True if the coordinator has removed the member during its session, as it does to reset the group's offsets. */
+  #wasRemoved = false
   #autoCommitMs = Number.NEGATIVE_INFINITY
   #isCommitDeferred = false
 
@@ -70,6 +72,7 @@ export class Generation {
   }
 
   readonly fail = (error: Failure): void => {
+    this.#wasRemoved ||= error.type === 'UNKNOWN_MEMBER_ID' && !this.heartbeats.mayHaveExpired
     if (requiresRejoin(error)) this.rejoinCause ??= error
     else if (!this.#isClosed) this.#owner.fail(error)
     this.end()
@@ -169,7 +172,7 @@ export class Generation {
     }
     await commits.idle()
     heartbeats.stop()
-    for (const each of overdue) positions.noteOverdue(each, commits.baseOf(each))
     positions.afterGeneration(this.partitions, this.joined.sizes)
+    if (!this.#wasRemoved) for (const each of overdue) positions.noteOverdue(each, commits.baseOf(each))
   }
 }

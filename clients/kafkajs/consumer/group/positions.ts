@@ -49,6 +49,7 @@ export class Positions {
       if (offset !== undefined && (position < 0 || uncommittedStart !== undefined)) remembered.set(key, offset)
     }
     this.#remembered = remembered
+    this.#overdue.clear()
     // Without commits, each later owner of an added partition would read it from its beginning again.
     if (!this.#commitsStarts && partitions.every(each => each.position >= 0)) this.#originalSizes = new Map(sizes)
   }

@@ -6,6 +6,9 @@ import { afterIo } from '../../waiting.ts'
 /** Awaits `work` under a unique name. */
 export type Marker = (work: () => Promise<void>) => Promise<void>
 
+/** Finds the marker of a task from the payload of its handler. */
+export const markerByHeartbeat = new WeakMap<object, Marker>()
+
 let markers = 0
 
 export function createMarker(): Marker {

@@ -11,7 +11,7 @@ import type { Generation } from '../group/generation.ts'
 import { requiresRejoin } from '../group/membership.ts'
 import type { Positions } from '../group/positions.ts'
 import type { RunSettings } from '../settings.ts'
-import { createMarker, type Marker } from './awaiters.ts'
+import { createMarker, type Marker, markerByHeartbeat } from './awaiters.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { decideRetry } from './retries.ts'
 import { type HandlerFailure, Task, type TaskOwner } from './task.ts'
@@ -119,6 +119,7 @@ export class Runner implements TaskOwner {
   async #execute(task: Task): Promise<void> {
     const { partition, generation } = task
     const running = { task, marker: this.#markers.pop() ?? createMarker(), ended: new Latch(), released: new Latch() }
+    markerByHeartbeat.set(task.heartbeat, running.marker)
     this.running.set(partition.key, running)
     partition.buffer.isInUse = true
     this.#fetcher.wake(partition.buffer)

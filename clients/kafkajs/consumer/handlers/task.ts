@@ -90,7 +90,7 @@ export class Task {
     else this.#owner.yieldedMs = performance.now()
   }
 
-  readonly #heartbeat = async (): Promise<void> => {
+  readonly heartbeat = async (): Promise<void> => {
     this.#noteProgress()
     if (!this.#hasEnded) await this.generation.checkMembership()
   }
@@ -112,7 +112,7 @@ export class Task {
       const message = messages[index]!
       const offset = hasGaps ? Number(message.offset) : firstOffset + index
       try {
-        await handler({ topic, partition, message, heartbeat: this.#heartbeat, pause: this.#pause })
+        await handler({ topic, partition, message, heartbeat: this.heartbeat, pause: this.#pause })
       } catch (error) {
         return { error: this.#report('eachMessage', error, String(offset)), offsets: [offset] }
       }
@@ -143,7 +143,7 @@ export class Task {
       await handler({
         batch,
         resolveOffset,
-        heartbeat: this.#heartbeat,
+        heartbeat: this.heartbeat,
         pause: this.#pause,
         commitOffsetsIfNecessary: async offsets => {
           if (offsets || generation.commits.isDue) await generation.commit(offsets?.topics)
