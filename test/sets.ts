@@ -101,6 +101,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/console/sizes',
     'clients/console/subjects',
     'clients/kafka-scripts',
+    'clients/kafkajs/equivalence',
     'clients/kafkajs/failover',
     'clients/launch/',
     'clients/mirror/commands',

@@ -10,7 +10,11 @@ import type { RunSettings } from '../settings.ts'
 /** `eachMessage` gets its records in portions of about this many, so that few decoded messages are alive at a time. */
 const MESSAGES_PER_TASK = 1000
 /** Handlers that await no I/O would block timers and sockets for as long as there are buffered records. */
-const YIELD_MS = 4
+const YIELD_MS = 8
+/** Reading the clock after each message would cost a fast handler a sixth of its throughput. So the number of messages
+ *  between two readings doubles up to this limit, for as long as they take less than `FAST_MS` together. */
+const MAX_STRIDE = 16
+const FAST_MS = 0.2
 
 export interface TaskOwner {
   readonly settings: RunSettings
@@ -32,15 +36,21 @@ export interface HandlerFailure {
 export class Task {
   readonly generation: Generation
   readonly partition: AssignedPartition
-  /** When the handler was last called, or last called `heartbeat()`. */
-  progressMs = performance.now()
   readonly #owner: TaskOwner
   #hasEnded = false
+  #progressMs = performance.now()
+  #notedPosition = -1
 
   constructor(owner: TaskOwner, generation: Generation, partition: AssignedPartition) {
     this.#owner = owner
     this.generation = generation
     this.partition = partition
+  }
+
+  /** When the handler was last seen to advance the position or call `heartbeat()`. */
+  get progressMs(): number {
+    if (this.partition.position !== this.#notedPosition) this.#noteProgress()
+    return this.#progressMs
   }
 
   get #mayContinue(): boolean {
@@ -79,8 +89,9 @@ export class Task {
 
   /** Returns true if it is time to yield. */
   #noteProgress(): boolean {
-    this.progressMs = performance.now()
-    return this.progressMs > this.#owner.yieldedMs + YIELD_MS
+    this.#notedPosition = this.partition.position
+    this.#progressMs = performance.now()
+    return this.#progressMs > this.#owner.yieldedMs + YIELD_MS
   }
 
   async #yield(): Promise<void> {
@@ -108,6 +119,7 @@ export class Task {
     // Parsing each offset is slow.
     const firstOffset = Number(messages[0]!.offset)
     const hasGaps = Number(messages.at(-1)!.offset) - firstOffset >= messages.length
+    let stride = 1
     for (let index = 0; index < messages.length && this.#mayContinue; index++) {
       const message = messages[index]!
       const offset = hasGaps ? Number(message.offset) : firstOffset + index
@@ -118,7 +130,11 @@ export class Task {
       }
       this.partition.position = offset + 1
       this.partition.hasManualCommit = false
-      if (this.#noteProgress()) await this.#yield()
+      if (index % stride === 0) {
+        const previousMs = this.#progressMs
+        if (this.#noteProgress()) await this.#yield()
+        stride = this.#progressMs - previousMs < FAST_MS ? Math.min(2 * stride, MAX_STRIDE) : 1
+      }
       if (mayCommit && commits.isDue && !this.generation.isEnding) await commits.commitPositions()
     }
     return undefined
