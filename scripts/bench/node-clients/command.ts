@@ -22,7 +22,7 @@ const OPTIONS = {
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '2' },
   backlog: { type: 'string', default: '1500000' },
-  idle: { type: 'string', default: '15' },
+  idle: { type: 'string', default: '36' },
   'idle-consumers': { type: 'string', default: '50' },
   profile: { type: 'string' },
   'system-network': { type: 'boolean', default: false },
@@ -49,7 +49,7 @@ const HELP = `npm run bench -- clients [options]
   --rounds N            rounds of each row and client (3)
   --seconds N           duration of a round (2)
   --backlog N           records in a backlog (1500000)
-  --idle N              duration of the only round of the row idle, in seconds (15)
+  --idle N              duration of the only round of the row idle, in seconds (36)
   --idle-consumers N    consumers in that row, with ${PARTITIONS_PER_IDLE_CONSUMER} partitions each (50)
   --profile DIR         write a CPU profile of each row and client, and print its most expensive functions
   --system-network      keep the system's congestion control, instead of Reno in a network namespace

@@ -20,10 +20,14 @@ export function withPlatformatic(library: Platformatic, { brokers, topic }: Plac
   const connection = { clientId: 'bench', bootstrapBrokers: brokers }
   return {
     async producer({ isIdempotent = false, codec = 'none' }) {
-      const options = { acks: -1, idempotent: isIdempotent, compression: codec, serializers: library.stringSerializers }
+      const options = { idempotent: isIdempotent, compression: codec, serializers: library.stringSerializers }
       const producer = new library.Producer({ ...connection, ...options })
+      // send() does not take `acks` from the producer's options, and would wait only for the leader.
       return records =>
-        producer.send({ messages: records.map(({ key, value, headers }) => ({ topic, key, value, headers })) })
+        producer.send({
+          acks: -1,
+          messages: records.map(({ key, value, headers }) => ({ topic, key, value, headers }))
+        })
     },
 
     async consumer({ groupId, handler, maxWaitMs, onRecord }) {

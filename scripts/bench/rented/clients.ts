@@ -20,7 +20,12 @@ export class Clients {
     this.topic = topic
   }
 
-  static async during<T>(bootstrap: string, library: typeof Kafkajs, partitions: number, use: (clients: Clients) => Promise<T>): Promise<T> {
+  static async during<T>(
+    bootstrap: string,
+    library: typeof Kafkajs,
+    partitions: number,
+    use: (clients: Clients) => Promise<T>
+  ): Promise<T> {
     const admin = await ClusterAdmin.open(bootstrap)
     try {
       const clients = new Clients(admin, await admin.createTopic(partitions, {}, IDS.length), library)
