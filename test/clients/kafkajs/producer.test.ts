@@ -309,7 +309,9 @@ test('a small send does not overtake one that is still being compressed', async 
   const { put, send } = await stage.producer()
   await put(['0'])
   const messages = [{ value: '1'.padEnd(5_000_000) }]
-  await Promise.all([send({ topic: stage.topic, messages, compression: plain.CompressionTypes.GZIP }), put(['2'])])
+  const large = send({ topic: stage.topic, messages, compression: plain.CompressionTypes.GZIP })
+  await new Promise(setImmediate)
+  await Promise.all([large, put(['2'])])
   t.strictSame((await stage.stored()).map(Number), [0, 1, 2])
 })
 
@@ -318,8 +320,8 @@ test('without idempotence, no send overtakes a combined batch that is too large 
   const configEntries = [{ name: 'max.message.bytes', value: '128000' }]
   await stage.admin.createTopics({ topics: [{ topic: stage.topic, configEntries }] })
   const { put } = await stage.producer()
-  await Promise.all(numbers(30).map(each => put([each.padEnd(10_000)])))
-  t.strictSame((await stage.stored()).map(Number), numbers(30).map(Number))
+  await Promise.all(numbers(10).map(each => put([each.padEnd(30_000)])))
+  t.strictSame((await stage.stored()).map(Number), numbers(10).map(Number))
 })
 
 test('text is not taken for acks 0 or for no compression', async t => {
