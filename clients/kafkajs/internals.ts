@@ -18,7 +18,6 @@ import Encoder from 'kafkajs/src/protocol/encoder.js'
 import protocolErrors from 'kafkajs/src/protocol/error.js'
 import messageSet from 'kafkajs/src/protocol/messageSet/decoder.js'
 import retryDefaults from 'kafkajs/src/retry/defaults.js'
-import testRetryDefaults from 'kafkajs/src/retry/defaults.test.js'
 import Long from 'kafkajs/src/utils/long.js'
 
 export { BrokerNotFound, kafkajs } from './stock.ts'
@@ -201,9 +200,11 @@ export const plainSockets: () => Public.ISocketFactory = socketFactory
 export const createIdentity: (options: object) => TransactionalIdentity = eosManager
 export const errorOf: (code: number) => Failure = protocolErrors.createErrorFromCode
 export const RETRY_DEFAULTS: Required<Public.RetryOptions> = retryDefaults
-/** kafkajs retries a failed handler sooner in an application's tests. */
+/** kafkajs retries a failed handler sooner in an application's tests. Its file with these values is named like a test, so
+ *  it can be missing from a pruned node_modules. */
+const TEST_RETRY = { retries: 15, initialRetryTime: 50, multiplier: 1.5, maxRetryTime: 1000, factor: 0.02 }
 export const HANDLER_RETRY_DEFAULTS: typeof RETRY_DEFAULTS =
-  process.env.NODE_ENV === 'test' ? testRetryDefaults : retryDefaults
+  process.env.NODE_ENV === 'test' ? TEST_RETRY : retryDefaults
 
 /** Throws unless the value is an integer in a form that kafkajs accepts as an offset. */
 export const longOf = (value: unknown): { toString(): string } => Long.fromValue(value)

@@ -1,6 +1,7 @@
 // When to try again, when to ask another broker, and when to give up.
 import { setImmediate } from 'node:timers'
 import type { RetryOptions } from 'kafkajs'
+import { backoffMs } from '../../protocol/backoff.ts'
 import { pause } from '../pause.ts'
 import { type Failure, kafkajs, RETRY_DEFAULTS } from './internals.ts'
 
@@ -79,7 +80,7 @@ export class Patience {
 
 /** Partly random, so that the clients of a failed broker do not return in step. */
 export const pauseMsAfter = (failures: number): number =>
-  Math.ceil(Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) * (1 - Math.random() / 4))
+  Math.ceil(backoffMs(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS) * (1 - Math.random() / 4))
 
 /** Calls `check` at intervals until `work` has ended. A check that fails changes nothing. */
 export function whileSilent<T>(work: Promise<T>, check: (isWaiting: () => boolean) => Promise<unknown>): Promise<T> {

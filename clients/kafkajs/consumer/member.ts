@@ -98,10 +98,11 @@ export class Member implements GenerationOwner {
   }
 
   seek(place: Place, offset: number): void {
-    const generation = this.#generation
-    const partition = generation?.byKey.get(keyOf(place))
-    if (partition === undefined || generation?.isEnding) this.#seeks.set(keyOf(place), { offset })
-    if (partition === undefined) return
+    const partition = this.#generation?.byKey.get(keyOf(place))
+    if (partition === undefined) {
+      this.#seeks.set(keyOf(place), { offset })
+      return
+    }
     partition.seek = { offset }
     partition.seeks++
     this.#runner.update(partition)
@@ -182,16 +183,13 @@ export class Member implements GenerationOwner {
       await this.#runner.drain()
       await generation.close()
     }
-    for (const { key, seek } of generation.partitions) {
-      if (seek === undefined) this.#seeks.delete(key)
-      else this.#seeks.set(key, seek)
-    }
     if (this.#isEnding) return
     this.#wait = undefined
     this.#reportRejoin(generation)
   }
 
   #open(joined: Joined): Generation {
+    for (const { key, seek } of this.#generation?.partitions ?? []) if (seek) this.#seeks.set(key, seek)
     const generation = new Generation(this, joined)
     this.#generation = generation
     this.pauses.assign(joined.assignment)

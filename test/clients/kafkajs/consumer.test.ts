@@ -223,3 +223,12 @@ test('disconnect() does not wait for a broker that run() cannot reach', async t 
   const consumer = stage.kafka.consumer({ groupId: stage.topic })
   await t.resolves(Promise.all([consumer.run(stage), consumer.disconnect()]))
 })
+
+test('a seek between two generations applies in the next one', async t => {
+  const stage = await new Stage(t, broker).create()
+  await broker.produce(stage.topic, ['0'])
+  const consumer = await stage.member()
+  consumer.on('consumer.rebalancing', () => consumer.seek({ topic: stage.topic, partition: 0, offset: '0' }))
+  broker.faults.fail('Heartbeat', 'REBALANCE_IN_PROGRESS')
+  t.strictSame(await stage.handledWith(['0']), ['0'])
+})

@@ -34,8 +34,6 @@ export class Generation {
   readonly byKey: ByKey<AssignedPartition>
   readonly commits: Commits
   readonly heartbeats: Heartbeats
-  /** Once true, no further record is given to a handler. */
-  isEnding = false
   /** The error that requires the member to join again. */
   rejoinCause: Failure | undefined
   readonly #owner: GenerationOwner
@@ -62,12 +60,16 @@ export class Generation {
     this.heartbeats = new Heartbeats(settings, coordinator, member, this.fail)
   }
 
+  /** Once true, no further record is given to a handler. */
+  get isEnding(): boolean {
+    return this.#ending.isOpen
+  }
+
   get ending(): Promise<void> {
     return this.#ending.opened
   }
 
   end(): void {
-    this.isEnding = true
     this.#ending.open()
   }
 
