@@ -114,6 +114,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/records/plain-filters',
     'clients/records/searches',
     'clients/schemas/console',
+    'clients/schemas/replay',
     'cluster/',
     'fuzz/',
     'lint/',

@@ -6,11 +6,15 @@ import { type Rate, RateLimit } from '../records/rate.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type OutgoingRecord, RecordWriter, type WriterOptions } from '../remote/writer.ts'
+import type { Translation } from '../schemas/translation.ts'
 import { matcherFor, type Search } from './replay-plan.ts'
 
 export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> {
   readonly into: string
-  /** If true, each record keeps its partition. Otherwise the partition is chosen by the record's key. */
+  /** The cluster of `into`; by default, that of the ranges. */
+  readonly target?: Remote
+  readonly translation?: Translation | null
+  /** If true, each record whose key is unchanged keeps its partition. Otherwise the key chooses the partition. */
   readonly keepPartition: boolean
   readonly keepTimestamps: boolean
   readonly rate: Rate | null
@@ -50,9 +54,9 @@ export class Copy {
   /** Copies until the end of the ranges, or until the signal is aborted. Resolves when every record that was read is
    *  acknowledged. */
   async run(): Promise<void> {
-    const { into, rate, signal, keepPartition, keepTimestamps, compression = 'none' } = this.#o
+    const { rate, signal, compression = 'none' } = this.#o
     const limit = new RateLimit(rate)
-    const writer = await RecordWriter.open(this.#remote, {
+    const writer = await RecordWriter.open(this.#o.target ?? this.#remote, {
       compression,
       onAcknowledged: (total, _topic, numbers) => {
         this.written = total
@@ -74,16 +78,7 @@ export class Copy {
             await limit.pass(bytes, signal)
             if (signal.aborted) return
             this.#open.set(++number, { partition, offset: record.offset, bytes })
-            const copy: OutgoingRecord = {
-              topic: into,
-              partition: keepPartition ? partition : null,
-              key: record.key,
-              value: record.value,
-              headers: headersWithOrigin(topic, partition, record),
-              timestamp: keepTimestamps ? record.timestamp : null,
-              origin: number
-            }
-            await writer.write(copy)
+            await writer.write(this.#copyOf(topic, partition, record, number))
           }
           this.#next.set(partition, record.offset + 1)
         }
@@ -91,6 +86,22 @@ export class Copy {
       }
     } finally {
       await writer.flush()
+    }
+  }
+
+  #copyOf(topic: string, partition: number, record: LogRecord, origin: number): OutgoingRecord {
+    const { into, keepPartition, keepTimestamps, translation } = this.#o
+    const content = { key: record.key, value: record.value, headers: headersWithOrigin(topic, partition, record) }
+    const { key, value, headers } = translation?.translate(content) ?? content
+    return {
+      topic: into,
+      // The target's producers hash a key with its new id, and compaction needs all its records in one partition.
+      partition: keepPartition && key === record.key ? partition : null,
+      key,
+      value,
+      headers,
+      timestamp: keepTimestamps ? record.timestamp : null,
+      origin
     }
   }
 

@@ -29,12 +29,23 @@ export interface TopicOutcome {
 const TIMEOUT_MS = 30_000
 /** DeleteTopics contains topic names up to this version. Later versions may contain topic ids instead. */
 const DELETE_BY_NAME = 5
+/** These settings depend on the number, the ids or the racks of a cluster's brokers. */
+const BROKER_DEPENDENT = [
+  'min.insync.replicas',
+  'leader.replication.throttled.replicas',
+  'follower.replication.throttled.replicas',
+  'confluent.placement.constraints'
+]
 
-export async function createEach(remote: Remote, drafts: readonly TopicDraft[]): Promise<readonly TopicOutcome[]> {
+export async function createEach(
+  remote: Remote,
+  drafts: readonly TopicDraft[],
+  { validateOnly = false } = {}
+): Promise<readonly TopicOutcome[]> {
   const topics = drafts.map(({ name, partitions = -1, replicas = -1, settings = [] }) => {
     return { name, numPartitions: partitions, replicationFactor: replicas, configs: settings }
   })
-  const response = await remote.any(createTopics, { topics, timeoutMs: TIMEOUT_MS })
+  const response = await remote.any(createTopics, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
   return response.topics.map(({ name, errorCode, errorMessage, numPartitions }) => {
     return { name, partitions: numPartitions, error: errorOf(name, errorCode, errorMessage, 'CREATE') }
   })
@@ -43,15 +54,49 @@ export async function createEach(remote: Remote, drafts: readonly TopicDraft[]):
 /** Creates a topic with the same number of partitions and replicas as another topic, and with that topic's non-default
  *  settings. */
 export async function createLike(remote: Remote, { name: source, partitions }: TopicInfo, name: string): Promise<void> {
-  const [settings = []] = await settingsOf(remote, [ofTopic(source)])
   const draft = {
     name,
     partitions: partitions.length,
     replicas: partitions[0]?.replicas.length ?? -1,
-    settings: settings.filter(each => each.isSetHere).map(each => ({ name: each.name, value: each.value }))
+    settings: await ownSettings(remote, source)
   }
   const [created] = await createEach(remote, [draft])
   if (created?.error) throw created.error
+}
+
+/** Like `createLike`, but with the target's default number of replicas, and only with the settings that the target
+ *  accepts. Returns the names of the others. */
+export async function createInOtherCluster(
+  source: Remote,
+  topic: TopicInfo,
+  target: Remote,
+  name: string
+): Promise<readonly string[]> {
+  const all = await ownSettings(source, topic.name)
+  const create = async (settings: typeof all, validateOnly: boolean): Promise<ResponseError | null> => {
+    const [outcome] = await createEach(target, [{ name, partitions: topic.partitions.length, settings }], {
+      validateOnly
+    })
+    return outcome?.error ?? null
+  }
+  const wanted = all.filter(each => !BROKER_DEPENDENT.includes(each.name))
+  let accepted = wanted
+  if ((await create(wanted, true))?.errorCode === ErrorCode.INVALID_CONFIG) {
+    accepted = []
+    // Each is tried twice, because a setting may be valid only together with a later one.
+    for (const each of [...wanted, ...wanted]) {
+      if (accepted.includes(each)) continue
+      if ((await create([...accepted, each], true))?.errorCode !== ErrorCode.INVALID_CONFIG) accepted.push(each)
+    }
+  }
+  const error = await create(accepted, false)
+  if (error !== null) throw error
+  return all.filter(each => !accepted.includes(each)).map(each => each.name)
+}
+
+async function ownSettings(remote: Remote, topic: string) {
+  const [settings = []] = await settingsOf(remote, [ofTopic(topic)])
+  return settings.filter(each => each.isSetHere).map(({ name, value }) => ({ name, value }))
 }
 
 /** Waits until the cluster's metadata contains a topic that was just created. */

@@ -24,7 +24,7 @@ export type Decodings = (side: Side) => Decoding | null
 /** Decodes a side when it is first asked for. */
 export type Decode = (record: Content) => Decodings
 
-type Content = Pick<LogRecord, 'key' | 'value'> & { readonly headers: Readonly<LogRecord['headers']> }
+export type Content = Pick<LogRecord, 'key' | 'value'> & { readonly headers: Readonly<LogRecord['headers']> }
 
 export const SIDES: readonly Side[] = ['key', 'value']
 

@@ -72,6 +72,9 @@ function wantedAt(command: Command, words: readonly string[]): Wanted {
       kind = command.name() === 'create' ? [] : (argument?.argChoices ?? argument?.name() ?? [])
     } else if (!word.startsWith('-')) position++
   }
+  if (flags.intoProfile !== undefined && words[words.indexOf(CURSOR) - 1] === '--into') {
+    return { kind, flags: { profile: flags.intoProfile } }
+  }
   // In `mirror update`, --config is the source's file.
   if (command.parent?.name() === 'mirror' && command.name() === 'update') delete flags.config
   if (flags.targetConfig !== undefined) flags.config = flags.targetConfig

@@ -19,7 +19,14 @@ import { interrupts } from '../base/interrupt.ts'
 import { note } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import { parsed, parsedList } from '../base/record-flags.ts'
-import { type EncodeRecord, encodedSides, recordEncoder, type SchemaFlags, withSchemaFlags } from './produce-schemas.ts'
+import {
+  copiedIdWarning,
+  type EncodeRecord,
+  encodedSides,
+  recordEncoder,
+  type SchemaFlags,
+  withSchemaFlags
+} from './produce-schemas.ts'
 
 interface Flags extends SchemaFlags {
   readonly key?: string
@@ -201,11 +208,13 @@ function parserFor(topic: string | null, flags: Flags): LineParser {
 function jsonParser(topic: string | null, flags: Flags): LineParser {
   const { samePartitions, partition: fixed } = flags
   const asJson = encodedSides(flags)
+  const warnOfId = copiedIdWarning(flags)
   return line => {
     const { topic: named, partition, ...record } = parseJsonLine(line, asJson)
     const target = topic ?? named
     if (target === null)
       throw new MoldauError('ERR_INVALID_RECORD', 'the line names no topic, and the command was called without TOPIC')
+    warnOfId(record)
     return { ...record, topic: target, partition: fixed ?? (samePartitions ? partition : null) }
   }
 }

@@ -1,11 +1,11 @@
-// moldau replay: copies a range of a topic to another topic, or to the same topic again.
+// moldau replay: copies a range of a topic to the same topic or to another one, which may be in another cluster.
 import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { Copy } from '../../admin/replay-copy.ts'
 import { countMatches, type Part, preview, rangesOf, tryFilter } from '../../admin/replay-plan.ts'
-import { createLike, whenKnown } from '../../admin/topics.ts'
+import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
 import { timeText } from '../../records/record-format.ts'
@@ -13,20 +13,28 @@ import { type Place, parsePartitions } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { checkWritable, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
-import { type OutputFlags, withConnection, withOutput, withRemote } from '../base/connection-flags.ts'
+import type { Translation } from '../../schemas/translation.ts'
+import { type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import { PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
-import { type RegistryFlags, registryFor, withRegistryFlag } from '../base/registry-flags.ts'
+import { registryFor, withRegistryFlag } from '../base/registry-flags.ts'
 import { addFilter, FilterReport } from './filter-flags.ts'
+import {
+  type Clusters,
+  planTranslation,
+  schemasJson,
+  schemasText,
+  type TargetFlags,
+  withClusters,
+  withTargetFlags
+} from './replay-target.ts'
 
-interface Flags extends RegistryFlags, OutputFlags {
+interface Flags extends TargetFlags, OutputFlags {
   readonly from: Place
   readonly to?: Place
-  readonly into: string
   readonly partition?: readonly number[]
-  readonly filter?: readonly string[]
   readonly rate?: Rate
   readonly keepTimestamps?: boolean
   readonly create?: boolean
@@ -45,7 +53,13 @@ identify the original record. Copies keep their partition if both topics have th
 same partition count, and are partitioned by key otherwise. On a terminal, the
 command shows what it will copy and prompts for confirmation.
 
+With --into-profile, the target's address, credentials and registry come from
+that profile alone. Missing schemas are registered there, and the copies get the
+target's schema ids. A key whose id changes is partitioned by its new bytes.
+--translate none copies all bytes unchanged.
+
 Examples:
+  moldau replay orders --profile prod --from 1h --into orders --into-profile dev
   moldau replay orders --from 2h --into orders --filter key=customer-1
   moldau replay orders --from 2026-12-18T09:00 --to 2026-12-18T10:00 \\
     --into orders-test --create --rate 1000/s`
@@ -56,6 +70,7 @@ export function define(command: Command): void {
     .requiredOption('--from <PLACE>', 'the offset or time of the first record', parsePlaceOf('--from'))
     .option('--to <PLACE>', 'stop before this offset or time (default: the current end)', parsePlaceOf('--to'))
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
+  withTargetFlags(command)
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('--filter <FILTER>', 'only records that match; may be repeated', addFilter)
     .option('--rate <RATE>', 'a rate limit, such as 1000/s (records) or 5MB/s', parsed('--rate', parseRate))
@@ -70,11 +85,12 @@ export function define(command: Command): void {
 async function replay(name: string, flags: Flags): Promise<void> {
   const interrupt = interrupts()
   checkWritable(flags.into)
-  await withRemote(flags, async remote => {
+  await withClusters(flags, async clusters => {
+    const { source: remote, where } = clusters
     const [topic] = (await topicsOf(remote, [name])) as [TopicInfo]
-    const target = await targetOf(remote, flags.into)
+    const target = await targetOf(clusters.target, flags.into)
     if (target === null && !flags.create && !flags.dryRun) {
-      const message = `there is no topic '${flags.into}'; add --create to create it with the settings of ${name}`
+      const message = `there is no topic '${flags.into}'${where}; add --create to create it with the settings of ${name}`
       throw new MoldauError('ERR_UNKNOWN_NAME', message)
     }
     const ranges = await rangesOf(remote, topic, flags)
@@ -84,18 +100,23 @@ async function replay(name: string, flags: Flags): Promise<void> {
     await tryFilter(remote, ranges, search, interrupt.signal)
     if (interrupt.signal.aborted) return
     report.refuseIfPending()
+    const translation = await planTranslation(clusters, name, ranges, flags, interrupt.signal)
+    if (interrupt.signal.aborted) return
     if (flags.dryRun) {
       const parts = await countMatches(remote, ranges, search, interrupt.signal)
       report.printNotes()
-      if (interrupt.exitCode === null) printPlan(name, parts, flags, target)
+      if (interrupt.exitCode === null) printPlan({ name, parts, translation }, flags, target, where)
+      translation?.refuseIncompatible()
       return
     }
     const { parts, compression } = await preview(remote, ranges)
-    process.stderr.write(planText(parts))
-    if (!(await isConfirmed(flags, interrupt.signal))) return note('nothing was copied')
-    const partitions = (target ?? (await createdLike(remote, topic, flags.into))).partitions.length
+    process.stderr.write(planText(parts) + schemasText(translation))
+    if (!(await isConfirmed(flags, where, interrupt.signal))) return note('nothing was copied')
+    const partitions = (target ?? (await createdLike(clusters, topic, flags.into))).partitions.length
     const copy = new Copy(remote, ranges, {
       into: flags.into,
+      target: clusters.target,
+      translation,
       keepPartition: partitions === topic.partitions.length,
       keepTimestamps: flags.keepTimestamps === true,
       ...search,
@@ -105,16 +126,31 @@ async function replay(name: string, flags: Flags): Promise<void> {
     })
     await runCopy(
       copy,
+      translation,
       ranges.reduce((sum, each) => sum + each.to - each.from, 0),
       interrupt
     )
     report.printNotes()
-    if (flags.output === 'json') printJson({ topic: name, into: flags.into, copied: copy.written, partitions: parts })
+    if (flags.output === 'json') printJson(jsonOf({ name, parts, translation }, flags, copy.written))
   })
   if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)
 }
 
-async function runCopy(copy: Copy, total: number, interrupt: Interrupt): Promise<void> {
+async function runCopy(
+  copy: Copy,
+  translation: Translation | null,
+  total: number,
+  interrupt: Interrupt
+): Promise<void> {
+  try {
+    await translation?.register(({ subject, version, id }) =>
+      note(`registered ${subject} version ${version} with the id ${id}`)
+    )
+  } catch (error) {
+    note('nothing was copied')
+    noteRest(copy)
+    throw error
+  }
   const progress = new Progress(seconds => progressText(copy.done, total, seconds))
   try {
     await copy.run()
@@ -138,25 +174,37 @@ async function targetOf(remote: Remote, name: string): Promise<TopicInfo | null>
   }
 }
 
-function printPlan(name: string, parts: readonly Part[], flags: Flags, target: TopicInfo | null): void {
+interface Plan {
+  readonly name: string
+  readonly parts: readonly Part[]
+  readonly translation: Translation | null
+}
+
+function jsonOf({ name, parts, translation }: Plan, { into, intoProfile }: Flags, copied: number): object {
+  const result = { topic: name, into, copied, partitions: parts }
+  return intoProfile === undefined ? result : { ...result, intoProfile, schemas: schemasJson(translation) }
+}
+
+function printPlan(plan: Plan, flags: Flags, target: TopicInfo | null, where: string): void {
   if (flags.output === 'json') {
-    printJson({ topic: name, into: flags.into, copied: 0, partitions: parts })
+    printJson(jsonOf(plan, flags, 0))
     return
   }
-  process.stdout.write(planText(parts))
+  const { parts, translation } = plan
+  process.stdout.write(planText(parts) + schemasText(translation))
   const total = parts.reduce((sum, each) => sum + (each.records ?? 0), 0)
   const missing = target === null ? `, which does not exist yet${flags.create ? '' : ' (--create creates it)'}` : ''
-  note(`${recordsText(total)} would be copied to ${flags.into}${missing}`)
+  note(`${recordsText(total)} would be copied to ${flags.into}${where}${missing}`)
 }
 
 /** Asks for confirmation only on a terminal, because a script cannot answer. */
-async function isConfirmed({ yes }: Flags, signal: AbortSignal): Promise<boolean> {
+async function isConfirmed({ yes, into }: Flags, where: string, signal: AbortSignal): Promise<boolean> {
   if (yes || !process.stdin.isTTY || !process.stderr.isTTY) return true
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   // While readline waits for the answer, Ctrl-C reaches readline and not the process.
   terminal.on('SIGINT', () => process.emit('SIGINT', 'SIGINT'))
   try {
-    return /^(y(es)?)?$/i.test((await terminal.question('Copy them? [Y/n] ', { signal })).trim())
+    return /^(y(es)?)?$/i.test((await terminal.question(`Copy them to ${into}${where}? [Y/n] `, { signal })).trim())
   } catch (error) {
     if (signal.aborted) return false
     throw error
@@ -165,10 +213,13 @@ async function isConfirmed({ yes }: Flags, signal: AbortSignal): Promise<boolean
   }
 }
 
-async function createdLike(remote: Remote, topic: TopicInfo, name: string): Promise<TopicInfo> {
-  await createLike(remote, topic, name)
-  note(`created ${name} with the partitions and settings of ${topic.name}`)
-  return await whenKnown(remote, name)
+async function createdLike({ source, target, where }: Clusters, topic: TopicInfo, name: string): Promise<TopicInfo> {
+  let omitted: readonly string[] = []
+  if (target === source) await createLike(source, topic, name)
+  else omitted = await createInOtherCluster(source, topic, target, name)
+  const except = omitted.length === 0 ? '' : `, except ${omitted.join(', ')}`
+  note(`created ${name}${where} with the partitions and settings of ${topic.name}${except}`)
+  return await whenKnown(target, name)
 }
 
 /** Prints the commands that copy the remaining records: the user's own arguments with the remaining ranges. */
