@@ -234,8 +234,8 @@ function writeExports(name, source, functions) {
 /** One file, because a CommonJS module cannot import the types of an ES module before TypeScript 5.3. */
 function writeKafkajsTypes() {
   const read = name => fs.readFileSync(join(aside, `clients/kafkajs/${name}.d.ts`), 'utf8')
-  const types = read('types').replace(/^.* from '\.\/options\.[jt]s';\r?\n/gm, '')
-  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), types + read('options'))
+  const types = read('types').replace(/^.* from '\.\/[\w-]+\.[jt]s';\r?\n/gm, '')
+  fs.writeFileSync(join(aside, 'bin/kafkajs.d.cts'), types + read('options') + read('replay-types'))
 }
 
 /** Builds the page of the console: one script and one style sheet with all packages in them. clients/console/serve.ts

@@ -146,7 +146,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     tools: ['clients', 'java'],
     budget: 400,
     ci: ['differential'],
-    full: ['differential-rights', 'mirror', 'mixed', 'mixed-group', 'move', 'move-in']
+    full: ['differential-rights', 'mirror', 'mixed', 'mixed-group', 'move', 'move-in', 'replay-on-kafka']
   },
   {
     name: 'operations',

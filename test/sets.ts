@@ -105,6 +105,8 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/kafkajs/equivalence',
     'clients/kafkajs/failover',
     'clients/kafkajs/handlers',
+    'clients/kafkajs/replay/model',
+    'clients/kafkajs/replay/replay',
     'clients/launch/',
     'clients/mirror/commands',
     'clients/mirror/console',

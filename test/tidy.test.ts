@@ -363,7 +363,7 @@ const readmes: Rule = tree => {
 
 /** If a page of the documentation names a source file, the path must exist. The path is relative to the root of the
  *  project or to the folder of the page. Examples between `<!-- name -->` markers are skipped, because they may name
- *  the user's own files. */
+ *  the user's own files. So are the programs that a page prints. */
 const namedFiles: Rule = tree =>
   [...tree]
     .filter(([path]) => /(^|\/)(README|ARCHITECTURE|CONTRIBUTING)\.md$/.test(path))
@@ -371,6 +371,7 @@ const namedFiles: Rule = tree =>
       [...text.replace(/<!-- (\w+) -->.*?<!-- \/\1 -->/gs, '').matchAll(/[\w./-]+\.(?:tsx?|cts|mjs|cjs)\b/g)]
         .map(([name]) => name)
         .filter(name => !name.startsWith('build/') && !tree.has(name) && !tree.has(resolveFrom(path, name)))
+        .filter(name => !text.includes(`\n// ${name}\n`))
         .map(name => `${path} names ${name}, which does not exist`)
     )
 

@@ -5,10 +5,11 @@ import { batchesOf, isControl, lastOffset, soundBytes } from '../../protocol/rec
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
+import type { Bounds } from '../ranges.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { lagOf, type Position, positionsOf } from '../remote/groups.ts'
-import { type Bounds, boundsOf } from '../remote/places.ts'
+import { boundsOf } from '../remote/places.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { END, keyOf, offsetsAt, type TopicInfo, topicsOf } from '../remote/topics.ts'
 

@@ -3,7 +3,7 @@ import type { Codec } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import type { Filter } from '../records/filter/filter.ts'
-import { boundsOf, offsetsOf, type Place } from '../remote/places.ts'
+import { boundsOf, type RangeOptions, rangesWithin } from '../remote/places.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { partitionOf, type TopicInfo } from '../remote/topics.ts'
@@ -28,23 +28,13 @@ const STEP_FACTOR = 16
 export async function rangesOf(
   remote: Remote,
   topic: TopicInfo,
-  range: { readonly from: Place; readonly to?: Place; readonly partition?: readonly number[] }
+  range: RangeOptions & { readonly partition?: readonly number[] }
 ): Promise<readonly (Span & { readonly to: Offset })[]> {
   const numbers = range.partition ?? topic.partitions.map(each => each.partition)
   const partitions = [...new Set(numbers)].map(number => {
     return { topic: topic.name, partition: partitionOf(topic, number).partition }
   })
-  const bounds = await boundsOf(remote, partitions, ISOLATION)
-  const from = await offsetsOf(remote, range.from, bounds, ISOLATION)
-  const to = await offsetsOf(remote, range.to ?? { kind: 'end' }, bounds, ISOLATION)
-  return bounds.map(({ partition, end }, index) => {
-    return {
-      topic: topic.name,
-      partition,
-      from: from[index] ?? end,
-      to: Math.max(from[index] ?? end, to[index] ?? end)
-    }
-  })
+  return await rangesWithin(remote, await boundsOf(remote, partitions, ISOLATION), range, ISOLATION)
 }
 
 /** Finds the times of the first and the last record in each range, without reading the records between them.

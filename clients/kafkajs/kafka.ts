@@ -1,14 +1,17 @@
 // The client: kafkajs's class, whose producers, consumers and admins work on the cluster of this folder.
 import type { Admin, AdminConfig, Consumer, ISocketFactory, KafkaConfig, Producer } from 'kafkajs'
+import { createAdmin } from './admin.ts'
 import { Cluster } from './cluster/cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
 import { hookedConsumer, hookedProducer } from './hooks/inner-hooks.ts'
 import { markHandlers } from './hooks/marked-handlers.ts'
 import { isMock, spiedClient } from './hooks/substitute.ts'
 import { throughWrappers } from './hooks/wrappers.ts'
-import { Emitter, kafkajs, plainAdmin, plainSockets } from './internals.ts'
+import { Emitter, kafkajs, plainSockets } from './internals.ts'
 import { createProducer } from './producer/producer.ts'
-import type { ConsumerConfig, ProducerConfig } from './types.ts'
+import { ReplayIterator } from './replay/replay.ts'
+import { settingsOf } from './replay/settings.ts'
+import type { ConsumerConfig, ProducerConfig, Replay, ReplayBatch, ReplayMessage, ReplayOptions } from './types.ts'
 
 /** The defaults of kafkajs. */
 const CONNECTION_TIMEOUT_MS = 1000
@@ -55,8 +58,15 @@ export class Kafka extends kafkajs.Kafka {
 
   override admin(...args: [config?: AdminConfig | undefined]): Admin {
     return throughWrappers(this, 'admin', args, (config = {}) =>
-      plainAdmin(this.#partsFor({ ...config, allowAutoTopicCreation: false, metadataMaxAge: 0 }))
+      createAdmin(this.#partsFor({ ...config, allowAutoTopicCreation: false, metadataMaxAge: 0 }))
     )
+  }
+
+  replay(options: ReplayOptions & { batches?: false | undefined }): Replay<ReplayMessage>
+  replay(options: ReplayOptions & { batches: true }): Replay<ReplayBatch>
+  replay(options: ReplayOptions): Replay<ReplayMessage | ReplayBatch>
+  replay(options: ReplayOptions): Replay<ReplayMessage | ReplayBatch> {
+    return new ReplayIterator(this.#partsFor({ allowAutoTopicCreation: false }), settingsOf(options))
   }
 
   #partsFor(own: ProducerConfig | ConsumerConfig, isolationLevel?: number) {

@@ -3,15 +3,18 @@
 import { parseAge } from '../../broker/config/units.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import {
+  type Bounds,
+  type OffsetRange,
+  type Place,
+  resolvePlaces,
+  resolveRanges,
+  type TimeLookup,
+  type Times,
+  timesOf
+} from '../ranges.ts'
 import type { Remote } from './remote.ts'
 import { END, type FoundOffset, type Isolation, keyOf, offsetsAt, START } from './topics.ts'
-
-export type Place =
-  | { readonly kind: 'start' | 'end' }
-  | { readonly kind: 'offset'; readonly offset: Offset }
-  /** The place is this number of offsets before the end of each partition. */
-  | { readonly kind: 'last'; readonly count: number }
-  | { readonly kind: 'time'; readonly timestamp: TimestampMs }
 
 export const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
 
@@ -78,11 +81,6 @@ export function parsePartitions(text: string): readonly number[] {
   throw new MoldauError('ERR_USAGE', `'${text}' is not a partition; write a number, or several as 0,2`)
 }
 
-export interface Bounds extends TopicPartition {
-  readonly start: Offset
-  readonly end: Offset
-}
-
 /** Returns, for each partition, its first offset and the offset that its next record will get. */
 export async function boundsOf(
   remote: Remote,
@@ -115,24 +113,33 @@ export async function offsetsOf(
   bounds: readonly Bounds[],
   isolation?: Isolation
 ): Promise<readonly Offset[]> {
-  const inside = ({ start, end }: Bounds, offset: Offset): Offset => Math.min(end, Math.max(start, offset))
-  switch (place.kind) {
-    case 'start':
-      return bounds.map(each => each.start)
-    case 'end':
-      return bounds.map(each => each.end)
-    case 'offset':
-      return bounds.map(each => inside(each, place.offset))
-    case 'last':
-      return bounds.map(each => inside(each, each.end - place.count))
-    case 'time': {
-      const { timestamp } = place
-      const queries = bounds.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-      const found = byPartition(await offsetsAt(remote, queries, isolation))
-      return bounds.map(each => {
-        const offset = found.get(keyOf(each))
-        return offset === undefined || offset < 0 ? each.end : inside(each, offset)
-      })
-    }
+  return await resolvePlaces(bounds, () => place, timeLookup(remote, isolation))
+}
+
+export interface RangeOptions {
+  readonly from: Place
+  readonly to?: Place
+  /** Times select records by their timestamps. Otherwise a time stands for the first offset that has reached it. */
+  readonly exact?: boolean
+  /** In milliseconds; only with `exact`. */
+  readonly maxLateness?: number
+}
+
+export async function rangesWithin(
+  remote: Remote,
+  bounds: readonly Bounds[],
+  { from, to = { kind: 'end' }, exact, maxLateness = Number.POSITIVE_INFINITY }: RangeOptions,
+  isolation: Isolation
+): Promise<readonly (OffsetRange & { readonly times?: Times })[]> {
+  const request = { from: () => from, to: () => to, maxLatenessMs: exact ? maxLateness : 0 }
+  const { ranges } = await resolveRanges(bounds, request, timeLookup(remote, isolation))
+  return exact ? ranges.map(each => ({ ...each, times: timesOf(from, to) })) : ranges
+}
+
+function timeLookup(remote: Remote, isolation: Isolation | undefined): TimeLookup {
+  return async (partitions, timestamp) => {
+    const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
+    const found = byPartition(await offsetsAt(remote, queries, isolation))
+    return partitions.map(each => found.get(keyOf(each)) ?? -1)
   }
 }

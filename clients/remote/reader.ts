@@ -21,6 +21,7 @@ import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { pause } from '../pause.ts'
+import { isWithin, type Times } from '../ranges.ts'
 import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
 
@@ -28,6 +29,8 @@ export interface Span extends TopicPartition {
   readonly from: Offset
   /** The offset after the last one to read. If null, the reader waits for new records at the end of the partition. */
   readonly to: Offset | null
+  /** Only the records with these timestamps are returned. */
+  readonly times?: Times
 }
 
 export interface ReadOptions {
@@ -57,6 +60,7 @@ interface Progress extends TopicPartition {
   offset: Offset
   readonly to: Offset | null
   readonly key: Uint8Array | undefined
+  readonly times: Times | undefined
   isAsked: boolean
   /** When the broker first failed to read `offset`. */
   unreadableSinceMs?: number | undefined
@@ -80,8 +84,8 @@ export async function* readSpans(
   const { signal, key } = options
   const isAborted = (): boolean => signal?.aborted === true
   const left = new Set<Progress>()
-  for (const { topic, partition, from, to } of spans) {
-    if (to === null || from < to) left.add({ topic, partition, offset: from, to, key, isAsked: false })
+  for (const { topic, partition, from, to, times } of spans) {
+    if (to === null || from < to) left.add({ topic, partition, offset: from, to, key, times, isAsked: false })
   }
   const fetches = new Fetches(remote, options)
   const stop = (): void => fetches.wake()
@@ -298,7 +302,7 @@ function damageIn(
 /** Returns the records of the sound batches of a response, beginning at `offset`. Leaves out control records
  *  and records of aborted transactions. */
 function recordsOf(
-  { offset, to, key }: Progress,
+  { offset, to, key, times }: Progress,
   fetched: Fetched,
   buffer: Buffer
 ): Omit<ReadRecords, keyof TopicPartition> {
@@ -316,7 +320,7 @@ function recordsOf(
     compression = compressionOf(buffer, position)
     for (const record of decodeRecords(buffer, position, { fromOffset: offset, key })) {
       if (to !== null && record.offset >= to) break
-      records.push(record)
+      if (times === undefined || isWithin(times, record.timestamp)) records.push(record)
     }
   }
   return { records, nextOffset, compression }

@@ -46,6 +46,7 @@ import { manual } from './manual/manual.ts'
 import { installedPackage } from './mended/installed.ts'
 import { mixedGroup } from './mended/mixed-group.ts'
 import { kafkajsOwnTests } from './mended/own-tests.ts'
+import { replayOnKafka } from './mended/replay.ts'
 import { mirror } from './mirror/mirror.ts'
 import { mirrorUpgrade } from './mirror/upgrade.ts'
 import { mixed } from './move/mixed/mixed.ts'
@@ -73,6 +74,7 @@ export const SUITES: readonly Suite[] = [
   kafkajsMocks,
   kafkajsOwnTests,
   mixedGroup,
+  replayOnKafka,
   kcat,
   python,
   javaTools,
@@ -176,6 +178,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         clientPackage,
         tracing,
         mixedGroup,
+        replayOnKafka,
         kafkajsMocks,
         python,
         replicas,

@@ -8,10 +8,11 @@ import { clientName, ownersAmong } from '../../../broker/groups/troubles/owners.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import type { Bounds } from '../../ranges.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import { classicPartitions } from '../../remote/group-types.ts'
 import { committedOffsets, listedGroups, type Position } from '../../remote/groups.ts'
-import { type Bounds, boundsOf } from '../../remote/places.ts'
+import { boundsOf } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { keyOf, topicsOf } from '../../remote/topics.ts'
 

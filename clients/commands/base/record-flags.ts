@@ -1,6 +1,9 @@
 // Flags that consume, produce and replay have in common.
+import { Option } from 'commander'
+import { parseAge } from '../../../broker/config/units.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { type Place, parsePlace } from '../../remote/places.ts'
+import type { Place } from '../../ranges.ts'
+import { parsePlace } from '../../remote/places.ts'
 
 /** Wraps `parse` as a parser for a commander option, so that its error messages name the flag. */
 export function parsed<T>(flag: string, parse: (text: string) => T): (text: string) => T {
@@ -32,6 +35,25 @@ export const PLACES_HELP = `A PLACE is an offset or a time:
 
 export function parsePlaceOf(flag: string): (text: string) => Place {
   return parsed(flag, text => parsePlace(text))
+}
+
+export function exactOption(): Option {
+  return new Option('--exact', 'select records by their timestamps, even if those are out of order; reads to the end')
+}
+
+export function latenessOption(): Option {
+  return new Option(
+    '--max-lateness <AGE>',
+    'like --exact, but stop at the first record that is this much later than --to'
+  )
+    .argParser(parsed('--max-lateness', parseLateness))
+    .implies({ exact: true })
+}
+
+function parseLateness(text: string): number {
+  const ms = text === '0' ? 0 : parseAge(text)
+  if (ms === null) throw new MoldauError('ERR_USAGE', `'${text}' is not a duration, such as 10m or 1h`)
+  return ms
 }
 
 export function parseCount(text: string): number {

@@ -4,9 +4,9 @@ import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { applySeek, type Move, parseShift, planSeek, type Shift } from '../../admin/group-seek.ts'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
+import type { Place } from '../../ranges.ts'
 import type { GroupInfo } from '../../remote/group-types.ts'
 import { groupInfo, knownGroup } from '../../remote/groups.ts'
-import type { Place } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import {
   type ConnectionFlags,

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { applyTrim, planTrim, type Trim, unreadBy } from '../../admin/partitions/trim.ts'
-import type { Place } from '../../remote/places.ts'
+import type { Place } from '../../ranges.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {

@@ -5,6 +5,7 @@ import pc from 'picocolors'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { type Search, tryFilter } from '../../admin/replay-plan.ts'
+import type { Bounds, Place } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { FORMS, type Forms, inForms, sidesWithoutForm } from '../../records/forms.ts'
 import {
@@ -16,7 +17,7 @@ import {
   valueFormat
 } from '../../records/record-format.ts'
 import { GroupMember } from '../../remote/group-member.ts'
-import { type Bounds, boundsOf, offsetsOf, type Place, parsePartitions } from '../../remote/places.ts'
+import { boundsOf, parsePartitions, type RangeOptions, rangesWithin } from '../../remote/places.ts'
 import { type ReadOptions, type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
@@ -25,15 +26,21 @@ import { withConnection, withRemote } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'
-import { PLACES_HELP, parseCount, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import {
+  exactOption,
+  latenessOption,
+  PLACES_HELP,
+  parseCount,
+  parsed,
+  parsedList,
+  parsePlaceOf
+} from '../base/record-flags.ts'
 import { type RegistryFlags, registryFor, withRegistryFlag } from '../base/registry-flags.ts'
 import { readAsMember } from './consume-group.ts'
 import { addFilter, FilterReport } from './filter-flags.ts'
 
-interface Flags extends RegistryFlags, Forms {
+interface Flags extends RegistryFlags, Forms, Partial<RangeOptions> {
   readonly decode?: boolean
-  readonly from?: Place
-  readonly to?: Place
   readonly exit?: boolean
   readonly partition?: readonly number[]
   readonly number?: number
@@ -81,6 +88,8 @@ export function define(command: Command): void {
       parsePlaceOf('--from')
     )
     .option('--to <PLACE>', 'stop before this offset or time', parsePlaceOf('--to'))
+    .addOption(exactOption().conflicts('group'))
+    .addOption(latenessOption())
     .option('--exit', 'exit after the last record that exists when the command starts')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('-n, --number <N>', 'exit after this number of records', parsed('--number', parseCount))
@@ -182,11 +191,9 @@ async function spansOf(remote: Remote, topics: readonly string[], flags: Flags):
   const isBounded = flags.exit === true || flags.to !== undefined
   const bounds = await boundsOf(remote, partitions, flags.isolation)
   noteBeyondEnd(flags.from, bounds)
-  const from = await offsetsOf(remote, flags.from ?? { kind: isBounded ? 'start' : 'end' }, bounds, flags.isolation)
-  const to = isBounded ? await offsetsOf(remote, flags.to ?? { kind: 'end' }, bounds, flags.isolation) : null
-  return bounds.map(({ topic, partition, start }, index) => {
-    return { topic, partition, from: from[index] ?? start, to: to?.[index] ?? null }
-  })
+  const from = flags.from ?? { kind: isBounded ? 'start' : 'end' }
+  const ranges = await rangesWithin(remote, bounds, { ...flags, from }, flags.isolation)
+  return isBounded ? ranges : ranges.map(each => ({ ...each, to: null }))
 }
 
 /** Prints a note if the offset in --from is beyond the end of the topic. The user may have meant a time, because a date

@@ -23,6 +23,10 @@ export class Brokers {
     this.#seeds = seeds
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   connected(): Broker[] {
     return [...this.#byAddress.values()].filter(each => this.isReady(each))
   }

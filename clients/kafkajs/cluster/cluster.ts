@@ -83,12 +83,17 @@ export class Cluster extends PlainCluster {
   async disconnect(): Promise<void> {
     const brokers = this.#brokers
     await brokers.idle()
-    if (brokers !== this.#brokers) return
+    if (brokers !== this.#brokers || brokers.isClosed) return
     this.#brokers = this.#noBrokers()
     this.#topics.clear()
     this.expireMetadata()
     Object.assign(this.brokerPool, { brokers: {}, metadata: null })
     await brokers.close()
+  }
+
+  /** Unlike `disconnect`, this fails the open requests and all later ones. */
+  async close(): Promise<void> {
+    await this.#brokers.close()
   }
 
   /** A closed connection does not mean that the broker is gone. The metadata decides. */
@@ -238,9 +243,7 @@ export class Cluster extends PlainCluster {
   /** An open and authenticated connection. */
   async connectionTo(nodeId: number, index: number): Promise<Connection> {
     const { connectionPool } = await this.findBroker({ nodeId })
-    const connection = await connectionPool.getConnection(index)
-    if (connection.sasl) await connection.authenticate()
-    return connection
+    return await connectionPool.authenticated(index)
   }
 
   async coordinatorOf({ groupId, coordinatorType = 0 }: CoordinatorKey): Promise<number> {

@@ -178,6 +178,12 @@ export class Connections extends PlainPool {
     return connection
   }
 
+  async authenticated(index: number): Promise<Connection> {
+    const connection = await this.getConnection(index)
+    if (connection.sasl) await connection.authenticate()
+    return connection
+  }
+
   override send(exchange: Exchange): Promise<unknown> {
     const response = super.send(exchange)
     if (DISPENSABLE.has(exchange.request.apiName)) return response

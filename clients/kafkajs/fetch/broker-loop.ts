@@ -174,6 +174,7 @@ export class BrokerLoop {
     const { fetchOffset } = buffer
     target.failures = 0
     buffer.highWatermark = fetched.highWatermark
+    buffer.lastStableOffset = fetched.lastStableOffset
     if (!fetched.records?.length) return
     buffer.append(fetched.records, fetched.abortedTransactions)
     // The others come first in the next full request, because the first partitions can fill the response (KIP-74).

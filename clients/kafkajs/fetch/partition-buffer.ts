@@ -25,6 +25,7 @@ export class PartitionBuffer implements Place {
   readonly chunks: Chunk[] = []
   bytes = 0
   highWatermark = -1
+  lastStableOffset = -1
   /** Undefined while the reader has no position. */
   fetchOffset: number | undefined
   /** Why `fetchOffset` cannot be fetched. It concerns the reader only after the last chunk. */
@@ -33,6 +34,8 @@ export class PartitionBuffer implements Place {
   isSuspended = false
   /** Set by the reader. The records do not count towards the memory limit, so a slow partition stops no other. */
   isInUse = false
+  /** Set by the reader. No fetch starts at this offset or a later one. */
+  fetchEnd = Number.POSITIVE_INFINITY
   #position: number | undefined
 
   constructor(place: Place) {

@@ -33,7 +33,8 @@ export interface Plan {
 
 export function isFetchable({ buffer, isBackingOff }: Target, sizes: FetchSizes): boolean {
   if (isBackingOff || buffer.isSuspended || buffer.failure !== undefined) return false
-  return buffer.fetchOffset !== undefined && buffer.bytes <= sizes.maxBytesPerPartition
+  if (buffer.fetchOffset === undefined || buffer.fetchOffset >= buffer.fetchEnd) return false
+  return buffer.bytes <= sizes.maxBytesPerPartition
 }
 
 /** Undefined if nothing can be fetched before the reader has made progress. */

@@ -54,12 +54,12 @@ export async function read(buffer: PartitionBuffer, position: number, limits: Re
       try {
         if (magic(records, at) === MAGIC && codecNumber(records, at) === 0)
           decodeBatch(records, at, undefined, rawMessages)
-        else await decodeWithCodec(records.subarray(at, at + size), rawMessages)
+        else await decodeAnyBatch(records.subarray(at, at + size), rawMessages)
       } catch (error) {
         rawMessages.length = count
         // The reader gets the intact batches first, and the error when it has reached this one.
         if (bytes > 0) return result()
-        throw (error as Failure).retriable === false ? error : corruptionAt(buffer, position, (error as Error).message)
+        throw decodingFailure(buffer, position, error)
       }
       if (!isVisible) for (const each of rawMessages.slice(count)) hidden.add(each)
       endOffset = batchEnd
@@ -69,10 +69,19 @@ export async function read(buffer: PartitionBuffer, position: number, limits: Re
   return result()
 }
 
-async function decodeWithCodec(batch: Buffer, messages: KafkaMessage[]): Promise<void> {
-  if (magic(batch, 0) !== MAGIC) {
-    for (const each of await decodeMessageSet(batch)) messages.push(each)
-  } else if (recordCount(batch, 0) > 0) {
-    decodeBatch(batch, 0, await decompressed(codecNumber(batch, 0), batch.subarray(BATCH_HEADER_BYTES)), messages)
-  }
+/** A codec that is not installed has an error of its own. */
+export function decodingFailure(buffer: PartitionBuffer, offset: number, error: unknown): unknown {
+  return (error as Failure).retriable === false ? error : corruptionAt(buffer, offset, (error as Error).message)
+}
+
+export async function decodeAnyBatch(batch: Buffer, messages: KafkaMessage[]): Promise<void> {
+  if (magic(batch, 0) === MAGIC) decodeBatch(batch, 0, await payloadOf(batch), messages)
+  else for (const each of await decodeMessageSet(batch)) messages.push(each)
+}
+
+/** The decompressed records; undefined if the batch is not compressed. */
+export async function payloadOf(batch: Buffer): Promise<Buffer | undefined> {
+  const codec = codecNumber(batch, 0)
+  if (codec === 0) return undefined
+  return recordCount(batch, 0) === 0 ? Buffer.alloc(0) : await decompressed(codec, batch.subarray(BATCH_HEADER_BYTES))
 }

@@ -25,7 +25,11 @@ export class FetchSession {
   fieldsFor(wanted: ByKey<Wanted>): SessionFields {
     const changed: Wanted[] = []
     const forgotten: Wanted[] = []
-    for (const [key, each] of wanted) if (this.#known.get(key)?.fetchOffset !== each.fetchOffset) changed.push(each)
+    for (const [key, each] of wanted) {
+      const known = this.#known.get(key)
+      if (known?.fetchOffset !== each.fetchOffset || known.partitionMaxBytes !== each.partitionMaxBytes)
+        changed.push(each)
+    }
     for (const [key, each] of this.#known) if (!wanted.has(key)) forgotten.push(each)
     return {
       sessionId: this.#id,

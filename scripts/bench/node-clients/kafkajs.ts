@@ -1,7 +1,8 @@
 // Runs the workloads with stock kafkajs, or with a build of `moldau/kafkajs`.
 import type Kafkajs from 'kafkajs'
+import type { Kafka as AnyKafka, Replay } from '../../../clients/kafkajs/types.ts'
 import { compress, decompress } from '../../../protocol/records/compression.ts'
-import type { Library, Place } from './library.ts'
+import type { Library, Member, Place, Subscription } from './library.ts'
 
 const MAX_BATCH_BYTES = 2 ** 30
 
@@ -13,8 +14,17 @@ export function addLz4({ CompressionCodecs, CompressionTypes }: typeof Kafkajs):
   })
 }
 
+function replaying(replay: Replay, onRecord: Subscription['onRecord']): Member {
+  const handle = async ({ message }: Pick<Kafkajs.EachMessagePayload, 'message'>) => onRecord(message)
+  const readAll = async (): Promise<void> => {
+    for await (const each of replay) await handle(each)
+  }
+  const ended = readAll()
+  return { assignedPartitions: () => 0, close: () => Promise.all([replay.return(), ended]) }
+}
+
 export function withKafkajs({ Kafka, CompressionTypes, logLevel }: typeof Kafkajs, { brokers, topic }: Place): Library {
-  const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+  const kafka: AnyKafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
   return {
     async producer({ isIdempotent = false, codec }) {
       const compression = codec === 'lz4' ? CompressionTypes.LZ4 : CompressionTypes.None
@@ -23,7 +33,8 @@ export function withKafkajs({ Kafka, CompressionTypes, logLevel }: typeof Kafkaj
       return messages => producer.send({ topic, messages, compression })
     },
 
-    async consumer({ groupId, handler, maxWaitMs, onRecord }) {
+    async consumer({ groupId, handler, replay, maxWaitMs, onRecord }) {
+      if (replay && kafka.replay) return replaying(kafka.replay({ topic, order: replay }), onRecord)
       const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: maxWaitMs })
       let assigned = 0
       consumer.on('consumer.group_join', ({ payload }) => {

@@ -23,6 +23,7 @@ export interface Incoming {
 export interface Subscription {
   readonly groupId: string
   readonly handler: ReadRow['handler']
+  readonly replay?: ReadRow['replay']
   readonly maxWaitMs: number
   readonly onRecord: (record: Incoming) => void
 }

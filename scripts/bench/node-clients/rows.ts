@@ -18,6 +18,8 @@ export interface ReadRow extends Named {
   readonly kind: 'read'
   readonly handler: 'eachMessage' | 'eachBatch'
   readonly recordsPerBatch: number
+  /** The order for `kafka.replay()`. Clients without that method use the handler. */
+  readonly replay?: 'partition' | 'timestamp'
   readonly codec?: 'lz4'
 }
 
@@ -46,6 +48,13 @@ export const ROWS: readonly Row[] = [
     what: 'a fifth of that backlog, with one record per batch',
     recordsPerBatch: 1
   },
+  {
+    ...BACKLOG,
+    name: 'replay',
+    what: 'the first backlog through kafka.replay(), if the client has it',
+    replay: 'partition'
+  },
+  { ...BACKLOG, name: 'replay-merged', what: 'the same, merged by timestamp', replay: 'timestamp' },
   { kind: 'idle', name: 'idle', what: 'the network traffic of a group of 50 idle consumers of 600 partitions' }
 ]
 

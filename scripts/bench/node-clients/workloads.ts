@@ -38,7 +38,13 @@ export async function sending(library: Library, row: SendRow): Promise<Workload>
 }
 
 /** Measures a new group from its first record, until the backlog or the time ends. */
-async function readOnce(library: Library, { handler }: ReadRow, backlog: number, meter: Meter, seconds: number) {
+async function readOnce(
+  library: Library,
+  { handler, replay }: ReadRow,
+  backlog: number,
+  meter: Meter,
+  seconds: number
+) {
   let count = 0
   let invalid = 0
   let endMs = 0
@@ -54,7 +60,13 @@ async function readOnce(library: Library, { handler }: ReadRow, backlog: number,
     isDone = count === backlog || (count % RECORDS_PER_CLOCK_READING === 0 && performance.now() > endMs)
     if (isDone) stop()
   }
-  const member = await library.consumer({ groupId: randomUUID(), handler, maxWaitMs: BACKLOG_MAX_WAIT_MS, onRecord })
+  const member = await library.consumer({
+    groupId: randomUUID(),
+    handler,
+    replay,
+    maxWaitMs: BACKLOG_MAX_WAIT_MS,
+    onRecord
+  })
   while (!isDone) await pause(50)
   await member.close()
   if (invalid > 0) throw new Error(`${invalid} records differ from those that were written`)

@@ -27,8 +27,6 @@ async function replayOtherTopics(terminal: Terminal): Promise<void> {
   await terminal.run('moldau topic delete sales && moldau topic create sales -p 3')
   assert.equal(await terminal.run('node replay.mjs'), '')
   await terminal.run('node --input-type=module', TRANSACTIONS)
-  const toTheEnd = "sed 's/ByTimestamp(topic, to.getTime())/(topic)/' replay.mjs | node --input-type=module"
-  assert.equal(await terminal.run(toTheEnd), 'commit\ncommit\n')
   assert.equal(await terminal.run('node replay.mjs'), 'commit\ncommit\n')
 }
 

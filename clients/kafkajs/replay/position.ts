@@ -1,0 +1,48 @@
+// Converts between the position that an application stores and the coverage of each partition.
+import { type ByKey, keyOf, type Place } from '../by-topic.ts'
+import { invalidOption } from '../option-checks.ts'
+import type { ReplayPosition } from '../replay-types.ts'
+import type { Coverage } from './coverage.ts'
+
+export interface Position {
+  readonly partitions: ByKey<Place & Coverage>
+  readonly since: number
+  readonly topicIds: ReadonlyMap<string, string>
+}
+
+export function parseOffset(option: string, value: unknown): number {
+  const isNumeric = ['number', 'string', 'bigint'].includes(typeof value) && /^\d+$/.test(String(value))
+  if (isNumeric) return Number(value)
+  throw invalidOption(option, 'a Date or an offset, which is an integer of at least 0', value)
+}
+
+export function parsePosition(given: ReplayPosition): Position {
+  const check = (holds: boolean): void => {
+    if (!holds) throw invalidOption('from', 'an unchanged position of a replay', given)
+  }
+  check(Array.isArray(given.partitions) && Number.isFinite(given.since ?? 0))
+  const partitions = given.partitions.map(each => {
+    check(typeof each?.topic === 'string' && Number.isInteger(each.partition) && Array.isArray(each.scanned ?? []))
+    const scans = (each.scanned ?? []).map(scan => {
+      check(Number.isFinite(scan?.before))
+      return { offset: parseOffset('from', scan.offset), before: scan.before }
+    })
+    return { topic: each.topic, partition: each.partition, offset: parseOffset('from', each.offset), scans }
+  })
+  return {
+    partitions: new Map(partitions.map(each => [keyOf(each), each])),
+    since: given.since ?? Number.NEGATIVE_INFINITY,
+    topicIds: new Map(Object.entries(given.topicIds ?? {}))
+  }
+}
+
+export function formatPosition({ partitions, since, topicIds }: Position): ReplayPosition {
+  return {
+    partitions: Array.from(partitions.values(), ({ topic, partition, offset, scans }) => {
+      const scanned = scans.map(each => ({ offset: String(each.offset), before: each.before }))
+      return { topic, partition, offset: String(offset), ...(scanned.length > 0 && { scanned }) }
+    }),
+    ...(Number.isFinite(since) && { since }),
+    topicIds: Object.fromEntries(topicIds)
+  }
+}

@@ -1,0 +1,248 @@
+// The connection of a replay to the cluster: looks up the range, keeps the partitions fetched, and handles their errors.
+import type { Logger, RetryOptions } from 'kafkajs'
+import { EARLIEST, LATEST, READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
+import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
+import { pause } from '../../pause.ts'
+import type { DeletedRange, OffsetRange } from '../../ranges.ts'
+import { keyOf } from '../by-topic.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { Fetcher } from '../fetch/fetcher.ts'
+import type { PartitionBuffer } from '../fetch/partition-buffer.ts'
+import { LONGEST_WAIT_MS } from '../fetch/plan.ts'
+import type { Emitter } from '../internals.ts'
+import type { MissingRange } from '../replay-types.ts'
+import { afterIo, ignore, Latch, pauseMsAfter } from '../waiting.ts'
+import { ArrivalOrder } from './arrival-order.ts'
+import { beyondEndError, listOf, missingError, missingOf, nameOf, replayError } from './errors.ts'
+import { Lookups } from './lookups.ts'
+import type { Order, OrderOwner, Turn } from './order.ts'
+import { PartitionReader } from './partition-reader.ts'
+import { lookUpRanges, selectedPartitions } from './range.ts'
+import type { Settings } from './settings.ts'
+import { TimestampOrder } from './timestamp-order.ts'
+
+const RESPONSE_BYTES = 10 * 1024 * 1024
+/** Timers and sockets get a turn after this long, even if the application never waits for I/O. */
+const BUSY_MS = 5
+/** Stalls are measured in ticks, so that the time in which the process was suspended does not count. */
+const TICK_MS = 250
+const TICKS_PER_METADATA = 20
+/** About 5 s, in which a broker can repair a corrupt batch from a replica. */
+const FETCH_ATTEMPTS = 25
+/** An empty batch spans at most this many offsets. */
+const GAP_MAX = 2 ** 31
+
+export interface ClientParts {
+  readonly cluster: Cluster
+  readonly logger: Logger
+  readonly instrumentationEmitter: Emitter
+  readonly retry: RetryOptions
+}
+
+export class Source implements OrderOwner {
+  readonly readers = new Map<string, PartitionReader>()
+  readonly missing: MissingRange[] = []
+  readonly topicIds: Map<string, string>
+  hasRange = false
+  readonly #parts: ClientParts
+  readonly #settings: Settings
+  readonly #lookups: Lookups
+  readonly #order: Order
+  readonly #fail: (error: unknown) => void
+  /** Consecutive failures at one offset. */
+  readonly #failures = new Map<PartitionReader, { offset: number; count: number }>()
+  readonly #prepared: Promise<void>
+  #fetcher: Fetcher | undefined
+  #timer: NodeJS.Timeout | undefined
+  #fetched = new Latch()
+  #isWanted = false
+  #isWaiting = false
+  #isClosed = false
+  #ticks = 0
+  #stalledMs = 0
+  #busySinceMs = 0
+
+  /** `fail` gets the errors that no call of `next` throws. */
+  constructor(parts: ClientParts, settings: Settings, fail: (error: unknown) => void) {
+    this.#parts = parts
+    this.#settings = settings
+    this.#fail = fail
+    this.topicIds = new Map(settings.resumed?.topicIds)
+    this.#lookups = new Lookups(parts.cluster, parts.retry)
+    this.#order =
+      settings.order === 'timestamp' ? new TimestampOrder(this, settings.maxBufferedBytes) : new ArrivalOrder(this)
+    this.#prepared = this.#prepare().catch(fail)
+  }
+
+  async #prepare(): Promise<void> {
+    this.#compareIds(await this.#lookups.learn(this.#settings.topics))
+    const { ranges, deleted } = await lookUpRanges(this.#parts, this.#lookups, this.#settings)
+    this.#skip(deleted)
+    for (const range of ranges) this.#add(range)
+    this.hasRange = true
+    // A replay that is never iterated must not keep the process alive.
+    if (!this.#isWanted) await this.#parts.cluster.disconnect()
+  }
+
+  #add(range: OffsetRange): void {
+    const { times, resumed, follow = false } = this.#settings
+    const reader = new PartitionReader(range, times, resumed?.partitions.get(keyOf(range)), follow)
+    this.readers.set(keyOf(range), reader)
+    this.#order.add(reader)
+  }
+
+  async #start(): Promise<void> {
+    this.#isWanted = true
+    await this.#prepared
+    const { cluster, logger, instrumentationEmitter: emitter } = this.#parts
+    const { topics, maxBufferedBytes } = this.#settings
+    if (!topics.every(each => cluster.knows(each))) this.#compareIds(await this.#lookups.learn(topics))
+    if (this.#isClosed) return
+    const order = this.#order
+    this.#fetcher = new Fetcher({
+      cluster,
+      logger: logger.namespace('Replay'),
+      emitter,
+      isolationLevel: READ_COMMITTED,
+      rackId: '',
+      minBytes: 1,
+      maxBytes: RESPONSE_BYTES,
+      maxWaitMs: LONGEST_WAIT_MS,
+      maxBufferedBytes,
+      get maxBytesPerPartition() {
+        return order.maxBytesPerPartition
+      },
+      onFetched: this.#onFetched,
+      onFailure: this.#fail
+    })
+    this.#assign()
+    cluster.onMetadata.add(() => this.#onMetadata())
+    this.#timer = setInterval(() => this.#tick(), TICK_MS)
+  }
+
+  #assign(): void {
+    this.#fetcher!.assign(Array.from(this.readers.values(), each => each.buffer))
+  }
+
+  readonly #onFetched = ({ key }: PartitionBuffer): void => {
+    this.#order.onFetched(this.readers.get(key)!)
+    this.#fetched.open()
+  }
+
+  /** Undefined at the end. */
+  async next(): Promise<Turn | undefined> {
+    if (!this.#isWanted) await this.#start()
+    while (!this.#isClosed) {
+      if (performance.now() > this.#busySinceMs + BUSY_MS) {
+        await new Promise<void>(resolve => afterIo(resolve))
+        this.#busySinceMs = performance.now()
+      }
+      if (this.#fetched.isOpen) this.#fetched = new Latch()
+      const turn = await this.#order.next()
+      if (turn === undefined && !(await this.#waitForResponse())) break
+      if (turn !== undefined) this.#stalledMs = 0
+      if (turn?.count) return turn
+    }
+    return undefined
+  }
+
+  /** False if the range has been read. */
+  async #waitForResponse(): Promise<boolean> {
+    if (this.#isClosed || (!this.#settings.follow && this.#awaited().length === 0)) return false
+    this.#isWaiting = true
+    await this.#fetched.opened
+    this.#isWaiting = false
+    return true
+  }
+
+  #awaited(): PartitionReader[] {
+    return [...this.readers.values()].filter(each => each.count === 0 && each.decodedTo < each.end)
+  }
+
+  #tick(): void {
+    if (++this.#ticks % TICKS_PER_METADATA === 0) this.#checkTopics()
+    const awaited = this.#isWaiting ? this.#awaited() : []
+    if (awaited.length > 0) this.#stalledMs += TICK_MS
+    if (this.#stalledMs < this.#settings.stallTimeout + TICK_MS) return
+    const list = listOf(awaited.map(each => `${nameOf(each.buffer)}, offset ${each.decodedTo}`))
+    const message = `No broker has delivered these records within ${this.#settings.stallTimeout} ms (stallTimeout): ${list}`
+    this.#fail(replayError('ERR_REPLAY_STALLED', message))
+  }
+
+  #checkTopics(): void {
+    const { topics, follow } = this.#settings
+    if (follow) this.#parts.cluster.refresh().catch(ignore)
+    this.#lookups
+      .topicIds(topics)
+      .then(ids => this.#compareIds(ids), ignore)
+      .catch(this.#fail)
+  }
+
+  #compareIds(ids: ReadonlyMap<string, string>): void {
+    for (const [topic, id] of ids) {
+      const known = this.topicIds.get(topic) ?? id
+      this.topicIds.set(topic, known)
+      if (known === id) continue
+      const message = `The offsets belong to another topic named ${topic}: its id was ${known}, and is ${id}`
+      throw replayError('ERR_REPLAY_LOG_CHANGED', message)
+    }
+  }
+
+  #onMetadata(): void {
+    const refusal = this.#lookups.refusalOf(this.#settings.topics)
+    if (refusal !== undefined) this.#fail(refusal)
+    if (this.#isClosed || !this.#settings.follow) return
+    const added = selectedPartitions(this.#parts.cluster, this.#settings).filter(each => !this.readers.has(keyOf(each)))
+    for (const each of added) this.#add({ ...each, from: 0, to: 0 })
+    if (added.length > 0) this.#assign()
+  }
+
+  wake(reader: PartitionReader): void {
+    this.#fetcher!.wake(reader.buffer)
+  }
+
+  async recover(reader: PartitionReader): Promise<void> {
+    const { buffer } = reader
+    const failure = buffer.failure!
+    const offset = buffer.fetchOffset!
+    const isOutOfRange = failure.type === 'OFFSET_OUT_OF_RANGE'
+    const start = isOutOfRange ? await this.#startOf(buffer, offset) : offset
+    if (start > offset) {
+      const to = Math.min(start, reader.to, offset + GAP_MAX)
+      this.#skip([{ topic: buffer.topic, partition: buffer.partition, from: offset, to, certain: true }])
+      buffer.append(emptyBatch(offset, to, 0), null)
+    } else {
+      const earlier = this.#failures.get(reader)
+      const count = earlier?.offset === offset ? earlier.count + 1 : 1
+      if (count > FETCH_ATTEMPTS || !(failure.retriable || isOutOfRange)) throw failure
+      this.#failures.set(reader, { offset, count })
+      await pause(pauseMsAfter(count))
+    }
+    buffer.failure = undefined
+    this.#onFetched(buffer)
+    this.wake(reader)
+  }
+
+  /** Throws if `offset` is beyond the other end of the log. */
+  async #startOf(buffer: PartitionBuffer, offset: number): Promise<number> {
+    const [end] = await this.#lookups.offsets([buffer], LATEST, READ_UNCOMMITTED)
+    if (end! < offset) throw beyondEndError(buffer, offset, end!)
+    const [start] = await this.#lookups.offsets([buffer], EARLIEST)
+    return start!
+  }
+
+  #skip(deleted: DeletedRange[]): void {
+    const { allowMissing } = this.#settings
+    const refused = deleted.filter(each => (each.certain ? allowMissing !== true : !allowMissing))
+    if (refused.length > 0) throw missingError(refused)
+    for (const each of deleted) this.missing.push(missingOf(each))
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    clearInterval(this.#timer)
+    this.#fetcher?.close()
+    this.#fetched.open()
+    await this.#parts.cluster.close()
+  }
+}
