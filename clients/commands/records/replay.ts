@@ -6,11 +6,11 @@ import type { TimestampMs } from '../../../protocol/types.ts'
 import { Copy } from '../../admin/replay-copy.ts'
 import { countMatches, type Part, preview, rangesOf, tryFilter } from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
+import type { Times } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
 import { timeText } from '../../records/record-format.ts'
-import type { Place } from '../../ranges.ts'
-import { parsePartitions } from '../../remote/places.ts'
+import { parsePartitions, type RangeOptions } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { checkWritable, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
@@ -19,7 +19,7 @@ import { type OutputFlags, withConnection, withOutput } from '../base/connection
 import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
-import { PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import { exactOption, latenessOption, PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
 import { registryFor, withRegistryFlag } from '../base/registry-flags.ts'
 import { addFilter, FilterReport } from './filter-flags.ts'
 import {
@@ -32,9 +32,7 @@ import {
   withTargetFlags
 } from './replay-target.ts'
 
-interface Flags extends TargetFlags, OutputFlags {
-  readonly from: Place
-  readonly to?: Place
+interface Flags extends TargetFlags, OutputFlags, RangeOptions {
   readonly partition?: readonly number[]
   readonly rate?: Rate
   readonly keepTimestamps?: boolean
@@ -70,6 +68,8 @@ export function define(command: Command): void {
     .argument('<TOPIC>')
     .requiredOption('--from <PLACE>', 'the offset or time of the first record', parsePlaceOf('--from'))
     .option('--to <PLACE>', 'stop before this offset or time (default: the current end)', parsePlaceOf('--to'))
+    .addOption(exactOption())
+    .addOption(latenessOption())
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
   withTargetFlags(command)
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
@@ -232,10 +232,17 @@ function noteRest(copy: Copy): void {
   const typed = argumentsWithoutRange(process.argv.slice(2)).map((each, at, all) =>
     each.startsWith('--registry=') || all[at - 1] === '--registry' ? each.replace(/\/\/[^/]*@/g, '//LOGIN@') : each
   )
-  for (const { partition, from, to } of rest) {
-    const words = typed.toSpliced(flagsEnd(typed), 0, '-p', `${partition}`, '--from', `${from}`, '--to', `${to}`)
+  for (const { partition, from, to, times } of rest) {
+    const range = ['-p', `${partition}`, '--from', `${from}`, '--to', `${to}`, ...(times ? filterArguments(times) : [])]
+    const words = typed.toSpliced(flagsEnd(typed), 0, ...range)
     note(`  moldau ${words.map(each => shellWord(each)).join(' ')}`)
   }
+}
+
+function filterArguments({ since, before }: Times): string[] {
+  return Object.entries({ '>=': since, '<': before })
+    .filter(([, time]) => Number.isFinite(time))
+    .flatMap(([operator, time]) => ['--filter', `timestamp${operator}${time}`])
 }
 
 /** Whatever follows `--` is a name. */

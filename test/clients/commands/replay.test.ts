@@ -133,6 +133,23 @@ test('replay stops at a record that the target topic refuses, and prints the com
   t.equal((await read(t, broker, 'small')).length, 10)
 })
 
+test('--exact selects records whose timestamps are out of order, also when a copy is resumed', async t => {
+  const { broker, remote } = await brokerWith(t, { orders: 1, copy: 1 }, { settings })
+  const writer = await RecordWriter.open(remote)
+  for (const second of [10, 5, 25, 15, 90, 12])
+    await writer.write({ topic: 'orders', key: null, value: Buffer.from(`${second}`), timestamp: second * 1000 })
+  await writer.flush()
+  const range = ['orders', '--from', '1970-01-01T00:00:10Z', '--to', '1970-01-01T00:00:20Z']
+  const consumed = async (...words: string[]) => String((await run(broker, ['consume', ...words])).out)
+  t.equal(await consumed(...range), '10\n5\n')
+  t.equal(await consumed(...range, '--max-lateness', '10s'), '10\n15\n')
+  broker.faults.fail('Produce', 'INVALID_RECORD', { times: 100 })
+  const { err } = await run(broker, ['replay', ...range, '--exact', '--into', 'copy'])
+  broker.faults.clear()
+  await run(broker, /moldau (replay .*)/.exec(err)![1]!.replace(/['"]/g, '').split(' '))
+  t.equal(await consumed('copy', '--exit'), '10\n15\n12\n')
+})
+
 test('the rate limit of replay is parsed as records or bytes per second', t => {
   t.strictSame(parseRate('1000/s'), { perSecond: 1000, unit: 'records' })
   t.strictSame(parseRate('1.5mb/s'), { perSecond: 1_500_000, unit: 'bytes' })
