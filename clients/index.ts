@@ -7,8 +7,9 @@ import type { Kafka, KafkaConfig } from 'kafkajs'
 import { type Broker, startBroker as startBrokerWith } from '../broker/broker.ts'
 import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
-import { keepingAlive } from '../broker/runtime/clock.ts'
+import { keepingAlive, systemClock } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
+import { withUnixRules } from '../storage/files/files-windows.ts'
 import { START_RULES, warnOfOptions } from './launch/in-process/arguments.ts'
 import type { GivenSchemas } from './launch/in-process/given-schemas.ts'
 import { KafkaClients } from './launch/in-process/kafka-clients.ts'
@@ -16,6 +17,7 @@ import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf, registerSchemasIn } from './launch/in-process/records.ts'
 import { REGISTRY_DEFAULTS, serveRegistryOf } from './launch/in-process/registry.ts'
 import { type Faults, RequestFaults } from './launch/in-process/request-faults.ts'
+import { storageFor } from './launch/in-process/storage.ts'
 import { removeTemporaryDirectory } from './temporary-directory.ts'
 
 export type { ApiName } from './launch/in-process/api-names.ts'
@@ -32,7 +34,7 @@ export type { TopicRecord } from './records/topic-record.ts'
 
 export interface StartBrokerOptions {
   /** If a directory is given here, stop() keeps it. By default, the broker uses a temporary directory, which stop()
-   *  removes. */
+   *  removes, and does not fsync. */
   readonly dataDirectory?: string
   /** Settings by Kafka's names, as in server.properties. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
@@ -115,7 +117,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
 
 async function brokerIn(
   directory: string,
-  { settings, topics, logLevel }: StartBrokerOptions,
+  { settings, topics, logLevel, dataDirectory }: StartBrokerOptions,
   dataClock: MovingClock,
   faults: RequestFaults
 ): Promise<Broker> {
@@ -125,5 +127,9 @@ async function brokerIn(
   const { config } = loadConfig({ set, setOrigin: 'settings' })
   const logger = createLogger({ level: logLevel ?? 'silent' })
   const onFatal = (error: Error): void => logger.fatal({ err: error }, 'broker-failed')
-  return await keepingAlive(startBrokerWith({ config, logger, dataClock, handlers: faults.wrap(HANDLERS), onFatal }))
+  const storage = storageFor(config, dataDirectory === undefined ? directory : null)
+  const files = withUnixRules(storage.files, systemClock)
+  return await keepingAlive(
+    startBrokerWith({ ...storage, files, config, logger, dataClock, handlers: faults.wrap(HANDLERS), onFatal })
+  )
 }

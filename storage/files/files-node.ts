@@ -30,7 +30,16 @@ import { reportsErrorsToEachOpenFile } from './sync-errors.ts'
 import { MeasuredSyncSpeed } from './sync-speed.ts'
 import { SyncTimes } from './sync-times.ts'
 
-const fsync = promisify(fs.fsync)
+type SyncCall = (fd: number, done: (error: Error | null) => void) => void
+
+interface SyncCalls {
+  readonly fsync: SyncCall
+  readonly fdatasync: SyncCall
+  readonly fdatasyncSync: (fd: number) => void
+}
+
+/** Like a sync, fstat passes through the thread pool and fails for a closed file, but it does not wait for the drive. */
+const SKIPPED_SYNCS: SyncCalls = { fsync: fs.fstat, fdatasync: fs.fstat, fdatasyncSync: fs.fstatSync }
 
 /** writev(2) takes at most this many buffers (IOV_MAX on Linux). */
 const BUFFERS_MAX = 1024
@@ -58,11 +67,11 @@ class MeasuredSyncs implements BlockingSyncs {
   readonly credit = new SyncCredit()
   readonly speed = new MeasuredSyncSpeed()
   readonly #times: SyncTimes
-  readonly #failure: (fd: number, cause: unknown) => Error
+  readonly #sync: (fd: number) => void
 
-  constructor(times: SyncTimes, failure: (fd: number, cause: unknown) => Error) {
+  constructor(times: SyncTimes, sync: (fd: number) => void) {
     this.#times = times
-    this.#failure = failure
+    this.#sync = sync
   }
 
   get isAllowed(): boolean {
@@ -71,11 +80,7 @@ class MeasuredSyncs implements BlockingSyncs {
 
   fdatasync(fd: number): void {
     const fromMs = performance.now()
-    try {
-      fs.fdatasyncSync(fd)
-    } catch (error) {
-      throw this.#failure(fd, error)
-    }
+    this.#sync(fd)
     const ms = performance.now() - fromMs
     this.#times.add(ms)
     this.credit.blocked(ms)
@@ -84,6 +89,8 @@ class MeasuredSyncs implements BlockingSyncs {
 }
 
 export class NodeFiles implements Files {
+  readonly skipsSyncs: boolean
+  readonly #calls: SyncCalls
   readonly #syncsMax: number
   #syncs = 0
   #urgentSyncs = 0
@@ -105,12 +112,15 @@ export class NodeFiles implements Files {
   /** Number of descriptors whose close is pending in the thread pool. */
   #closing = 0
   readonly syncTimes = new SyncTimes(() => performance.now())
-  readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, (fd, error) => this.#failure('sync', fd, error))
+  readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, fd => this.#syncBlocking(fd))
   /** Judged by the urgent and the blocking syncs, because most of them are small. */
   readonly syncSpeed = this.blockingSyncs.speed
   readonly overlappingSyncs: OverlappingSyncs | undefined
 
-  constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
+  constructor({ skipsSyncs = false } = {}) {
+    const threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4
+    this.skipsSyncs = skipsSyncs
+    this.#calls = skipsSyncs ? SKIPPED_SYNCS : fs
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
     this.#readsMax = Math.max(1, Math.floor(threadPoolSize / 2))
     this.#directorySyncs = new Limiter(this.#syncsMax)
@@ -250,7 +260,7 @@ export class NodeFiles implements Files {
         const idleBeforeMs = performance.nodeTiming.idleTime
         const isCrowded = this.#syncs > 0
         this.#urgentSyncs++
-        fs.fdatasync(fd, error => {
+        this.#calls.fdatasync(fd, error => {
           this.#urgentSyncs--
           const ms = this.syncTimes.end(pending)
           if (error) return reject(this.#failure('sync', fd, error))
@@ -263,9 +273,17 @@ export class NodeFiles implements Files {
     })
   }
 
+  #syncBlocking(fd: number): void {
+    try {
+      this.#calls.fdatasyncSync(fd)
+    } catch (error) {
+      throw this.#failure('sync', fd, error)
+    }
+  }
+
   #startSync(sync: WaitingSync): void {
     this.#syncs++
-    fs.fdatasync(sync.fd, error => {
+    this.#calls.fdatasync(sync.fd, error => {
       this.syncTimes.end(sync.pending)
       this.#syncs--
       this.#startWaiting()
@@ -339,7 +357,19 @@ export class NodeFiles implements Files {
     }
   }
 
+  /** Does not use `recursive: true`, because with that option mkdir never returns if an existing parent, such as /proc,
+   *  cannot contain new directories. */
   async mkdir(directory: string): Promise<void> {
+    const parent = path.dirname(directory)
+    try {
+      return await makeDirectory(directory)
+    } catch (error) {
+      if (!isMissing(error) || parent === directory) throw storageFailure('create', directory, error)
+    }
+    await this.mkdir(parent)
+    // The caller cannot know which parents were missing. If another process has just made this one, that process may not
+    // have synced its entry yet.
+    await this.syncDirectory(path.dirname(parent))
     await attempt('create', directory, makeDirectory(directory))
   }
 
@@ -361,7 +391,7 @@ export class NodeFiles implements Files {
     try {
       const fd = this.#opening(() => fs.openSync(directory, flags))
       try {
-        await fsync(fd)
+        await promisify(this.#calls.fsync)(fd)
       } finally {
         fs.closeSync(fd) // Closing a directory is cheap, so it needs no thread.
       }
@@ -491,20 +521,16 @@ export function removeEntries(directory: string, doomed: (name: string) => boole
   }
 }
 
-/** Creates a directory and its parents. Does not use `recursive: true`, because with that option mkdir never returns if
- *  an existing parent, such as /proc, cannot contain new directories. */
+/** Creates one directory, unless it exists. */
 async function makeDirectory(directory: string): Promise<void> {
   try {
     await fs.promises.mkdir(directory)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EEXIST' && fs.statSync(directory).isDirectory()) return
-    const parent = path.dirname(directory)
     // Windows has no error of its own for a file in the place of a parent.
-    if (code === 'ENOENT' && fs.statSync(parent, { throwIfNoEntry: false })?.isFile())
+    if (code === 'ENOENT' && fs.statSync(path.dirname(directory), { throwIfNoEntry: false })?.isFile())
       throw Object.assign(error as Error, { code: 'ENOTDIR' })
-    if (code !== 'ENOENT' || fs.existsSync(parent)) throw error
-    await makeDirectory(parent)
-    await makeDirectory(directory)
+    throw error
   }
 }

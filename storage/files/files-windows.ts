@@ -70,6 +70,10 @@ export class WindowsFiles implements Files {
     return this.#disk.syncSpeed
   }
 
+  get skipsSyncs(): Files['skipsSyncs'] {
+    return this.#disk.skipsSyncs
+  }
+
   get syncTimes(): Files['syncTimes'] {
     return this.#disk.syncTimes
   }

@@ -85,6 +85,8 @@ export interface Files {
   readonly overlappingSyncs?: OverlappingSyncs | undefined
   /** Absent on real disks. Simulated disks have smaller sizes, as their records do. */
   readonly writeSizes?: WriteSizes | undefined
+  /** True if syncs do not reach the drive, because the data need not outlive the process. */
+  readonly skipsSyncs?: boolean | undefined
   /** Absent if no sync may block. */
   readonly blockingSyncs?: BlockingSyncs | undefined
   /** Absent if the syncs are not measured. */

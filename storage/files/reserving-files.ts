@@ -18,6 +18,7 @@ export class ReservingFiles implements Files {
   readonly reservesDeviceNames: boolean
   readonly blockingSyncs: Files['blockingSyncs']
   readonly syncSpeed: Files['syncSpeed']
+  readonly skipsSyncs: Files['skipsSyncs']
   readonly overlappingSyncs: Files['overlappingSyncs']
   readonly writeSizes: Files['writeSizes']
   readonly #files: Files
@@ -27,6 +28,7 @@ export class ReservingFiles implements Files {
     this.#files = files
     this.blockingSyncs = files.blockingSyncs
     this.syncSpeed = files.syncSpeed
+    this.skipsSyncs = files.skipsSyncs
     this.overlappingSyncs = files.overlappingSyncs
     this.writeSizes = files.writeSizes
     this.descriptorsMax = files.descriptorsMax ?? Number.POSITIVE_INFINITY

@@ -11,6 +11,8 @@ export interface DirectoryOptions extends CallOptions {
   readonly random: { uuid(): string }
   /** A folder that the store is known to have, or null. Without it the directory is taken for a bare mount point. */
   readonly knownFolder?: () => string | null
+  /** As `Files.skipsSyncs`. */
+  readonly skipsSyncs?: boolean | undefined
 }
 
 const TEMPORARY = '.moldau-temporary'
@@ -42,7 +44,7 @@ export class DirectoryStore implements ObjectStore {
       await this.#removeAbandoned()
       const temporary = path.join(this.#root, TEMPORARY, this.#o.random.uuid())
       try {
-        await writeSynced(temporary, pieces, signal)
+        await writePieces(temporary, pieces, signal, this.#o)
         signal.throwIfAborted()
         await this.#moveIn(temporary, parts)
       } catch (error) {
@@ -50,7 +52,7 @@ export class DirectoryStore implements ObjectStore {
         throw error
       }
       // Another writer may have made the folders, and not synced them yet.
-      for (let depth = parts.length - 1; depth >= 0; depth--) await syncFolder(this.#pathOf(parts.slice(0, depth)))
+      for (let depth = parts.length - 1; depth >= 0; depth--) await this.#syncFolder(parts.slice(0, depth))
     })
   }
 
@@ -94,7 +96,7 @@ export class DirectoryStore implements ObjectStore {
           folders.set(parts.slice(0, -1).join('/'), parts.slice(0, -1))
         }
         for (const parts of folders.values()) {
-          await syncFolder(this.#pathOf(parts))
+          await this.#syncFolder(parts)
           await this.#removeEmpty(parts)
         }
       })
@@ -147,6 +149,10 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
+  async #syncFolder(parts: readonly string[]): Promise<void> {
+    if (!this.#o.skipsSyncs) await syncFolder(this.#pathOf(parts))
+  }
+
   async #removeEmpty(parts: readonly string[]): Promise<void> {
     try {
       for (let depth = parts.length; depth > 0; depth--)
@@ -168,7 +174,12 @@ export class DirectoryStore implements ObjectStore {
   }
 }
 
-async function writeSynced(file: string, pieces: readonly Buffer[], signal: AbortSignal): Promise<void> {
+async function writePieces(
+  file: string,
+  pieces: readonly Buffer[],
+  signal: AbortSignal,
+  { skipsSyncs }: DirectoryOptions
+): Promise<void> {
   const handle = await fs.open(file, 'wx')
   try {
     // A write ends early when the disk becomes full, and only the next one reports that.
@@ -176,7 +187,7 @@ async function writeSynced(file: string, pieces: readonly Buffer[], signal: Abor
       signal.throwIfAborted()
       rest = after(rest, (await handle.writev(rest)).bytesWritten)
     }
-    await handle.datasync()
+    if (!skipsSyncs) await handle.datasync()
   } finally {
     await handle.close()
   }

@@ -23,7 +23,7 @@ import { RequestCounts } from './watched-store.ts'
 export interface AccessOptions extends Omit<UsedStoreParts, 'counts' | 'probe'> {
   readonly nodeId: number
   readonly metadata: Pick<MetadataCache, 'image' | 'onChange'>
-  readonly files: Pick<Files, 'readFile'>
+  readonly files: Pick<Files, 'readFile' | 'skipsSyncs'>
   /** Replaces the store that the settings name. */
   readonly store: ObjectStore | null
 }

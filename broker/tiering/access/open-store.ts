@@ -12,7 +12,7 @@ import type { StoreSettings } from './store-settings.ts'
 export interface OpenOptions {
   readonly clock: Clock
   readonly random: Random
-  readonly files: Pick<Files, 'readFile'>
+  readonly files: Pick<Files, 'readFile' | 'skipsSyncs'>
   readonly env?: Environment
   readonly knownFolder?: () => string | null
   readonly onRetry?: () => void
@@ -23,7 +23,7 @@ export interface OpenOptions {
 export async function openStore(settings: StoreSettings, options: OpenOptions): Promise<ObjectStore> {
   const { address, ...rest } = settings
   const { files, env = process.env } = options
-  if (address.kind === 'file') return new DirectoryStore(address, { ...options, ...rest })
+  if (address.kind === 'file') return new DirectoryStore(address, { ...options, ...rest, skipsSyncs: files.skipsSyncs })
   const { S3Store } = await import('../../../storage/store/s3/s3-store.ts')
   const complete = withVariables(address, env)
   const { authorityFile } = complete

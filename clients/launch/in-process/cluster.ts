@@ -25,7 +25,7 @@ export interface StartClusterOptions {
   /** From 1 to 9; the default is 3. */
   readonly brokers?: number
   /** If a directory is given here, stop() keeps it. By default, the cluster uses a temporary directory, which stop()
-   *  removes. */
+   *  removes, and does not fsync. */
   readonly dataDirectory?: string
   /** Settings for all brokers, by Kafka's names. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
@@ -96,6 +96,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
       host: HOST,
       port,
       dataDirectory,
+      isTemporary: options.dataDirectory === undefined,
       settings,
       links,
       dataClock,

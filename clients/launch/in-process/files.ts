@@ -49,6 +49,7 @@ export class Disk {
     }
     return {
       syncSpeed: real.syncSpeed,
+      skipsSyncs: real.skipsSyncs,
       open: (path, mode) => {
         const fd = real.open(path, incarnation.isDead ? 'read' : mode)
         this.#open.add(fd)

@@ -6,20 +6,21 @@ import { HANDLERS } from '../../../broker/handlers/index.ts'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
 import type { Logger } from '../../../broker/runtime/logger.ts'
-import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
-import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { withUnixRules } from '../../../storage/files/files-windows.ts'
 import { Disk } from './files.ts'
 import { clockOf, Incarnation } from './life.ts'
 import type { Links } from './links.ts'
 import { IncarnationNetwork } from './network.ts'
 import type { RequestFaults } from './request-faults.ts'
+import { storageFor } from './storage.ts'
 
 export interface NodeOptions {
   readonly nodeId: number
   readonly host: string
   readonly port: number
   readonly dataDirectory: string
+  /** Whether the directory is deleted when the cluster stops. */
+  readonly isTemporary: boolean
   /** Settings in the form `key=value`. */
   readonly settings: readonly string[]
   readonly links: Links
@@ -64,11 +65,13 @@ export class InProcessNode {
   /** Resolves when the broker is registered, unfenced and ready for clients. */
   async start(): Promise<void> {
     if (this.#state !== 'down') return
+    const { nodeId, links, logger, settings, dataClock, faults, isTemporary } = this.#options
+    const { config } = loadConfig({ set: settings, setOrigin: 'settings' })
+    const { files, openKeyStore } = storageFor(config, isTemporary ? this.dataDirectory : null)
     this.#state = 'starting'
-    const { nodeId, links, logger, settings, dataClock, faults } = this.#options
     const incarnation = new Incarnation()
     const before = this.#released
-    const disk = new Disk(incarnation, new NodeFiles(), openLevelStore)
+    const disk = new Disk(incarnation, files, openKeyStore)
     this.#incarnation = incarnation
     this.#disk = disk
     const died = new Promise<never>((_, reject) => {
@@ -77,7 +80,7 @@ export class InProcessNode {
     died.catch(() => {})
     await Promise.race([before, died])
     const starting = startBroker({
-      config: loadConfig({ set: settings, setOrigin: 'settings' }).config,
+      config,
       logger,
       clock: clockOf(incarnation, systemClock),
       dataClock: clockOf(incarnation, dataClock),

@@ -124,7 +124,28 @@ const DIRECTORY_LENGTH_MAX = process.platform === 'win32' ? 235 : Number.POSITIV
 
 /** The store on disk. Its LOCK file is a hard link to `lockFile`. Kafka locks `lockFile` too, so moldau and Kafka
  *  cannot use the directory at the same time. */
-export const openLevelStore: OpenKeyStore = async (directory, lockFile) => {
+export const openLevelStore: OpenKeyStore = (directory, lockFile) =>
+  openOnce(directory, lockFile, async (path, release) => {
+    const Level = await loadLevel()
+    if (Level instanceof Error) return openWithoutLevel(Level, path, lockFile, release)
+    return await openLevel(Level, path, lockFile, release)
+  })
+
+/** Locks the directory and caches nothing, because LevelDB always syncs when it opens. Uses LevelDB only where the
+ *  system has no other lock. */
+export const openUnsyncedStore: OpenKeyStore = (directory, lockFile) =>
+  openOnce(directory, lockFile, async (path, release) => openWithoutLevel(null, path, lockFile, release)).catch(
+    error => {
+      if (!isFailure(error, 'ERR_STORAGE')) throw error
+      return openLevelStore(directory, lockFile)
+    }
+  )
+
+async function openOnce(
+  directory: string,
+  lockFile: string,
+  open: (path: string, release: () => void) => Promise<KeyStore>
+): Promise<KeyStore> {
   const real = realPath(directory)
   if (held.has(real)) throw locked(lockFile)
   held.add(real)
@@ -134,9 +155,7 @@ export const openLevelStore: OpenKeyStore = async (directory, lockFile) => {
     short.release()
   }
   try {
-    const Level = await loadLevel()
-    if (Level instanceof Error) return openWithoutLevel(Level, short.path, lockFile, release)
-    return await openLevel(Level, short.path, lockFile, release)
+    return await open(short.path, release)
   } catch (error) {
     release()
     // On Windows, a locked file cannot even be opened.
@@ -165,8 +184,8 @@ function loadLevel(): Promise<LevelClass | Error> {
   return loadedLevel
 }
 
-/** A store that keeps nothing. Its first write fails, so that the log names the reason once. */
-function openWithoutLevel(cause: Error, directory: string, lockFile: string, onClosed: () => void): KeyStore {
+/** A store that keeps nothing. With a `cause`, its first write fails, so that the log names the reason once. */
+function openWithoutLevel(cause: Error | null, directory: string, lockFile: string, onClosed: () => void): KeyStore {
   hardLink(lockFile, `${directory}/LOCK`)
   const unlock = takeLock(`${directory}/LOCK`)
   if (unlock === null) throw locked(lockFile)
@@ -174,7 +193,7 @@ function openWithoutLevel(cause: Error, directory: string, lockFile: string, onC
   return {
     get: () => undefined,
     async write() {
-      if (isReported) return
+      if (cause === null || isReported) return
       isReported = true
       const effect = 'each start reads the offsets of groups from their log'
       throw new MoldauError('ERR_STORAGE', `the package level is not available here, so ${effect}`, { cause })

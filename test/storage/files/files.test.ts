@@ -1,5 +1,6 @@
 // The same tests run on the real and on the in-memory disk. Other tests cover the faults and crashes that only the
 // in-memory disk can simulate.
+import fs from 'node:fs'
 import path from 'node:path'
 import { type Test, test } from 'tap'
 import { systemClock } from '../../../broker/runtime/clock.ts'
@@ -258,4 +259,24 @@ test('injected faults of the in-memory disk occur at the chosen operation and fi
   await t.rejects(files.readFile('/f'), { code: 'ERR_STORAGE' })
   files.heal()
   t.ok(await files.readFile('/f'))
+})
+
+test('a directory is made although another process makes its parents, and their entries are synced', async t => {
+  const root = temporaryDirectory()
+  const parent = path.join(root, 'a', 'b')
+  const files = new NodeFiles()
+  const synced: string[] = []
+  files.syncDirectory = async directory => void synced.push(directory)
+  await files.mkdir(path.join(parent, 'c'))
+  t.strictSame(synced.splice(0), [root, path.join(root, 'a')])
+
+  fs.rmSync(parent, { recursive: true })
+  const { mkdir } = fs.promises
+  fs.promises.mkdir = (directory => {
+    fs.promises.mkdir = mkdir
+    return mkdir(directory).finally(() => fs.mkdirSync(parent))
+  }) as typeof mkdir
+  await files.mkdir(path.join(parent, 'c'))
+  t.strictSame(fs.readdirSync(parent), ['c'])
+  t.strictSame(synced, [path.join(root, 'a')])
 })
