@@ -55,6 +55,15 @@ interface StartOptions {
   readonly readyLine: readonly string[]
 }
 
+interface DevFlags {
+  readonly brokers: number
+  readonly data: string
+  readonly port?: number
+  readonly set: readonly string[]
+  readonly secure?: true
+  readonly apply?: string
+}
+
 interface FormatOptions {
   readonly clusterId: string
   readonly config: string
@@ -137,7 +146,8 @@ program
     []
   )
   .option('--secure', 'enable TLS, authentication and ACLs, as moldau secure does')
-  .action(async (options: { brokers: number; data: string; port?: number; set: readonly string[]; secure?: true }) => {
+  .option('--apply <FILE>', 'start with the topics, users and ACLs of a file for moldau apply')
+  .action(async (options: DevFlags) => {
     const { dev } = await import('./launch/dev/dev.ts')
     const command = [process.execPath, ...process.execArgv, process.argv[1] as string]
     await dev({ ...options, port: options.port ?? null, command })

@@ -11,6 +11,7 @@ import { keepingAlive, systemClock } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
 import { START_RULES, warnOfOptions } from './launch/in-process/arguments.ts'
+import { prepareFile } from './launch/in-process/given-file.ts'
 import type { GivenSchemas } from './launch/in-process/given-schemas.ts'
 import { KafkaClients } from './launch/in-process/kafka-clients.ts'
 import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
@@ -40,6 +41,8 @@ export interface StartBrokerOptions {
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Topics to create, as NAME:PARTITIONS: `['orders:3', 'payments:6:compact']`. */
   readonly topics?: readonly string[]
+  /** A file of `moldau apply`, with the topics, users and ACLs to start with. */
+  readonly apply?: string | URL
   /** Schemas to register, by subject: `{ 'orders-value': 'schemas/order.avsc' }`. */
   readonly schemas?: GivenSchemas
   /** The default is 'silent'. */
@@ -72,6 +75,7 @@ const DEFAULTS = { 'group.initial.rebalance.delay.ms': 0, listeners: 'PLAINTEXT:
 /** Throws a MoldauError for invalid settings or schemas, an unusable directory or a port in use. */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
   warnOfOptions('startBroker', options, START_RULES)
+  const applyFile = await prepareFile(options.apply)
   const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
   const leaveNothing = () => {
     if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
@@ -82,8 +86,8 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     leaveNothing()
     throw error
   })
-  const registered = registerSchemasIn(accessTo([broker]), options.schemas)
-  const registry = await registered
+  const registry = await applyFile([broker])
+    .then(() => registerSchemasIn(accessTo([broker]), options.schemas))
     .then(() => serveRegistryOf(() => broker))
     .catch(async error => {
       await keepingAlive(broker.stop())

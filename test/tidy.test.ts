@@ -145,7 +145,7 @@ const ORDERS: Record<string, readonly string[]> = {
     'main.tsx'
   ],
   // dev comes last, so that production code does not import it.
-  'clients/launch': ['processes', 'in-process', 'machine', 'dev']
+  'clients/launch': ['local-apply.ts', 'processes', 'in-process', 'machine', 'dev']
 }
 
 const orders: Rule = tree =>

@@ -121,9 +121,14 @@ export async function createOnFirstUse(remote: Remote, name: string): Promise<To
 }
 
 /** Adds partitions, until the topic has `count` of them. */
-export async function addPartitions(remote: Remote, name: string, count: number): Promise<void> {
+export async function addPartitions(
+  remote: Remote,
+  name: string,
+  count: number,
+  { validateOnly = false } = {}
+): Promise<void> {
   const topics = [{ name, count, assignments: null }]
-  const { results } = await remote.any(createPartitions, { topics, timeoutMs: TIMEOUT_MS })
+  const { results } = await remote.any(createPartitions, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
   for (const { errorCode, errorMessage } of results) {
     const error = errorOf(name, errorCode, errorMessage, 'ALTER')
     if (error !== null) throw error

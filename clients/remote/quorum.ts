@@ -108,10 +108,8 @@ export async function addVoter(
   const voter = voters.find(each => each.nodeId === nodeId)
   const observer = observers.find(each => each.nodeId === nodeId)
   if (voter && (!observer || (await isFetching(remote, voter)))) return false
-  if (!observer) fail(`node ${nodeId} does not fetch the metadata; start it with controller.quorum.bootstrap.servers`)
+  checkCandidate(nodeId, observer, voter !== undefined)
   const { directoryId, listeners } = observer
-  if (listeners.length === 0 || (voter && directoryId === ZERO_UUID))
-    fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
   const leaving = voters.filter(each => leavingIds.includes(each.nodeId))
   if (kraftVersion === 0) await upgradeQuorum(remote, leaving)
   if (voter) await removeVoter(remote, nodeId)
@@ -121,6 +119,17 @@ export async function addVoter(
   // succeeded.
   if (response.errorCode !== ErrorCode.DUPLICATE_VOTER) check(response, `node ${nodeId}`)
   return true
+}
+
+/** Throws unless the node can become a voter, or replace the voter with its id. */
+export function checkCandidate(
+  nodeId: BrokerId,
+  observer: QuorumMember | undefined,
+  replacesVoter: boolean
+): asserts observer {
+  if (!observer) fail(`node ${nodeId} does not fetch the metadata; start it with controller.quorum.bootstrap.servers`)
+  if (observer.listeners.length === 0 || (replacesVoter && observer.directoryId === ZERO_UUID))
+    fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
 }
 
 async function isFetching(remote: Remote, { nodeId, lastFetchTimestamp }: QuorumMember): Promise<boolean> {

@@ -117,8 +117,7 @@ export class NodeFiles implements Files {
   readonly syncSpeed = this.blockingSyncs.speed
   readonly overlappingSyncs: OverlappingSyncs | undefined
 
-  constructor({ skipsSyncs = false } = {}) {
-    const threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4
+  constructor({ skipsSyncs = false, threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4 } = {}) {
     this.skipsSyncs = skipsSyncs
     this.#calls = skipsSyncs ? SKIPPED_SYNCS : fs
     this.#syncsMax = Math.max(1, threadPoolSize - 2)

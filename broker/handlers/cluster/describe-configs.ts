@@ -5,7 +5,7 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { describeConfigs } from '../../../protocol/messages/describe-configs.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { topicNameRefusal } from '../../../replication/controller/topics/topic-names.ts'
+import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import {
   ConfigSource,
   type DescribedConfig,

@@ -2,7 +2,7 @@
 // not the leader (KIP-664; ReplicaManager.scala, activeProducerState).
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { describeProducers } from '../../../protocol/messages/describe-producers.ts'
-import { topicNameRefusal } from '../../../replication/controller/topics/topic-names.ts'
+import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { localReplica } from '../../partitions/local-replica.ts'
 import { divide, on, partitionErrors } from '../base/check.ts'

@@ -5,7 +5,7 @@ import { aclText, addAcls, javaHost, listAcls, type NamedAcl, removeAcls, sorted
 import { ALL_BROKERS, alterSettings, settingsOf } from '../../remote/configs.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { deleteUser, listUsers, setPassword } from '../../remote/users.ts'
-import type { Report } from './nodes.ts'
+import { type Change, checkMayAlterCluster, type Plan } from './plan.ts'
 
 export interface Login {
   readonly name: string
@@ -15,38 +15,56 @@ export interface Login {
 const USERS = 'moldau.applied.users'
 const PRINCIPALS = 'moldau.applied.principals'
 
-export async function applyUsers(remote: Remote, logins: readonly Login[], report: Report): Promise<void> {
+export function planUsers(remote: Remote, logins: readonly Login[]): Promise<Plan> {
   const names = logins.map(each => each.name)
-  await remembering(remote, USERS, names, async all => {
-    for (const { name } of await listUsers(remote, all)) {
-      if (names.includes(name)) continue
-      await deleteUser(remote, name)
-      report(`deleted the user ${name}`)
-    }
-    for (const { name, password } of logins) {
-      await setPassword(remote, name, password)
-      report(`set the password of ${name}`)
-    }
+  return remembering(remote, USERS, names, async all => {
+    const present = (await listUsers(remote, all)).map(each => each.name)
+    const deletion = (name: string): Change => ({
+      intended: [`delete the user ${name}`],
+      done: [`deleted the user ${name}`],
+      check: () => checkMayAlterCluster(remote, `user ${name}`),
+      make: () => deleteUser(remote, name)
+    })
+    // A cluster does not reveal whether a password differs, so each one is set.
+    const update = ({ name, password }: Login): Change => ({
+      intended: [present.includes(name) ? `set the password of ${name}` : `create the user ${name}`],
+      done: [`set the password of ${name}`],
+      check: () => checkMayAlterCluster(remote, `user ${name}`),
+      make: () => setPassword(remote, name, password)
+    })
+    return [...present.filter(each => !names.includes(each)).map(deletion), ...logins.map(update)]
   })
 }
 
-export async function applyAcls(remote: Remote, acls: readonly NamedAcl[], report: Report): Promise<void> {
+export function planAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<Plan> {
   const wanted = sorted(acls.map(each => ({ ...each, host: javaHost(each.host) })))
   const principals = wanted.map(each => each.principal)
-  await remembering(remote, PRINCIPALS, principals, async all => {
+  const check = () => checkMayAlterCluster(remote, 'ACLs')
+  return remembering(remote, PRINCIPALS, principals, async all => {
     const present = (await listAcls(remote)).filter(each => all.includes(each.principal))
-    const added = without(wanted, present)
+    const addition = (permission: NamedAcl['permission']): Change => {
+      const added = without(wanted, present).filter(each => each.permission === permission)
+      return {
+        intended: linesOf('add', added),
+        done: linesOf('added', added),
+        check,
+        make: () => addAcls(remote, added)
+      }
+    }
     const removed = without(present, wanted)
-    const add = async (permission: NamedAcl['permission']): Promise<void> => {
-      const list = added.filter(each => each.permission === permission)
-      if (list.length > 0) await addAcls(remote, list)
-      for (const acl of list) report(`added: ${aclText(acl)}`)
+    const removal = {
+      intended: linesOf('remove', removed),
+      done: linesOf('removed', removed),
+      check,
+      make: () => removeAcls(remote, removed)
     }
     // New denials come first, so that no new right is in force without them.
-    await add('DENY')
-    await add('ALLOW')
-    if (removed.length > 0) for (const acl of await removeAcls(remote, removed)) report(`removed: ${aclText(acl)}`)
+    return [addition('DENY'), addition('ALLOW'), removal].filter(each => each.done.length > 0)
   })
+}
+
+function linesOf(verb: string, acls: readonly NamedAcl[]): string[] {
+  return acls.map(each => `${verb}: ${aclText(each)}`)
 }
 
 function without(acls: readonly NamedAcl[], others: readonly NamedAcl[]): NamedAcl[] {
@@ -54,22 +72,29 @@ function without(acls: readonly NamedAcl[], others: readonly NamedAcl[]): NamedA
   return acls.filter(each => !texts.has(aclText(each)))
 }
 
-/** Calls `change` with these names and those of earlier runs, if there are any. All of them stay in `setting` until
- *  `change` has succeeded, so an interrupted run forgets none. */
+/** Calls `changesFor` with these names and those of earlier runs, if there are any. All of them stay in `setting` until
+ *  the changes have succeeded, so an interrupted run forgets none. */
 async function remembering(
   remote: Remote,
   setting: string,
   names: readonly string[],
-  change: (all: readonly string[]) => Promise<void>
-): Promise<void> {
-  const store = (list: readonly string[]): Promise<void> =>
-    alterSettings(remote, ALL_BROKERS, [{ name: setting, value: list.map(encodeURIComponent).join(',') }], [])
+  changesFor: (all: readonly string[]) => Promise<Change[]>
+): Promise<Plan> {
+  const storing = (list: readonly string[]): Change => {
+    const set = [{ name: setting, value: list.map(encodeURIComponent).join(',') }]
+    return {
+      intended: [],
+      done: [],
+      check: () => alterSettings(remote, ALL_BROKERS, set, [], { validateOnly: true }),
+      make: () => alterSettings(remote, ALL_BROKERS, set, [])
+    }
+  }
   const [[stored] = []] = await settingsOf(remote, [ALL_BROKERS], [setting])
   const earlier = readList(stored?.value ?? '').map(decodeURIComponent)
   const listed = [...new Set(names)]
   const all = [...new Set([...earlier, ...names])]
-  if (all.length === 0) return
-  if (all.length > earlier.length) await store(all)
-  await change(all)
-  if (all.length > listed.length) await store(listed)
+  const changes = all.length === 0 ? [] : await changesFor(all)
+  if (all.length > earlier.length) changes.unshift(storing(all))
+  if (all.length > listed.length) changes.push(storing(listed))
+  return { changes }
 }

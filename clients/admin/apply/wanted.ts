@@ -2,6 +2,7 @@
 import { type Static, type TProperties, type TSchema, Type } from 'typebox'
 import { Value } from 'typebox/value'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { collisionKey, topicNameRefusal } from '../../../protocol/topic-names.ts'
 
 const closed = <T extends TProperties>(fields: T) => Type.Object(fields, { additionalProperties: false })
 const listOf = <T extends TSchema>(item: T) => Type.Optional(Type.Array(item))
@@ -53,7 +54,9 @@ export function parseWanted(text: string, path: string): Wanted {
   try {
     wanted = JSON.parse(text)
   } catch (error) {
-    fail(`it is not JSON: ${(error as Error).message}`)
+    // The parser quotes the text, which may be a password file that was named by mistake.
+    const mayBeSecret = !/^\s*\{\s*["'/]/.test(text) || /password\W?\s*[:=]/i.test(text)
+    fail(mayBeSecret ? 'it is not JSON' : `it is not JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
   }
   if (!Value.Check(WANTED, wanted)) {
     const { instancePath, message, params } = Value.Errors(WANTED, wanted).at(-1)!
@@ -64,6 +67,14 @@ export function parseWanted(text: string, path: string): Wanted {
     const names = list.map(each => each.name)
     const repeated = names.find((name, index) => names.indexOf(name) < index)
     if (repeated !== undefined) fail(`${repeated} is listed twice`)
+  }
+  // A dry run creates no topic, so the cluster would not notice that two new names collide.
+  const taken = new Map<string, string>()
+  for (const [index, { name }] of (wanted.topics ?? []).entries()) {
+    const other = taken.get(collisionKey(name))
+    const refusal = other === undefined ? topicNameRefusal(name) : `${name} collides with ${other}`
+    if (refusal !== null) fail(`/topics/${index}: ${refusal}`)
+    taken.set(collisionKey(name), name)
   }
   return wanted
 }

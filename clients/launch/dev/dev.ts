@@ -7,7 +7,9 @@ import { onEndSignals } from '../../../broker/runtime/signals.ts'
 import { firstSteps } from '../../../broker/startup/greeting.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { kafkajsCode } from '../../admin/secure/client-settings.ts'
-import { pathText } from '../../commands/base/print.ts'
+import { pathText, printable } from '../../commands/base/print.ts'
+import { Remote } from '../../remote/remote.ts'
+import type { LocalApply } from '../local-apply.ts'
 import { LocalCluster } from '../processes/cluster.ts'
 import { layOut, type NodeLayout } from '../processes/layout.ts'
 import { Orders } from './command-queue.ts'
@@ -22,6 +24,8 @@ export interface DevOptions {
   readonly port: number | null
   readonly set: readonly string[]
   readonly secure?: boolean
+  /** The path of a file of `moldau apply`. */
+  readonly apply?: string
   /** The command line of a broker. */
   readonly command: readonly string[]
 }
@@ -34,6 +38,8 @@ export async function dev(options: DevOptions): Promise<void> {
     const advice = 'start it with --secure, or use another --data directory'
     throw new MoldauError('ERR_WRONG_DIRECTORY', `directory ${resolve(data)}: it contains a secured cluster; ${advice}`)
   }
+  const apply =
+    options.apply === undefined ? null : (await import('../local-apply.ts')).prepareApply(options.apply, '--apply')
   let release = async (): Promise<void> => {}
   const hold = async (directory: string) => {
     release = (await holdDirectory(directory)).release
@@ -41,7 +47,7 @@ export async function dev(options: DevOptions): Promise<void> {
   try {
     const nodes = await layOut({ directory: data, brokers, port, set, secure, withConsole: true, hold })
     const secured = secure ? await secureCluster(nodes, secrets) : null
-    await run(secured?.nodes ?? nodes, secured, options)
+    await run(secured?.nodes ?? nodes, secured, apply, options)
   } finally {
     await release()
   }
@@ -49,7 +55,12 @@ export async function dev(options: DevOptions): Promise<void> {
   process.exit(0)
 }
 
-async function run(nodes: readonly NodeLayout[], secured: SecuredCluster | null, options: DevOptions): Promise<void> {
+async function run(
+  nodes: readonly NodeLayout[],
+  secured: SecuredCluster | null,
+  apply: LocalApply | null,
+  options: DevOptions
+): Promise<void> {
   let isReady = false
   let fail: (reason: string) => void = () => {}
   const failed = new Promise<never>((_, reject) => {
@@ -70,7 +81,12 @@ async function run(nodes: readonly NodeLayout[], secured: SecuredCluster | null,
   const startedAt = performance.now()
   try {
     const started = cluster.start()
-    const outcome = await Promise.race([started.then(() => cluster.inSync()), failed, ended.asked])
+    const prepared = started.then(async () => {
+      const isInSync = await cluster.inSync()
+      if (apply !== null) await applyTo(nodes, secured, apply)
+      return isInSync
+    })
+    const outcome = await Promise.race([prepared, failed, ended.asked])
     if (outcome !== 'asked') {
       isReady = true
       if (!outcome) say('has replicas that are not in sync yet; status shows more')
@@ -84,6 +100,17 @@ async function run(nodes: readonly NodeLayout[], secured: SecuredCluster | null,
   } catch (error) {
     await cluster.kill()
     throw error
+  }
+}
+
+async function applyTo(nodes: readonly NodeLayout[], secured: SecuredCluster | null, apply: LocalApply): Promise<void> {
+  const addresses = nodes.map(({ host, port, brokerPort }) => ({ host, port: brokerPort ?? port }))
+  const remote = await Remote.connect({ addresses, ...(secured && { network: secured.network }) })
+  const target = { brokers: nodes.length, administrator: secured?.administrator.name }
+  try {
+    await apply(remote, target, line => say(printable(line)))
+  } finally {
+    remote.close()
   }
 }
 

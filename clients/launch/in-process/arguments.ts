@@ -26,6 +26,7 @@ export const START_RULES = {
   ],
   schemas: ["an object such as { 'orders-value': 'order.avsc' }", isObject],
   settings: ["an object such as { 'num.partitions': 3 }", isObject],
+  apply: ['the path or URL of a file', value => isText(value) || (value as URL | null)?.protocol === 'file:'],
   dataDirectory: TEXT,
   logLevel: [`one of ${LOG_LEVELS.join(', ')}`, value => LOG_LEVELS.includes(value as string)]
 } satisfies Record<string, Rule>

@@ -12,6 +12,7 @@ import { freePorts } from '../processes/free-ports.ts'
 import { becomesInSync, type PartitionsOfNode } from '../processes/in-sync.ts'
 import { checkBrokers } from '../processes/layout.ts'
 import { START_RULES, warnOfOptions } from './arguments.ts'
+import { prepareFile } from './given-file.ts'
 import type { GivenSchemas } from './given-schemas.ts'
 import { KafkaClients } from './kafka-clients.ts'
 import { Links } from './links.ts'
@@ -31,6 +32,8 @@ export interface StartClusterOptions {
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Topics to create, as NAME:PARTITIONS: `['orders:3', 'payments:6:compact']`. */
   readonly topics?: readonly string[]
+  /** A file of `moldau apply`, with the topics, users and ACLs to start with. */
+  readonly apply?: string | URL
   /** Schemas to register, by subject: `{ 'orders-value': 'schemas/order.avsc' }`. */
   readonly schemas?: GivenSchemas
   /** The default is 'silent'. */
@@ -80,6 +83,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
   warnOfOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
   const brokers = options.brokers ?? 3
   checkBrokers('brokers', brokers)
+  const applyFile = await prepareFile(options.apply)
   const ports = await freePorts(2 * brokers)
   const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
   const logger = createLogger({ level: options.logLevel ?? 'silent' })
@@ -114,6 +118,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
     await Promise.all(nodes.map(each => each.start()))
     await becomesInSync(() => nodes.map(partitionsAt))
     await createTopicsIn(accessOf(nodes), options.topics ?? [])
+    await applyFile(nodes.flatMap(each => each.broker ?? []))
     await registerSchemasIn(accessOf(nodes), options.schemas)
     const registry = await serveRegistryOf(() => nodes.find(each => each.state === 'running')?.broker ?? null)
     return runningCluster({ nodes, links, faults, dataClock, registry, stop })

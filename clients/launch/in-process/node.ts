@@ -20,7 +20,7 @@ export interface NodeOptions {
   readonly port: number
   readonly dataDirectory: string
   /** Whether the directory is deleted when the cluster stops. */
-  readonly isTemporary: boolean
+  readonly isTemporary?: boolean
   /** Settings in the form `key=value`. */
   readonly settings: readonly string[]
   readonly links: Links

@@ -84,7 +84,7 @@ export function inspectionOf(access: Access): Inspection {
   }
 }
 
-async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T>): Promise<T> {
+export async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T>): Promise<T> {
   const network = await clientNetwork(access.properties())
   const remote = await Remote.connect({ addresses: access.addresses, network, clientId: KIT_CLIENT_ID })
   try {

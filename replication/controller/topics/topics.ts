@@ -9,6 +9,7 @@ import type { createPartitions } from '../../../protocol/messages/create-partiti
 import type { createTopics } from '../../../protocol/messages/create-topics.ts'
 import type { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
+import { collisionKey, mayCollide, topicNameRefusal } from '../../../protocol/topic-names.ts'
 import { type BrokerId, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import { MIRROR_RESOURCE, readOnlyMessage, topicResource, writingMirrorOf } from '../../metadata/mirror-state.ts'
@@ -35,7 +36,7 @@ import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
 import { withFirstElr } from '../partitions/partition-change.ts'
 import { machineCount, Placement, replicasRefusal } from '../partitions/placement.ts'
-import { collisionKey, DirectoryNames, mayCollide, topicNameRefusal } from './topic-names.ts'
+import { DirectoryNames } from './directory-names.ts'
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
 

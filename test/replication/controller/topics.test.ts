@@ -2,9 +2,9 @@
 // of replicas.
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
+import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { autoTopics } from '../../../replication/controller/topics/auto-create.ts'
-import { topicNameRefusal } from '../../../replication/controller/topics/topic-names.ts'
 import {
   decideCreatePartitions,
   decideCreateTopics,

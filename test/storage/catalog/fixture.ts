@@ -25,7 +25,7 @@ export class FaultyFiles extends NodeFiles {
   readonly log: { operation: Operation; path: string }[] = []
 
   static create(): FaultyFiles {
-    const files = new FaultyFiles(16)
+    const files = new FaultyFiles({ threadPoolSize: 16 })
     return new Proxy(files, {
       get(target, key) {
         const member: unknown = Reflect.get(target, key, target)
