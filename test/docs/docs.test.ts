@@ -77,7 +77,7 @@ test('the documentation explains every metric, and lists no metric that does not
 })
 
 test('the documentation explains every log event, and lists no event that does not exist', t => {
-  const events = sources('broker', 'storage', 'clients/launch/machine').flatMap(path =>
+  const events = sources('broker', 'storage', 'clients/launch/machine', 'clients/launch/in-process').flatMap(path =>
     eventsIn(readFileSync(path, 'utf8'))
   )
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]

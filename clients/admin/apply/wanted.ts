@@ -54,9 +54,7 @@ export function parseWanted(text: string, path: string): Wanted {
   try {
     wanted = JSON.parse(text)
   } catch (error) {
-    // The parser quotes the text, which may be a password file that was named by mistake.
-    const mayBeSecret = !/^\s*\{\s*["'/]/.test(text) || /password\W?\s*[:=]/i.test(text)
-    fail(mayBeSecret ? 'it is not JSON' : `it is not JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
+    fail(`it is not JSON: ${syntaxProblem(text, error as Error)}`)
   }
   if (!Value.Check(WANTED, wanted)) {
     const { instancePath, message, params } = Value.Errors(WANTED, wanted).at(-1)!
@@ -77,4 +75,11 @@ export function parseWanted(text: string, path: string): Wanted {
     taken.set(collisionKey(name), name)
   }
   return wanted
+}
+
+/** The parser's message quotes the text, which may contain a password, or be a password file named by mistake. */
+function syntaxProblem(text: string, error: Error): string {
+  if (!text.trimStart().startsWith('{')) return "it must begin with '{', and cannot have comments"
+  if (/password\W?\s*[:=]/i.test(text)) return 'the place is not shown, because it may contain a password'
+  return error.message.replace(/\s+/g, ' ')
 }

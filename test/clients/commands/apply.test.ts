@@ -150,8 +150,8 @@ test('a listed broker that was drained takes replicas again', async t => {
 test('a wrong file is refused with the place of the mistake', async t => {
   const refuses = (text: string, message: RegExp) => t.throws(() => parseWanted(text, 'f'), message)
   refuses('topics:', /^f: it is not JSON/)
-  refuses('hunter2', /^f: it is not JSON$/)
-  refuses('{"users": [{"password": hunter2}]}', /^f: it is not JSON$/)
+  refuses('hunter2', /^f: it is not JSON(?!.*hunter)/)
+  refuses('{"users": [{"password": hunter2}]}', /^f: it is not JSON(?!.*hunter)/)
   refuses('{"topics": [{"name": "a.b"}, {"name": "a_b"}]}', /a_b collides with a.b$/)
   refuses('{"topics": [{"name": "a b"}]}', /^f: \/topics\/0: /)
   refuses('{"topic": []}', /^f: the file .*: topic$/)
