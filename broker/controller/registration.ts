@@ -25,7 +25,8 @@ import {
   KNOWS_MIRRORS,
   kafkaNodes,
   MOVES_MIRRORS,
-  mayDropRegistration
+  mayDropRegistration,
+  ORDERS_QUEUES
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
@@ -337,6 +338,7 @@ export class Registration {
       KNOWS_MIRRORS,
       MOVES_MIRRORS,
       KEEPS_TOPICS,
+      ORDERS_QUEUES,
       ...(health ? [KNOWS_HEALTH] : [])
     ]
     return {

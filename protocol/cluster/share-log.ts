@@ -1,6 +1,6 @@
 // Records of __share_group_state (KIP-932): snapshots of share partitions, and updates to those snapshots.
 
-import { stateBatches } from '../messages/write-share-group-state.ts'
+import { stateBatches, stateExtensions } from '../messages/write-share-group-state.ts'
 import { i32, i64, message, text, uuid } from '../schema.ts'
 import { KeyedCodec, type KeyedDraft, type KeyedRecord } from './keyed.ts'
 
@@ -29,7 +29,8 @@ export const shareSnapshotValue = message({
     deliveryCompleteCount: i32.tag(0, 0).default(-1),
     createTimestamp: i64,
     writeTimestamp: i64,
-    stateBatches
+    stateBatches,
+    ...stateExtensions
   }
 })
 
@@ -55,7 +56,8 @@ export const shareUpdateValue = message({
     leaderEpoch: i32,
     startOffset: i64,
     deliveryCompleteCount: i32.tag(0, 0).default(-1),
-    stateBatches
+    stateBatches,
+    ...stateExtensions
   }
 })
 

@@ -3,7 +3,7 @@
 // timeout for remote storage, version 11 the earliest offset not yet uploaded (KIP-1023). Fields with tag
 // 1000 are moldau's own. Kafka skips them.
 
-import { api, array, i8, i16, i32, i64, text } from '../schema.ts'
+import { api, array, bool, bytes, i8, i16, i32, i64, text } from '../schema.ts'
 
 /** The state of a share group in one partition, as held by the partition leader. */
 const sharePartitions = array({
@@ -49,7 +49,28 @@ const sharePartitions = array({
     notBeforeMs: i64.default(-1),
     /** Only for records in the state 'archiving': why they go to the dead-letter topic, 'rejected' or 'exhausted'. */
     cause: text
-  })
+  }),
+  /** The number of records that wait for an earlier record of their key. They do not count as waiting. */
+  blocked: i64.tag(1000, 6),
+  /** Up to 20 keys with such records: first those whose own first record is not with a worker, then by backlog. */
+  blockedKeys: array({
+    key: bytes,
+    /** `key` is only the beginning of a long key. */
+    isTruncated: bool,
+    backlog: i64,
+    // The record for which the others wait.
+    offset: i64,
+    state: text,
+    deliveryCount: i16,
+    notBeforeMs: i64.default(-1)
+  }).tag(1001, 6),
+  /** Why waiting records are not delivered: paused, locks, tracked-records, memory, unreadable, state, or empty. */
+  stall: text.tag(1002, 6),
+  stalledMs: i64.tag(1003, 6),
+  /** The first record that contributes to the stall, or -1. */
+  stallOffset: i64.tag(1004, 6).default(-1),
+  /** The records that have failed without a dead letter since the last offset reset. Unlike the totals, this is stored. */
+  discards: array({ count: i64, offset: i64, timeMs: i64 }).tag(1005, 6)
 })
 
 /** Asks for the offset at a timestamp, or at either end of a log. */

@@ -1,7 +1,7 @@
 // ReadShareGroupState, API key 84 (KIP-932).
 
 import { api, array, i16, i32, i64, text, uuid } from '../schema.ts'
-import { stateBatches } from './write-share-group-state.ts'
+import { stateBatches, stateExtensions } from './write-share-group-state.ts'
 
 /** Reads the durable state of share partitions. */
 export const readShareGroupState = api({
@@ -29,7 +29,8 @@ export const readShareGroupState = api({
         errorMessage: text.orNull().default(null),
         stateEpoch: i32,
         startOffset: i64,
-        stateBatches
+        stateBatches,
+        ...stateExtensions
       })
     })
   }

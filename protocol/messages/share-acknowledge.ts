@@ -28,7 +28,11 @@ export const shareAcknowledge = api({
           lastOffset: i64,
           acknowledgeTypes: array(i8),
           /** moldau's own, skipped by Kafka: why the worker releases or rejects these records. */
-          workerError: text.tag(1000, 1)
+          workerError: text.tag(1000, 1),
+          /** moldau's own: the released records are not delivered for this long, whatever the group's backoff is. */
+          delayMs: i64.tag(1001, 1).default(-1),
+          /** moldau's own: the backoff for the released records if the group has no setting for it. */
+          defaultDelayMs: i64.tag(1002, 1).default(-1)
         })
       })
     })

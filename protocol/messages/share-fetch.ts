@@ -34,7 +34,11 @@ export const shareFetch = api({
     forgottenTopicsData: array({
       topicId: uuid,
       partitions: array(i32)
-    })
+    }),
+    /** moldau's own: asks for `groupRules` and `isIsolated`. */
+    wantsRules: bool.tag(1000, 1),
+    /** moldau's own: the member wants no records unless the leader orders them by key. */
+    requiresOrder: bool.tag(1001, 1)
   },
   response: {
     throttleTimeMs: i32,
@@ -58,7 +62,9 @@ export const shareFetch = api({
           firstOffset: i64,
           lastOffset: i64,
           deliveryCount: i16
-        })
+        }),
+        /** These records are delivered on their own, because they may have crashed earlier members. */
+        isIsolated: bool.tag(1000, 1)
       })
     }),
     nodeEndpoints: array({
@@ -66,6 +72,13 @@ export const shareFetch = api({
       host: text,
       port: i32,
       rack: text.orNull().default(null)
-    })
+    }),
+    /** One entry. A leader that sends it also applies the delays in ShareAcknowledge. */
+    groupRules: array({
+      deliveryLimit: i16,
+      hasDeadLetters: bool,
+      obeysNotBefore: bool,
+      isOrdered: bool
+    }).tag(1000, 1)
   }
 })

@@ -9,7 +9,14 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
-import { KEEPS_TOPICS, KNOWS_HEALTH, KNOWS_MIRRORS, MOVES_MIRRORS, runsKafka } from '../metadata/programs.ts'
+import {
+  KEEPS_TOPICS,
+  KNOWS_HEALTH,
+  KNOWS_MIRRORS,
+  MOVES_MIRRORS,
+  ORDERS_QUEUES,
+  runsKafka
+} from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
 import { droppedKeptEntries } from './deletions/kept-entries.ts'
@@ -140,6 +147,7 @@ export function controllerFeatures(isBroker: boolean): Registration['features'] 
     KNOWS_HEALTH,
     MOVES_MIRRORS,
     KEEPS_TOPICS,
+    ORDERS_QUEUES,
     ...(isBroker ? [] : [WITHOUT_BROKER])
   ]
 }

@@ -83,6 +83,8 @@ export const KEEPS_TOPICS = mark('moldau.keeps.topics')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 /** The broker checks the stamps of forwarded requests. */
 export const CHECKS_STAMPS = mark('moldau.checks.stamps')
+/** The node knows ordered and paused share groups, and the pages of a share state. */
+export const ORDERS_QUEUES = mark('moldau.orders.queues')
 
 export function hasMark({ features }: Registration, { name }: { name: string }): boolean {
   return features.some(each => each.name === name)

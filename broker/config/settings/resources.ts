@@ -22,9 +22,20 @@ export const groupSettings = {
     }
   ),
   'moldau.share.not.before.enable': boolean(
-    false,
+    true,
     'Whether a record with the header moldau.not.before is held back until that time.'
   ),
+  'moldau.share.order': word(
+    'none',
+    ['none', 'key'],
+    'With key, a record is delivered only after the previous record with its key and partition is finished.'
+  ),
+  'moldau.share.partition.max.tracked.records': int(
+    250000,
+    'The maximum number of unfinished records of a partition that its leader tracks individually. Later records wait.',
+    { min: 100, max: 1000000 }
+  ),
+  'moldau.share.paused': boolean(false, 'Whether delivery is paused. Members can still acknowledge their records.'),
   'moldau.share.retry.backoff.ms': int(
     0,
     'The pause before the second delivery of a record. It doubles with each further delivery; 0: no pause.',
