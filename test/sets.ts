@@ -83,6 +83,8 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/security/certificates/chains',
     'broker/security/logins',
     'broker/security/replacement',
+    'broker/shares/large-windows',
+    'broker/shares/ordered',
     'broker/startup/secured-directory',
     'broker/tiering/deletion.',
     'broker/tiering/reads/wide-replay',

@@ -13,6 +13,8 @@ type GroupValue<K extends GroupKey> = (typeof groupSettings)[K] extends Setting<
 
 export interface GroupConfig {
   get<K extends GroupKey>(key: K): GroupValue<K>
+  /** Whether the group has a value of its own. */
+  has(key: GroupKey): boolean
 }
 
 /** The result is not updated when settings change, so callers must not keep it. */
@@ -38,6 +40,7 @@ export function groupConfigs(config: BrokerConfig, metadata: Pick<MetadataCache,
 export function groupConfigOf(config: BrokerConfig, own: ReadonlyMap<string, string>): GroupConfig {
   const values = new Map<GroupKey, unknown>()
   return {
+    has: key => own.has(key),
     get<K extends GroupKey>(key: K) {
       if (!values.has(key)) values.set(key, read(config, key, own.get(key)))
       return values.get(key) as GroupValue<K>

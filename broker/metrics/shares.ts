@@ -46,6 +46,26 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     all,
     ({ labels, failures }) => `{${labels}} ${failures}\n`
   )
+  yield* metricOf(
+    {
+      name: 'moldau_share_stalled_seconds',
+      type: 'gauge',
+      help: 'How long a pause, limit or fault has stopped delivery.'
+    },
+    all.flatMap(({ labels, stall }) =>
+      stall ? linesOf(labels, 'reason', { [stall.reason]: stall.forMs / 1000 }) : []
+    ),
+    line => line
+  )
+  yield* metricOf(
+    {
+      name: 'moldau_share_last_discard_timestamp_seconds',
+      type: 'gauge',
+      help: 'When a record last failed without a dead letter, 0 if none has.'
+    },
+    all,
+    ({ labels, discardMs }) => `{${labels}} ${discardMs / 1000}\n`
+  )
 }
 
 function figuresOf(share: SharePartition) {
@@ -57,6 +77,8 @@ function figuresOf(share: SharePartition) {
     states: countStates(window, share.readableEnd),
     events: window.totals,
     lockMs: oldestLockMs(window, share.time),
+    stall: share.stall,
+    discardMs: window.discards?.timeMs ?? 0,
     failures: share.deadLetters.failures
   }
 }

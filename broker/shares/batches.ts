@@ -9,22 +9,29 @@ import {
   sizeInBytes
 } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { AbortFinder } from '../../storage/log/log.ts'
+import { type AbortedTransaction, AbortFinder, type ReadResult } from '../../storage/log/log.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
+import { cutBatch } from './cut-batch.ts'
 import type { ShareLogger } from './parts.ts'
 import type { Acquisition, OfferedBatch } from './window/acquire.ts'
 import { notBeforeHeaders } from './window/not-before.ts'
 
 /**
- * The maximum number of decompressed bytes that one selection scans for not-before headers. The limit ensures that
+ * The maximum number of decompressed bytes that are scanned for headers or keys at a time. The limit ensures that
  * other requests do not wait long.
  */
-const EXAMINED_BYTES_MAX = 1024 * 1024
+export const EXAMINED_BYTES_MAX = 1024 * 1024
 /** The size of a read if the size of the records is unknown, or if the previous read had nothing to deliver. */
-const SEARCH_BYTES = 256 * 1024
+export const SEARCH_BYTES = 256 * 1024
+
+/** `aborted` is set if the records come from the object store. */
+export type Read = ReadResult & { readonly aborted?: readonly AbortedTransaction[] }
 
 export interface Selection {
   readonly records: Buffer[]
   bytes: number
+  /** The offset after the last selected batch. */
+  endOffset: Offset
 }
 
 export class BatchSelector {
@@ -54,37 +61,58 @@ export class BatchSelector {
     pieces: readonly Buffer[],
     acquisition: Acquisition,
     aborted: AbortFinder | null,
-    readsHeaders: boolean
+    { readsHeaders, cutsBatches }: { readsHeaders: boolean; cutsBatches: boolean }
   ): Selection {
-    const selection: Selection = { records: [], bytes: 0 }
-    let offsets = 0
-    let batches = 0
+    const selection: Selection = { records: [], bytes: 0, endOffset: 0 }
+    const read = { offsets: 0, batches: 0, bytes: 0 }
+    const add = (records: Buffer): void => {
+      selection.records.push(records)
+      selection.bytes += records.length
+    }
     this.#examinedBytes = 0
     for (const piece of pieces) {
       let selectedFrom = 0
       let at = 0
       while (at < piece.length && !acquisition.isComplete && this.#examinedBytes < EXAMINED_BYTES_MAX) {
         const first = baseOffset(piece, at)
-        const last = lastOffset(piece, at)
         const bytes = sizeInBytes(piece, at)
-        const isSkipped = hasNothingToDeliver(piece, at, aborted)
-        const notBefore = readsHeaders && !isSkipped ? this.#notBefore(piece, at, first) : null
-        if (isSkipped) acquisition.skipTo(last)
-        if (!isSkipped && acquisition.offer({ first, last, bytes, notBefore })) {
-          selection.bytes += bytes
-          offsets += last - first + 1
-          batches++
-        } else {
-          if (at > selectedFrom) selection.records.push(piece.subarray(selectedFrom, at))
+        const isAcquired = this.#offer(piece, at, acquisition, aborted, readsHeaders)
+        if (isAcquired) {
+          selection.endOffset = lastOffset(piece, at) + 1
+          read.offsets += selection.endOffset - first
+          read.bytes += bytes
+          read.batches++
+        }
+        if (!isAcquired || cutsBatches) {
+          if (at > selectedFrom) add(piece.subarray(selectedFrom, at))
+          if (isAcquired) add(cutBatch(piece.subarray(at, at + bytes), acquisition.rangesFrom(first)))
           selectedFrom = at + bytes
         }
         at += bytes
       }
-      if (at > selectedFrom) selection.records.push(piece.subarray(selectedFrom, at))
+      if (at > selectedFrom) add(piece.subarray(selectedFrom, at))
     }
-    this.#bytesPerOffset = selection.bytes / Math.max(1, offsets)
-    this.#bytesPerBatch = selection.bytes / Math.max(1, batches)
+    this.#bytesPerOffset = read.bytes / Math.max(1, read.offsets)
+    this.#bytesPerBatch = read.bytes / Math.max(1, read.batches)
     return selection
+  }
+
+  #offer(
+    piece: Buffer,
+    at: number,
+    acquisition: Acquisition,
+    aborted: AbortFinder | null,
+    readsHeaders: boolean
+  ): boolean {
+    const first = baseOffset(piece, at)
+    const last = lastOffset(piece, at)
+    if (hasNothingToDeliver(piece, at, aborted)) {
+      acquisition.skipTo(last)
+      return false
+    }
+    acquisition.skipTo(first - 1)
+    const notBefore = readsHeaders && acquisition.mayAcquireUpTo(last) ? this.#notBefore(piece, at, first) : null
+    return acquisition.offer({ first, last, bytes: sizeInBytes(piece, at), notBefore })
   }
 
   #notBefore(piece: Buffer, at: number, first: Offset): OfferedBatch['notBefore'] {
@@ -98,7 +126,17 @@ export class BatchSelector {
   }
 }
 
-function hasNothingToDeliver(piece: Buffer, at: number, aborted: AbortFinder | null): boolean {
+/** Retention or tiering may remove a segment during a read, together with its index of aborted transactions. */
+export function isObsolete({ log }: Partition, from: Offset, { records: [first], aborted }: Read): boolean {
+  const hasLeftDisk = aborted === undefined && first !== undefined && lastOffset(first, 0) < log.localStartOffset
+  return hasLeftDisk || from < log.logStartOffset
+}
+
+export function abortFinderOf({ log }: Partition, from: Offset, read: Read): AbortFinder {
+  return read.aborted ? new AbortFinder(read.aborted) : log.abortFinder(from, read.endOffset)
+}
+
+export function hasNothingToDeliver(piece: Buffer, at: number, aborted: AbortFinder | null): boolean {
   if (isControl(piece, at) || recordCount(piece, at) === 0) return true
   return aborted !== null && isTransactional(piece, at) && aborted.of(piece, at) !== null
 }

@@ -10,6 +10,7 @@ import type { DeadLetterTopics } from './dead-letter-topics.ts'
 import type { ShareLogger, ShareParts } from './parts.ts'
 import type { ShareSettings } from './settings.ts'
 import { deadLettered } from './window/expiry.ts'
+import type { Range } from './window/status.ts'
 import type { Window } from './window/window.ts'
 
 const LETTERS_MAX = 500
@@ -118,11 +119,15 @@ export class DeadLetters {
    */
   #lettersFrom(window: Window, from: Offset): Letter[] {
     const letters: Letter[] = []
-    window.forEachPart(from, this.#o.partition.highWatermark - 1, (first, last, status) => {
-      if (status.kind !== 'archiving') return
-      for (let offset = first; offset <= last && letters.length < LETTERS_MAX; offset++)
-        letters.push({ offset, status })
-    })
+    const { highWatermark } = this.#o.partition
+    const addUntilFull = ({ first, last, status }: Range): boolean => {
+      if (status.kind !== 'archiving') return false
+      for (let offset = Math.max(from, first); offset <= last; offset++) {
+        if (offset >= highWatermark || letters.push({ offset, status }) >= LETTERS_MAX) return true
+      }
+      return false
+    }
+    window.ranges.find(each => each.archiving > 0, addUntilFull, from)
     return letters
   }
 }

@@ -1,5 +1,6 @@
 // The share group settings that a partition leader applies, and the offset at which a new group starts.
 import type { Offset } from '../../protocol/types.ts'
+import { nodeWithout, ORDERS_QUEUES } from '../../replication/metadata/programs.ts'
 import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
 import { whenAcknowledgedIsCommitted } from '../partitions/acknowledged.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
@@ -9,6 +10,8 @@ import type { Rules } from './window/status.ts'
 
 /** The first level of share.version with dead letters (KIP-1191). */
 const DEAD_LETTERS_SINCE = 2
+/** With this many tracked records, a state without pages stays below the coordinator's limit on batches. */
+const TRACKED_WITHOUT_PAGES = 10_000
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 }
 
 export interface ShareSettings extends Rules {
@@ -38,7 +41,7 @@ export function shareSettings(parts: ShareParts): (groupId: string) => ShareSett
     const config = configOf(groupId)
     let settings = cache.get(config)
     if (settings === undefined) {
-      settings = settingsOf(config, shareVersion(parts))
+      settings = settingsOf(config, shareVersion(parts), nodeWithout(ORDERS_QUEUES, parts.metadata.image, []) === null)
       cache.set(config, settings)
     }
     latest = { groupId, settings }
@@ -46,17 +49,23 @@ export function shareSettings(parts: ShareParts): (groupId: string) => ShareSett
   }
 }
 
-function settingsOf(config: GroupConfig, version: number): ShareSettings {
+function settingsOf(config: GroupConfig, version: number, storesPages: boolean): ShareSettings {
   const deadLetterTopic = config.get('errors.deadletterqueue.topic.name') ?? ''
+  const maxTracked = config.get('moldau.share.partition.max.tracked.records')
   return {
     lockMs: config.get('share.record.lock.duration.ms'),
     maxLocks: config.get('share.partition.max.record.locks'),
+    maxTracked: storesPages ? maxTracked : Math.min(maxTracked, TRACKED_WITHOUT_PAGES),
     deliveryLimit: config.get('share.delivery.count.limit'),
     allowsRenewal: config.get('share.renew.acknowledge.enable'),
     hasDeadLetters: deadLetterTopic !== '' && version >= DEAD_LETTERS_SINCE,
     backoffMs: config.get('moldau.share.retry.backoff.ms'),
     backoffMaxMs: config.get('moldau.share.retry.backoff.max.ms'),
     obeysNotBefore: config.get('moldau.share.not.before.enable'),
+    hasOwnBackoff: config.has('moldau.share.retry.backoff.ms'),
+    isOrdered: config.get('moldau.share.order') === 'key',
+    isPaused: config.get('moldau.share.paused'),
+    storesPages,
     offsetReset: config.get('share.auto.offset.reset').toLowerCase(),
     isReadCommitted: config.get('share.isolation.level') === 'read_committed',
     deadLetterTopic,

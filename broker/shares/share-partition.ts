@@ -1,17 +1,9 @@
 // One share partition on its leader, for one leader epoch. Connects the window with the log, the timers, the stored
 // state and the fetches that wait.
 import { isFailure } from '../../protocol/failure.ts'
-import { lastOffset } from '../../protocol/records/batch.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
-import {
-  type AbortedTransaction,
-  AbortFinder,
-  type DamagedRange,
-  damageOf,
-  type ReadOptions,
-  type ReadResult
-} from '../../storage/log/log.ts'
+import { type DamagedRange, damageOf, type ReadOptions } from '../../storage/log/log.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import { WITHOUT_ACCOUNT } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -19,16 +11,18 @@ import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import type { Waiting } from '../runtime/waiters.ts'
 import { isRemote, readLocal } from '../tiering/reads/reads.ts'
-import { BatchSelector, type Selection } from './batches.ts'
+import { abortFinderOf, BatchSelector, isObsolete, type Read, type Selection } from './batches.ts'
 import { type DeadLetterOptions, DeadLetters } from './dead-letters.ts'
+import { KeyScanner } from './key-scanner.ts'
 import { initialOffset, type ShareSettings } from './settings.ts'
-import { NOT_LEADER, StoredWindow } from './stored-window.ts'
+import { NOT_LEADER, StoredWindow, type StoredWindowOptions } from './stored-window.ts'
 import { type Acknowledgements, acknowledge } from './window/acknowledge.ts'
-import { Acquisition, type Demand, nextOffset } from './window/acquire.ts'
+import { type AcquiredRange, Acquisition, type Demand, nextOffset } from './window/acquire.ts'
 import { expire, releaseMember, untilExpiryMs } from './window/expiry.ts'
-import type { Time } from './window/status.ts'
-import type { Exhausted } from './window/stored.ts'
-import { NEVER, type Window } from './window/window.ts'
+import { type Stall, stallOf } from './window/limits.ts'
+import { NEVER, type Time } from './window/status.ts'
+import { type Exhausted, needsPages } from './window/stored.ts'
+import type { Window } from './window/window.ts'
 
 /** The minimum delay of the timer, so that locks and delays that expire close together are handled together. */
 const TIMER_MS_MIN = 5
@@ -43,12 +37,18 @@ export interface Archived {
   deleted: number
 }
 
-export interface SharePartitionOptions extends Omit<DeadLetterOptions, 'onChange'> {
+export interface SharePartitionOptions
+  extends Omit<DeadLetterOptions, 'onChange'>,
+    Pick<StoredWindowOptions, 'versions'> {
   readonly archived: Archived
+  /** Counts the window's memory, and tells it whether it may grow. */
+  readonly measure: () => void
   readonly onClose: () => void
 }
 
 export interface ReadDemand extends Demand {
+  /** Earlier offsets are not acquired. */
+  readonly from: Offset
   readonly maxBytes: number
   readonly context: Pick<RequestContext, 'holds' | 'responseMemory'>
   /**
@@ -59,14 +59,15 @@ export interface ReadDemand extends Demand {
 }
 
 export interface Delivery extends Selection {
-  readonly acquisition: Acquisition
+  readonly ranges: AcquiredRange[]
+  readonly count: number
+  readonly isIsolated: boolean
+  /** True if more records may be available beyond the reach of this read, because finished ones lie in between. */
+  readonly isScattered: boolean
 }
 
 /** Null if no record was acquired. */
 export type AcquireResult = Delivery | Outcome | null
-
-/** `aborted` is set if the records come from the object store. */
-type Read = ReadResult & { readonly aborted?: readonly AbortedTransaction[] }
 
 export class SharePartition implements Waiting {
   readonly groupId: string
@@ -83,8 +84,8 @@ export class SharePartition implements Waiting {
   readonly #o: SharePartitionOptions
   readonly #leaderEpoch: LeaderEpoch
   readonly #selector: BatchSelector
-  /** The settings that were in effect at the latest call of `expire`. Null forces the next `look` to call `expire`. */
-  #appliedSettings: ShareSettings | null = null
+  readonly #scanner: KeyScanner
+  #stall: (Stall & { readonly sinceMs: number }) | null = null
   #timer: Timer | null = null
   #timerEndMs = NEVER
   #isWoken = false
@@ -93,6 +94,8 @@ export class SharePartition implements Waiting {
   #empty: { readonly from: Offset; readonly upto: Offset } | null = null
   /** Set while the records at `from` are on their way from the object store. */
   #storeWait: { readonly from: Offset; readonly timer: Timer } | null = null
+  /** The offset of the latest read, if the object store has failed to deliver it. */
+  #storeFailedAt: Offset | null = null
   /** The damaged range at which the last read has failed. */
   #damage: DamagedRange | null = null
 
@@ -105,11 +108,14 @@ export class SharePartition implements Waiting {
     this.#leaderEpoch = partition.leaderEpoch
     this.#selector = new BatchSelector(logger)
     this.deadLetters = new DeadLetters({ ...o, onChange: () => this.wake() })
+    this.#scanner = new KeyScanner({ ...o, onChange: () => this.wake() })
     this.stored = new StoredWindow({
       key: { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition },
       leaderEpoch: partition.leaderEpoch,
       persister: parts.persister,
       clock: parts.clock,
+      nowMs: () => parts.dataClock.nowMs(),
+      versions: o.versions,
       logger,
       rules: o.settings,
       initialOffset: () => initialOffset(partition, o.settings().offsetReset, parts),
@@ -121,10 +127,21 @@ export class SharePartition implements Waiting {
     partition.consumers.add(this)
   }
 
-  /** False if the leader epoch has ended. Another leader may have changed the stored state since then. */
+  /** False if the leader epoch has ended. Another leader may have changed the stored state since then. Also false if
+   *  order was switched on, because the locked records need not be the first of their keys. */
   get isCurrent(): boolean {
     const { isLeader, leaderEpoch, log } = this.partition
-    return isLeader && leaderEpoch === this.#leaderEpoch && !log.isOffline
+    const lacksOrder = this.stored.window?.order === null && this.isOrdered
+    return isLeader && leaderEpoch === this.#leaderEpoch && !log.isOffline && !lacksOrder
+  }
+
+  get isOrdered(): boolean {
+    return this.#o.settings().isOrdered
+  }
+
+  /** Why records wait, and for how long they have. */
+  get stall(): (Stall & { readonly forMs: number }) | null {
+    return this.#stall && { ...this.#stall, forMs: Math.round(this.time.monotonicMs - this.#stall.sinceMs) }
   }
 
   get readableEnd(): Offset {
@@ -143,6 +160,10 @@ export class SharePartition implements Waiting {
   /** Whether a read may find records to acquire. */
   get hasRecords(): boolean {
     return this.#nextOffset() !== NEVER
+  }
+
+  hasRecordsFrom(offset: Offset): boolean {
+    return this.#nextOffset(offset) !== NEVER
   }
 
   /**
@@ -164,8 +185,9 @@ export class SharePartition implements Waiting {
   acquire(demand: ReadDemand): AcquireResult | Promise<AcquireResult> {
     const { holds, responseMemory = WITHOUT_ACCOUNT } = demand.context
     const settings = this.#o.settings()
-    const from = this.#nextOffset()
+    const from = this.#nextOffset(demand.from)
     const upto = this.readableEnd
+    if (demand.from === 0) this.#scanner.wanted = Math.min(demand.maxRecords, settings.maxLocks)
     const estimate = this.#selector.bytesFor(Math.min(demand.maxRecords, settings.maxLocks))
     const maxBytes = responseMemory.ask(Math.max(0, Math.min(demand.maxBytes, estimate)), demand.isFirst)
     let reservedBytes = maxBytes
@@ -182,7 +204,7 @@ export class SharePartition implements Waiting {
       return result
     }
     const done = (read: Read | null): AcquireResult => {
-      if (read === null || this.#hasLeftDisk(read)) return end(null)
+      if (read === null || isObsolete(this.partition, from, read)) return end(null)
       if (read.records.length === 0 && demand.isFirst && !responseMemory.isLacking) this.#empty = { from, upto }
       return end(this.#deliver(from, read, demand, settings))
     }
@@ -197,7 +219,9 @@ export class SharePartition implements Waiting {
     this.isReading = true
     try {
       const mayReadSync = demand.isFirst && this.#o.parts.config.get('moldau.sendfile')
-      const read = this.#read(from, { upto, maxBytes, minOneMessage: demand.isFirst, mayExceed, holds, mayReadSync })
+      // With order, the response gets only a part of a batch.
+      const minOneMessage = demand.isFirst || (settings.isOrdered && demand.from > 0)
+      const read = this.#read(from, { upto, maxBytes, minOneMessage, mayExceed, holds, mayReadSync })
       return read instanceof Promise ? read.then(done).catch(failed) : done(read)
     } catch (error) {
       return failed(error)
@@ -211,6 +235,8 @@ export class SharePartition implements Waiting {
     const remote = isRemote(partition, from)
       ? reads.read(partition, from, { ...o, loading: 'urgent', isConsumer: true })
       : null
+    if (remote?.kind !== 'wait') this.#storeFailedAt = null
+    else if (remote.failure !== null) this.#storeFailedAt = from
     if (remote?.kind === 'records') return remote
     if (remote?.kind === 'wait') {
       this.#storeWait?.timer.cancel()
@@ -222,11 +248,6 @@ export class SharePartition implements Waiting {
       return null
     }
     return readLocal(partition, remote?.from ?? from, o)
-  }
-
-  /** A segment takes its index of aborted transactions with it. */
-  #hasLeftDisk({ records: [first], aborted }: Read): boolean {
-    return aborted === undefined && first !== undefined && lastOffset(first, 0) < this.partition.log.localStartOffset
   }
 
   /** Resolves when the acknowledgements are stored. */
@@ -271,12 +292,10 @@ export class SharePartition implements Waiting {
     if (window === null) return
     const settings = this.#o.settings()
     const { time } = this
-    const hasUnwantedLetters = !settings.hasDeadLetters && window.summary.archiving > 0
-    if (settings !== this.#appliedSettings || hasUnwantedLetters || untilExpiryMs(window, time) <= 0) {
-      expire(window, settings, time)
-    }
-    this.#appliedSettings = settings
+    expire(window, settings, time)
     this.#followLogStart(window)
+    if (needsPages(window, settings)) window.ranges.pack()
+    this.#o.measure()
     // Stop after a read that delivers nothing, and continue in the next `look`, so that a long search for deliverable
     // records does not block other requests.
     const readsWithoutDelivery = this.#readsWithoutDelivery
@@ -286,7 +305,18 @@ export class SharePartition implements Waiting {
     }
     this.stored.schedule()
     this.deadLetters.send(window)
+    this.#scanner.look(window, this.readableEnd)
+    const stall = stallOf(window, settings, this.readableEnd) ?? this.#fault(window)
+    const sinceMs = this.#stall?.reason === stall?.reason ? this.#stall?.sinceMs : undefined
+    this.#stall = stall && { ...stall, sinceMs: sinceMs ?? time.monotonicMs }
     this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time)))
+  }
+
+  #fault(window: Window): Stall | null {
+    if (this.stored.isFailing) return { reason: 'state', offset: -1 }
+    const next = nextOffset(window, this.#o.settings())
+    const offset = next === this.#storeFailedAt || this.#isDamaged(next) ? next : this.#scanner.unreadableOffset
+    return offset === undefined ? null : { reason: 'unreadable', offset }
   }
 
   #exhausted(ranges: readonly Exhausted[]): void {
@@ -303,17 +333,17 @@ export class SharePartition implements Waiting {
     const { logStartOffset } = this.partition
     const { startOffset } = window
     if (startOffset >= logStartOffset) return
-    const records = window.skip(startOffset, logStartOffset - 1)
+    const records = window.skipBefore(logStartOffset)
     if (records === 0) return
     this.#o.archived.deleted += records
     this.#o.logger.warn({ records, startOffset, logStartOffset }, 'share-records-deleted')
   }
 
-  #nextOffset(): Offset {
+  #nextOffset(least: Offset = 0): Offset {
     const { window } = this.stored
     if (window === null) return NEVER
     this.#followLogStart(window)
-    const from = nextOffset(window, this.#o.settings())
+    const from = nextOffset(window, this.#o.settings(), least)
     const upto = this.readableEnd
     if (from === this.#storeWait?.from || this.#isDamaged(from)) return NEVER
     return from >= upto || (this.#empty?.from === from && this.#empty.upto === upto) ? NEVER : from
@@ -328,16 +358,14 @@ export class SharePartition implements Waiting {
 
   #deliver(from: Offset, read: Read, demand: ReadDemand, settings: ShareSettings): Delivery | null {
     const { window } = this.stored
-    const { log } = this.partition
-    // Discard the read if `from` is now below the log start offset: retention may have deleted the segment during the
-    // read, together with its index of aborted transactions.
-    if (window === null || !this.isCurrent || from < log.logStartOffset || !demand.isWanted()) return null
-    const finder = (): AbortFinder =>
-      read.aborted ? new AbortFinder(read.aborted) : log.abortFinder(from, read.endOffset)
-    const aborted = settings.isReadCommitted ? finder() : null
+    if (window === null || !this.isCurrent || !demand.isWanted()) return null
+    const aborted = settings.isReadCommitted ? abortFinderOf(this.partition, from, read) : null
+    const isScattered = from < window.endOffset
     const acquisition = new Acquisition(window, from, demand, settings, this.time)
-    const { records, bytes } = this.#selector.select(read.records, acquisition, aborted, settings.obeysNotBefore)
-    return acquisition.count === 0 ? null : { records, bytes, acquisition }
+    const options = { readsHeaders: settings.obeysNotBefore, cutsBatches: window.order !== null }
+    const selection = this.#selector.select(read.records, acquisition, aborted, options)
+    const { ranges, count, isIsolated } = acquisition
+    return count === 0 ? null : { ...selection, ranges, count, isIsolated, isScattered }
   }
 
   /** Sets the timer, unless it is already due to fire earlier. So most requests do not have to replace the timer. */
@@ -349,7 +377,6 @@ export class SharePartition implements Waiting {
     this.#timerEndMs = endMs
     this.#timer = dataClock.after(afterMs, () => {
       this.#timerEndMs = NEVER
-      this.#appliedSettings = null
       this.look()
     })
   }
@@ -358,6 +385,7 @@ export class SharePartition implements Waiting {
     this.#timer?.cancel()
     this.#storeWait?.timer.cancel()
     this.deadLetters.close()
+    this.#scanner.close()
     this.partition.consumers.delete(this)
     this.#o.onClose()
     for (const fetch of this.fetches) fetch.wake()

@@ -17,13 +17,18 @@ import { describeWindow } from './window/view.ts'
 const CHECK_INTERVAL_MS = 60_000
 const IDLE_CHECKS_MAX = 10
 const SHARE_PARTITION_BYTES = 4000
-const RANGE_BYTES = 150
 /** New share partitions may use this fraction of the memory limit. The rest is kept for the states of records. */
 const SHARE_OF_NEW = 0.75
-/** If the limit is exceeded, a share partition above this size is loaded again, without its locks and delays. */
+/** If the limit is exceeded, a share partition above this size takes no further records. */
 const LARGE_BYTES = 8 * SHARE_PARTITION_BYTES
 
-export type Description = Partial<ReturnType<typeof describeWindow> & { errorCode: number; countedSinceMs: number }>
+export interface Description extends Partial<ReturnType<typeof describeWindow>> {
+  readonly errorCode?: number
+  readonly countedSinceMs?: number
+  readonly stall?: string
+  readonly stalledMs?: number
+  readonly stallOffset?: number
+}
 
 export class SharePartitions {
   readonly settingsOf: (groupId: string) => ShareSettings
@@ -34,6 +39,7 @@ export class SharePartitions {
   readonly #bytesOf = new Map<SharePartition, number>()
   readonly #deadLetterTopics: DeadLetterTopics
   readonly #quiet: QuietPeriods
+  readonly #versions = { latest: 0 }
   #timer: Timer | null = null
   #isClosed = false
 
@@ -58,10 +64,10 @@ export class SharePartitions {
   open(groupId: string, partition: Partition): SharePartition | Outcome {
     const limit = this.#parts.limits['share-partitions']
     const known = this.#groups.get(groupId)?.get(partition)
-    if (known?.isCurrent && this.#measure(groupId, known) > LARGE_BYTES && !limit.fits(1)) {
-      limit.reached('a share partition with many locked or delayed records is loaded again, and its locks end')
-    } else if (known?.isCurrent) {
+    if (known?.isCurrent) {
       known.idleChecks = 0
+      // Other share partitions may have released memory.
+      if (known.stored.window?.lacksMemory) this.#measure(known)
       return known
     }
     known?.stored.close(NOT_LEADER)
@@ -70,11 +76,18 @@ export class SharePartitions {
     return refused(ErrorCode.POLICY_VIOLATION, limit.reached(reason))
   }
 
-  #measure(groupId: string, share: SharePartition): number {
-    const bytes = SHARE_PARTITION_BYTES + 2 * groupId.length + RANGE_BYTES * (share.stored.window?.ranges.length ?? 0)
-    this.#parts.limits['share-partitions'].usedBytes += bytes - (this.#bytesOf.get(share) ?? 0)
+  #measure(share: SharePartition): void {
+    const limit = this.#parts.limits['share-partitions']
+    const { window } = share.stored
+    const bytes = SHARE_PARTITION_BYTES + 2 * share.groupId.length + (window?.bytes ?? 0)
+    limit.usedBytes += bytes - (this.#bytesOf.get(share) ?? 0)
     this.#bytesOf.set(share, bytes)
-    return bytes
+    if (window === null) return
+    const lacksMemory = bytes > LARGE_BYTES && !limit.fits(1)
+    if (lacksMemory && !window.lacksMemory)
+      limit.reached(`share groups have too many unfinished records: process them, ${NEEDS_MORE_MEMORY}`)
+    if (!lacksMemory && window.lacksMemory) share.wake()
+    window.lacksMemory = lacksMemory
   }
 
   /** Releases a member's locks in all partitions, including partitions that were removed from the member's session. */
@@ -95,7 +108,12 @@ export class SharePartitions {
     if (outcome === OUTDATED) return await this.describe(groupId, partition)
     const { window } = share.stored
     if (window === null) return outcome === DONE ? NOT_LEADER : outcome
-    return { ...describeWindow(window, share.readableEnd, share.time), countedSinceMs: share.createdMs }
+    const { stall } = share
+    return {
+      ...describeWindow(window, share.readableEnd, share.time),
+      countedSinceMs: share.createdMs,
+      ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset })
+    }
   }
 
   close(): void {
@@ -119,6 +137,8 @@ export class SharePartitions {
       settings: () => this.settingsOf(groupId),
       logger: { warn },
       archived: this.archived,
+      versions: this.#versions,
+      measure: () => this.#measure(share),
       onClose: () => {
         this.#parts.limits['share-partitions'].usedBytes -= this.#bytesOf.get(share) ?? 0
         this.#bytesOf.delete(share)
@@ -127,7 +147,7 @@ export class SharePartitions {
       }
     })
     this.#groups.set(groupId, group.set(partition, share))
-    this.#measure(groupId, share)
+    this.#measure(share)
     if (this.#isClosed) share.stored.close(NOT_LEADER)
     else this.#scheduleCheck()
     return share

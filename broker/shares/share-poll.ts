@@ -24,6 +24,8 @@ const PREPARATION_MS = 1000
  * offsets may then have been reset, so the session's partitions are compared with their stored state again.
  */
 const ABSENCE_MS = 1000
+/** The number of further reads with which one fetch collects scattered records. */
+const FURTHER_READS_MAX = 16
 
 export type Fetched = Map<Target, Delivery | Outcome>
 
@@ -43,6 +45,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   readonly #watched = new Set<SharePartition>()
   #recordsLeft: number
   #bytesLeft: number
+  #furtherReads = 0
   #deadline: Deadline | null = null
   #hasRecords = false
   /** True before `begin`, and during a read from the disk. */
@@ -113,7 +116,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
       if (found === null) this.#isVerifying = true
       else if (found instanceof SharePartition) {
         this.#watched.add(found)
-        if (found.hasRecords) ready.push([target, found])
+        if (found.hasRecords && (found.isOrdered || !this.#plan.request.requiresOrder)) ready.push([target, found])
       } else {
         // Hide COORDINATOR_NOT_AVAILABLE: the Java consumer would pass this error to the application, although the next
         // fetch may succeed.
@@ -158,9 +161,13 @@ export class SharePoll extends Later<Fetched> implements Waiting {
 
   #readFrom(ready: readonly [Target, SharePartition][], firstIndex: number): void {
     const { request, context, session } = this.#plan
-    for (let index = firstIndex; index < ready.length && this.#recordsLeft > 0; index++) {
+    for (let index = firstIndex; index < ready.length && this.#recordsLeft > 0; ) {
       const [target, share] = ready[index] as [Target, SharePartition]
-      if (share.isReading || !share.hasRecords) continue
+      const from = this.#deliveryOf(target)?.endOffset ?? 0
+      if (share.isReading || !share.hasRecordsFrom(from)) {
+        index++
+        continue
+      }
       // Check the quota before locking records, because locking a record increments its delivery count.
       if (context.isOverQuota?.()) {
         this.#isOver = true
@@ -168,6 +175,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
       }
       const result = share.acquire({
         memberId: session.memberId,
+        from,
         maxRecords: this.#recordsLeft,
         maxBytes: this.#bytesLeft,
         isStrict: request.shareAcquireMode === AcquireMode.RECORD_LIMIT,
@@ -179,15 +187,14 @@ export class SharePoll extends Later<Fetched> implements Waiting {
         this.#isSuspended = true
         const proceed = (read: AcquireResult): void => {
           this.#isSuspended = false
-          this.#take(target, read)
-          this.#readFrom(ready, index + 1)
+          this.#readFrom(ready, this.#take(target, read) ? index : index + 1)
           // Look again, because wake-ups during the read were ignored.
           if (!this.#isAnswered) this.wake()
         }
         result.then(proceed).catch(error => this.#abort(error))
         return
       }
-      this.#take(target, result)
+      if (!this.#take(target, result)) index++
     }
     this.#answerOrWait(this.#isVerifying || ready.some(([, share]) => share.hasRecords) || this.#waitsForStore())
   }
@@ -197,17 +204,28 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     return false
   }
 
-  #take(target: Target, result: AcquireResult): void {
-    if (result === null) return
-    this.#fetched.set(target, result)
+  #deliveryOf(target: Target): Delivery | undefined {
+    const result = this.#fetched.get(target)
+    return result === undefined || 'errorCode' in result ? undefined : result
+  }
+
+  /** Returns whether to read the partition again. Otherwise a key with an old backlog would be alone in each response. */
+  #take(target: Target, result: AcquireResult): boolean {
+    if (result === null) return false
+    const earlier = this.#deliveryOf(target)
     this.#isOver = true
-    if ('errorCode' in result) return
-    const { count, isIsolated } = result.acquisition
+    if ('errorCode' in result) {
+      this.#fetched.set(target, earlier ?? result)
+      return false
+    }
+    this.#fetched.set(target, earlier ? joined(earlier, result) : result)
+    const { count, isIsolated } = result
     this.#hasRecords = true
     this.#bytesLeft -= result.bytes
     this.#recordsLeft = isIsolated || this.#bytesLeft <= 0 ? 0 : this.#recordsLeft - count
     const { targets } = this.#plan.session
     if (targets.size > 1 && targets.delete(target.key)) targets.set(target.key, target)
+    return result.isScattered && this.#furtherReads++ < FURTHER_READS_MAX
   }
 
   #answerOrWait(isPreparing: boolean): void {
@@ -249,5 +267,15 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     if (this.#deadline !== null) parts.partitions.deadlines.cancel(this.#deadline)
     waitersFor(context.signal).delete(this)
     for (const share of this.#watched) share.fetches.delete(this)
+  }
+}
+
+function joined(earlier: Delivery, later: Delivery): Delivery {
+  return {
+    ...later,
+    records: earlier.records.concat(later.records),
+    ranges: earlier.ranges.concat(later.ranges),
+    bytes: earlier.bytes + later.bytes,
+    count: earlier.count + later.count
   }
 }

@@ -2,14 +2,15 @@
 // coordinator. One call is in progress at a time, and all changes that are made meanwhile go into the next write.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
-import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
+import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
 import { errorCodeOf } from '../net/error-code.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
 import type { ShareLogger } from './parts.ts'
 import type { Persister, ReadResult, SharePartitionKey } from './state/persister.ts'
+import { restore } from './window/restore.ts'
 import type { Rules } from './window/status.ts'
-import { beginWrite, type Exhausted, endWrite, restore } from './window/stored.ts'
+import { beginWrite, type Exhausted, endWrite } from './window/stored.ts'
 import type { Window } from './window/window.ts'
 
 export const NOT_LEADER = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -17,12 +18,18 @@ export const NOT_LEADER = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
 export const OUTDATED = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the offsets of the group were reset or deleted')
 export const UNAVAILABLE = refused(ErrorCode.COORDINATOR_NOT_AVAILABLE, 'the share coordinator is not available')
 const NO_STATE = refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'the group has no state for this partition')
+const PAGES_LOST = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the share coordinator has not stored the state')
+/** After a failure, a write that no member waits for starts this much later. */
+const RETRY_MS = 1000
 
 export interface StoredWindowOptions {
   readonly key: SharePartitionKey
   readonly leaderEpoch: LeaderEpoch
   readonly persister: Pick<Persister, 'read' | 'write'>
-  readonly clock: Pick<Clock, 'endOfTurn'>
+  readonly clock: Pick<Clock, 'endOfTurn' | 'after'>
+  readonly nowMs: () => TimestampMs
+  /** Shared by the broker's windows, so that a late write of a closed window is older than all writes of its successor. */
+  readonly versions: { latest: number }
   readonly logger: ShareLogger
   readonly rules: () => Rules
   readonly initialOffset: () => Promise<Offset>
@@ -37,6 +44,8 @@ type Callback = (outcome: Outcome) => void
 export class StoredWindow {
   /** Null before the state is loaded, and after `close`. */
   window: Window | null = null
+  /** True if the latest write has failed. */
+  isFailing = false
   readonly #o: StoredWindowOptions
   #closedWith: Outcome | null = null
   #stateEpoch = -1
@@ -48,6 +57,8 @@ export class StoredWindow {
   #awaitingRead: Callback[] = []
   #awaitingWrite: Callback[] = []
   #isBusy = false
+  #pagesVersion = 0
+  #pause: Timer | null = null
 
   constructor(options: StoredWindowOptions) {
     this.#o = options
@@ -82,6 +93,7 @@ export class StoredWindow {
     if (this.#closedWith !== null) return
     this.#closedWith = outcome
     this.window = null
+    this.#pause?.cancel()
     for (const done of [...this.#awaitingRead.splice(0), ...this.#awaitingWrite.splice(0)]) done(outcome)
     this.#o.onClose()
   }
@@ -97,7 +109,10 @@ export class StoredWindow {
   #needsWrite(): boolean {
     const { window } = this
     if (window === null) return false
-    return this.#awaitingWrite.length > 0 || window.summary.changing > 0 || window.startOffset > this.#sentStart
+    if (this.#awaitingWrite.length > 0) return true
+    return (
+      this.#pause === null && (this.isFailing || window.summary.changing > 0 || window.startOffset > this.#sentStart)
+    )
   }
 
   async #work(): Promise<void> {
@@ -130,19 +145,20 @@ export class StoredWindow {
     const hasSameStart = startOffset >= this.#storedStart && startOffset <= this.#sentStart
     const hasLostBatches = stateBatches.length === 0 && this.#storedEnd > startOffset
     if (stateEpoch !== this.#stateEpoch || !hasSameStart || hasLostBatches) return OUTDATED
-    // The stored start offset is behind if a write has failed. Retry the write, now that the coordinator responds
-    // again.
-    if (startOffset < this.window.startOffset) void this.write()
+    if ((state.pagesVersion ?? 0) < this.#pagesVersion) return OUTDATED
     return DONE
   }
 
-  async #load({ stateEpoch, startOffset, stateBatches }: ReadResult): Promise<Outcome> {
+  async #load(state: ReadResult): Promise<Outcome> {
+    const { stateEpoch, startOffset, stateBatches, pagesVersion = 0 } = state
+    this.#pagesVersion = pagesVersion
+    this.#o.versions.latest = Math.max(this.#o.versions.latest, pagesVersion)
     this.#stateEpoch = stateEpoch
     this.#storedStart = this.#sentStart = startOffset
     this.#storedEnd = (stateBatches.at(-1)?.lastOffset ?? -1) + 1
     try {
       const isNew = startOffset < 0
-      const window = restore(isNew ? await this.#o.initialOffset() : startOffset, stateBatches, this.#o.rules())
+      const window = restore(isNew ? await this.#o.initialOffset() : startOffset, state, this.#o.rules())
       const logEndOffset = this.#o.logEndOffset()
       if (window.startOffset > logEndOffset)
         this.#o.logger.warn({ startOffset, logEndOffset }, 'share-offset-beyond-log')
@@ -157,19 +173,32 @@ export class StoredWindow {
   }
 
   async #write(window: Window): Promise<Outcome> {
-    const { key, leaderEpoch, persister, rules } = this.#o
-    const changes = beginWrite(window, rules())
+    const { key, leaderEpoch, persister, rules, versions, nowMs } = this.#o
+    const changes = beginWrite(window, rules(), ++versions.latest, nowMs())
     this.#sentStart = Math.max(this.#sentStart, changes.startOffset)
-    const outcome = this.#outcomeOf(
-      await persister.write(key, { stateEpoch: this.#stateEpoch, leaderEpoch, ...changes })
-    )
-    const exhausted = endWrite(window, outcome === DONE)
+    const result = await persister.write(key, { stateEpoch: this.#stateEpoch, leaderEpoch, ...changes })
+    const outcome = this.#outcomeOf(result)
+    if (outcome === DONE && changes.pagesVersion && result.pagesVersion !== changes.pagesVersion) return PAGES_LOST
+    const exhausted = endWrite(window, outcome === DONE, nowMs())
+    this.#setFailing(outcome !== DONE)
     if (exhausted.length > 0) this.#o.onExhausted(exhausted)
     if (outcome === DONE) {
+      this.#pagesVersion = changes.pagesVersion ?? this.#pagesVersion
       this.#storedStart = changes.startOffset
       this.#storedEnd = Math.max(this.#storedEnd, (changes.stateBatches.at(-1)?.lastOffset ?? -1) + 1)
     }
     return outcome
+  }
+
+  #setFailing(isFailing: boolean): void {
+    this.isFailing = isFailing
+    this.#pause?.cancel()
+    this.#pause = null
+    if (!isFailing || this.#closedWith !== null) return
+    this.#pause = this.#o.clock.after(RETRY_MS, () => {
+      this.#pause = null
+      this.schedule()
+    })
   }
 
   #outcomeOf({ errorCode, errorMessage }: Outcome): Outcome {

@@ -156,11 +156,15 @@ function computeCrc(buffer: Buffer, position: number, checksum: (bytes: Buffer) 
   return checksum(buffer.subarray(position + ATTRIBUTES_AT, position + sizeInBytes(buffer, position)))
 }
 
-/** The header for some uncompressed records of `batch`, which keep their deltas. Its checksum is not valid. */
-export function headerOfPart(batch: Buffer, part: { bytes: number; count: number; lastOffsetDelta: number }): Buffer {
+/** The header for some records of `batch`, which keep their deltas. Its checksum is not valid. */
+export function headerOfPart(
+  batch: Buffer,
+  part: { bytes: number; count: number; lastOffsetDelta: number },
+  codec: Codec = 'none'
+): Buffer {
   const header = Buffer.from(batch.subarray(0, BATCH_HEADER_BYTES))
   header.writeInt32BE(BATCH_HEADER_BYTES - LOG_OVERHEAD + part.bytes, 8)
-  header.writeInt16BE(attributes(batch, 0) & ~CODEC_MASK, ATTRIBUTES_AT)
+  header.writeInt16BE((attributes(batch, 0) & ~CODEC_MASK) | CODECS.indexOf(codec), ATTRIBUTES_AT)
   header.writeInt32BE(part.lastOffsetDelta, 23)
   header.writeInt32BE(part.count, 57)
   return header

@@ -82,7 +82,10 @@ async function answer(
   const acknowledged = pending.length === 0 ? [] : await Promise.all(pending)
   const fetched: Fetched = poll === null ? new Map() : await poll.begin(pending.length > 0)
   count(fetched, services)
-  return responseOf(listPartitions(acknowledged, fetched), member, context, services)
+  const response = responseOf(listPartitions(acknowledged, fetched, request), member, context, services)
+  return request.wantsRules
+    ? { ...response, groupRules: [services.shares.partitions.settingsOf(member.groupId)] }
+    : response
 }
 
 function requestRefusal(request: Request): string | null {
@@ -136,12 +139,13 @@ function emptyPartition({ topicId, partitionIndex }: PartitionId, acknowledged: 
     acknowledgeErrorCode: acknowledged.errorCode,
     acknowledgeErrorMessage: acknowledged.errorMessage,
     records: [] as Buffer[],
-    acquiredRecords: [] as AcquiredRange[]
+    acquiredRecords: [] as AcquiredRange[],
+    isIsolated: false
   }
 }
 
 /** Lists the partitions that have acknowledgements, records or an error. */
-function listPartitions(acknowledged: readonly Acknowledged[], fetched: Fetched) {
+function listPartitions(acknowledged: readonly Acknowledged[], fetched: Fetched, { wantsRules }: Request) {
   const listed = new Map(
     acknowledged.map(each => [partitionKey(each.topicId, each.partitionIndex), emptyPartition(each, each)])
   )
@@ -152,7 +156,8 @@ function listPartitions(acknowledged: readonly Acknowledged[], fetched: Fetched)
     if ('errorCode' in result) Object.assign(partition, result)
     else {
       partition.records = result.records
-      partition.acquiredRecords = result.acquisition.ranges
+      partition.acquiredRecords = result.ranges
+      partition.isIsolated = wantsRules && result.isIsolated
     }
   }
   return listed.values()

@@ -70,7 +70,8 @@ function compare(a: StateBatch, b: StateBatch): number {
   return (
     a.deliveryCount - b.deliveryCount ||
     a.deliveryState - b.deliveryState ||
-    (a.notBeforeMs ?? 0) - (b.notBeforeMs ?? 0)
+    (a.notBeforeMs ?? 0) - (b.notBeforeMs ?? 0) ||
+    Number(a.isOwnDelay ?? false) - Number(b.isOwnDelay ?? false)
   )
 }
 
@@ -85,6 +86,6 @@ function append(batches: StateBatch[], state: StateBatch, firstOffset: Offset, l
 
 function withRange(batch: StateBatch, firstOffset: Offset, lastOffset: Offset): StateBatch {
   if (batch.firstOffset === firstOffset && batch.lastOffset === lastOffset) return batch
-  const { deliveryState, deliveryCount, notBeforeMs = 0 } = batch
-  return { firstOffset, lastOffset, deliveryState, deliveryCount, notBeforeMs }
+  const { deliveryState, deliveryCount, notBeforeMs = 0, isOwnDelay = false } = batch
+  return { firstOffset, lastOffset, deliveryState, deliveryCount, notBeforeMs, isOwnDelay }
 }

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Decision } from '../../runtime/machine.ts'
 import { DONE, failure, type Operation, type OperationResult } from './operations.ts'
-import type { SharePartitionKey, StateBatch, StateStart, StateWrite } from './persister.ts'
+import type { SharePartitionKey, StateBatch, StateContent, StateStart, StateWrite } from './persister.ts'
 import { type Change, type ShareState, updated } from './records.ts'
 
 export interface Facts {
@@ -66,7 +66,7 @@ function read(state: ShareState, leaderEpoch: LeaderEpoch, facts: Facts): Decide
   if (leaderEpoch < state.leaderEpoch) return refused(ErrorCode.FENCED_LEADER_EPOCH)
   if (leaderEpoch === state.leaderEpoch) return { records: [], response: resultOf(state) }
   const next = updated(state, { ...state, leaderEpoch, stateBatches: [] })
-  return { records: [changeTo(next, [], facts)], response: resultOf(next) }
+  return { records: [changeTo(next, { stateBatches: [] }, facts)], response: resultOf(next) }
 }
 
 function write(state: ShareState, request: StateWrite, facts: Facts): Decided {
@@ -82,7 +82,8 @@ function write(state: ShareState, request: StateWrite, facts: Facts): Decided {
     return invalid(`a share partition can have at most ${BATCHES_MAX} state batches`)
   }
   const changed = stateBatches.filter(({ lastOffset }) => lastOffset >= next.startOffset)
-  return { records: [changeTo(next, changed, facts)], response: DONE }
+  const response = next.pagesVersion ? { ...DONE, pagesVersion: next.pagesVersion } : DONE
+  return { records: [changeTo(next, { ...request, stateBatches: changed }, facts)], response }
 }
 
 function isStartOffset(offset: Offset): boolean {
@@ -94,7 +95,7 @@ function isValid({ firstOffset, lastOffset, deliveryState, deliveryCount }: Stat
   return isRange && deliveryState >= 0 && deliveryState <= HIGHEST_DELIVERY_STATE && deliveryCount >= 0
 }
 
-function changeTo(next: ShareState, changed: readonly StateBatch[], facts: Facts): Change {
+function changeTo(next: ShareState, changed: StateContent, facts: Facts): Change {
   return next.updates > facts.updatesPerSnapshot ? snapshotOf(next, facts) : { key: next.key, next, changed }
 }
 
@@ -103,14 +104,8 @@ export function snapshotOf(state: ShareState, { offset, nowMs }: Facts): Change 
   return { key: state.key, next: { ...state, snapshot, updates: 0 } }
 }
 
-function resultOf({
-  stateEpoch,
-  leaderEpoch,
-  startOffset,
-  deliveryCompleteCount,
-  stateBatches
-}: ShareState): OperationResult {
-  return { ...DONE, stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches }
+function resultOf({ key, snapshot, updates, ...state }: ShareState): OperationResult {
+  return { ...DONE, ...state }
 }
 
 function refused(errorCode: number, why?: string): Decided {

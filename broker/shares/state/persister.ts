@@ -16,6 +16,7 @@ export interface StateBatch {
   readonly deliveryCount: number
   /** The records are not delivered before this time. Absent or 0 if they have no delay. */
   readonly notBeforeMs?: TimestampMs
+  readonly isOwnDelay?: boolean
 }
 
 export interface StateStart {
@@ -30,12 +31,35 @@ export interface StateSummary extends StateStart {
   readonly deliveryCompleteCount: number
 }
 
-export interface StateBatches {
+export interface StatePage {
+  readonly id: number
+  /** In a write, an empty page removes the stored one. */
+  readonly content: Buffer
+}
+
+export interface StatePages {
+  /** 0 in a write that leaves the pages unchanged, and in a state that has never had any. */
+  readonly pagesVersion: number
+  /** The version that a write changes; 0 if it replaces all pages. */
+  readonly pagesBase: number
+  readonly pages: readonly StatePage[]
+}
+
+/** The number of records that have failed without a dead letter, and the latest of them. */
+export interface Discards {
+  readonly count: number
+  readonly offset: Offset
+  readonly timeMs: TimestampMs
+}
+
+export interface StateContent extends Partial<StatePages> {
   readonly stateBatches: readonly StateBatch[]
+  /** At most one entry. */
+  readonly discards?: readonly Discards[]
 }
 
 /** Contains only the batches that have changed. The batches must not be modified afterwards. */
-export interface StateWrite extends StateSummary, StateBatches {}
+export interface StateWrite extends StateSummary, StateContent {}
 
 export interface StateResult {
   readonly errorCode: number
@@ -43,7 +67,7 @@ export interface StateResult {
 }
 
 /** The batches ascend, do not overlap, and begin at or after `startOffset`. */
-export interface ReadResult extends StateResult, StateStart, StateBatches {}
+export interface ReadResult extends StateResult, StateStart, StateContent {}
 
 export interface SummaryResult extends StateResult, StateSummary {}
 
@@ -61,9 +85,10 @@ export interface Persister {
   read(key: SharePartitionKey, leaderEpoch: LeaderEpoch): Promise<ReadResult>
   /**
    * Merges the write into the stored state. Where batches overlap, the higher delivery count wins, then the higher
-   * state, then the later `notBeforeMs`. Fails with INVALID_REQUEST if there is no state.
+   * state, then the later `notBeforeMs`. Fails with INVALID_REQUEST if there is no state. Pages are stored only if the
+   * result has their version.
    */
-  write(key: SharePartitionKey, write: StateWrite): Promise<StateResult>
+  write(key: SharePartitionKey, write: StateWrite): Promise<StateResult & Pick<StateContent, 'pagesVersion'>>
   delete(key: SharePartitionKey): Promise<StateResult>
   /** The start offset is -1 if there is no state. */
   summary(key: SharePartitionKey): Promise<SummaryResult>

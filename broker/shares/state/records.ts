@@ -4,7 +4,8 @@ import { decodeShareRecord, encodeShareRecord, type ShareRecord } from '../../..
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import { combine } from './batches.ts'
-import type { SharePartitionKey, StateBatch, StateWrite } from './persister.ts'
+import { pagesAfter } from './pages.ts'
+import type { SharePartitionKey, StateContent, StateWrite } from './persister.ts'
 
 export interface ShareState extends StateWrite {
   readonly key: SharePartitionKey
@@ -25,8 +26,8 @@ export interface Change {
   readonly key: SharePartitionKey
   /** Null for a tombstone. */
   readonly next: ShareState | null
-  /** The batches of an update record. Absent for a snapshot record. */
-  readonly changed?: readonly StateBatch[]
+  /** The content of an update record. Absent for a snapshot record. */
+  readonly changed?: StateContent
 }
 
 export function updated(state: ShareState, update: Omit<StateWrite, 'stateEpoch'>): ShareState {
@@ -39,8 +40,20 @@ export function updated(state: ShareState, update: Omit<StateWrite, 'stateEpoch'
     leaderEpoch: Math.max(state.leaderEpoch, update.leaderEpoch),
     startOffset,
     deliveryCompleteCount: completeCountAfter(state, update),
-    stateBatches: combine(state.stateBatches, update.stateBatches, startOffset)
+    stateBatches: combine(state.stateBatches, update.stateBatches, startOffset),
+    ...pagesAfter(state, update),
+    ...discardsAfter(state, update)
   }
+}
+
+type WithDiscards = Pick<StateContent, 'discards'>
+
+function discardsAfter(
+  { discards: [stored] = [] }: WithDiscards,
+  { discards: [written] = [] }: WithDiscards
+): WithDiscards {
+  const latest = written !== undefined && written.count > (stored?.count ?? 0) ? written : stored
+  return latest ? { discards: [latest] } : {}
 }
 
 type Progress = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount'>
@@ -62,7 +75,7 @@ export function encodeChange({ key, next, changed }: Change): { key: Buffer; val
     return encodeShareRecord({ type: 'ShareSnapshot', key, value })
   }
   const { leaderEpoch, startOffset, deliveryCompleteCount } = next
-  const value = { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: changed }
+  const value = { ...changed, snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount }
   return encodeShareRecord({ type: 'ShareUpdate', key, value })
 }
 
@@ -92,6 +105,8 @@ export function replayed(state: ShareState | null, record: ShareRecord, offset: 
     leaderEpoch: value.leaderEpoch,
     startOffset: value.startOffset,
     deliveryCompleteCount: value.deliveryCompleteCount,
-    stateBatches: combine([], value.stateBatches, value.startOffset)
+    stateBatches: combine([], value.stateBatches, value.startOffset),
+    ...pagesAfter({}, value),
+    ...discardsAfter({}, value)
   }
 }

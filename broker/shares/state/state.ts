@@ -12,6 +12,8 @@ import { type Change, decodeRecord, encodeChange, replayed, type ShareState } fr
 const CHUNK_BYTES = 256 * 1024
 const STATE_BYTES = 500
 const BATCH_BYTES = 80
+/** A page has at most a few kilobytes. */
+const PAGE_BYTES = 1000
 
 /** A state in the form of a snapshot record, with the offset of the newest snapshot record in the log. */
 type Packed = readonly [key: Buffer, value: Buffer | null, offset: Offset]
@@ -24,7 +26,9 @@ interface Undo {
 
 /** An estimate. The group id is in the state and in its key. */
 export function stateBytes(state: ShareState | null): number {
-  return state ? STATE_BYTES + 4 * state.key.groupId.length + BATCH_BYTES * state.stateBatches.length : 0
+  if (state === null) return 0
+  const { key, stateBatches, pages = [] } = state
+  return STATE_BYTES + 4 * key.groupId.length + BATCH_BYTES * stateBatches.length + PAGE_BYTES * pages.length
 }
 
 export class ShareStates implements StoredState {

@@ -4,12 +4,22 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { WORKER_ERROR_CHARACTERS } from '../../../protocol/messages/share-acknowledge.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Outcome } from '../../../replication/controller/decision.ts'
-import { type Acquired, afterLastDelivery, change, type Rules, retry, type Status, type Time } from './status.ts'
-import type { Range, Window } from './window.ts'
+import {
+  type Acquired,
+  change,
+  giveUp,
+  type Range,
+  type Rules,
+  retry,
+  type Status,
+  type Time,
+  type WorkerDelays
+} from './status.ts'
+import type { Window } from './window.ts'
 
 export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as const
 
-export interface AcknowledgementBatch {
+export interface AcknowledgementBatch extends WorkerDelays {
   readonly firstOffset: Offset
   readonly lastOffset: Offset
   /** Either one type for all offsets of the batch, or one type for each offset. */
@@ -58,7 +68,7 @@ export function acknowledge(
       }
     }
     for (let first = Math.max(firstOffset, window.startOffset); first <= lastOffset; ) {
-      const range = window.rangeFrom(first)
+      const range = window.ranges.from(first)
       const { status } = range
       if (range.first > first || status.kind !== 'acquired' || status.memberId !== memberId) {
         return {
@@ -75,7 +85,7 @@ export function acknowledge(
       }
       let last = types.length === 1 ? Math.min(range.last, lastOffset) : first
       while (types.length > 1 && last < range.last && types[last + 1 - firstOffset] === type) last++
-      changes.push({ first, last, status: withWorkerError(statusAfter(type, status, rules, time), batch) })
+      changes.push({ first, last, status: withWorkerError(statusAfter(type, status, rules, time, batch), batch) })
       first = last + 1
     }
   }
@@ -90,14 +100,14 @@ function withWorkerError(status: Status, { workerError }: AcknowledgementBatch):
   return { ...status, to: { ...status.to, workerError: kept } }
 }
 
-function statusAfter(type: number, from: Acquired, rules: Rules, time: Time): Status {
+function statusAfter(type: number, from: Acquired, rules: Rules, time: Time, delays: WorkerDelays): Status {
   switch (type) {
     case AcknowledgeType.ACCEPT:
       return change(from, null, 'accepted')
     case AcknowledgeType.RELEASE:
-      return retry(from, 'released', rules, time)
+      return retry(from, 'released', rules, time, delays)
     case AcknowledgeType.REJECT:
-      return change(from, afterLastDelivery(from, 'rejected', rules), 'rejected')
+      return giveUp(from, 'rejected', rules)
     case AcknowledgeType.RENEW:
       return { ...from, lockEndMs: time.monotonicMs + rules.lockMs }
     default:

@@ -1,14 +1,12 @@
 // Decides where a share partition reads next, and which of the records that were read a member acquires.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import { delayByHeader, RANGES_MAX } from './delays.ts'
-import { type Acquired, type Rules, type Time, UNDELIVERED, type Waiting } from './status.ts'
-import { NEVER, type Window } from './window.ts'
+import { delayByHeader } from './delays.ts'
+import { firstDeliveryEnd } from './limits.ts'
+import { type Acquired, NEVER, type Rules, type Time, UNDELIVERED, type Waiting } from './status.ts'
+import type { Window } from './window.ts'
 
-/**
- * The maximum number of records that are delivered but not finished. The limit bounds memory, because each of these
- * records may need its own range and its own stored batch.
- */
-export const DELIVERED_MAX = 10_000
+/** A larger batch is divided even if the member accepts whole batches. */
+export const ACQUIRED_MAX = 10_000
 
 export interface Demand {
   readonly memberId: string
@@ -35,21 +33,24 @@ export interface AcquiredRange {
 
 /** How many more records may be locked. */
 function freeLocks(window: Window, rules: Rules): number {
-  return window.isExtended(rules) ? rules.maxLocks - window.summary.acquired : NEVER
+  return rules.isPaused ? 0 : rules.maxLocks - window.summary.acquired
 }
 
-/** Records at or after this offset must wait for their first delivery, because a limit of the window is reached. */
-function firstDeliveryEnd(window: Window, rules: Rules): Offset {
-  if (window.summary.delivered >= DELIVERED_MAX) return 0
-  if (!window.isExtended(rules)) return window.summary.firstActive + rules.maxLocks
-  return window.ranges.length < RANGES_MAX ? NEVER : window.endOffset
-}
-
-/** The first offset that a member can acquire, or NEVER if a limit is reached. */
-export function nextOffset(window: Window, rules: Rules): Offset {
+/** The first offset from `from` on that a member can acquire, or NEVER if a limit is reached. */
+export function nextOffset(window: Window, rules: Rules, from: Offset = 0): Offset {
   if (freeLocks(window, rules) <= 0) return NEVER
+  const end = firstDeliveryEnd(window, rules)
   const { firstUndelivered, firstToRedeliver } = window.summary
-  return Math.min(firstToRedeliver, firstUndelivered < firstDeliveryEnd(window, rules) ? firstUndelivered : NEVER)
+  let offset = Math.min(firstToRedeliver, firstUndelivered < end ? firstUndelivered : NEVER)
+  if (offset < from) {
+    const range = window.ranges.find(
+      each => each.firstToRedeliver !== NEVER || each.firstUndelivered < end,
+      ({ first, status }) => (status === UNDELIVERED ? Math.max(first, from) < end : status.kind === 'waiting'),
+      from
+    )
+    offset = Math.max(from, range?.first ?? NEVER)
+  }
+  return offset < (window.order?.scanEnd ?? NEVER) ? offset : NEVER
 }
 
 /**
@@ -58,7 +59,7 @@ export function nextOffset(window: Window, rules: Rules): Offset {
  * use up the delivery attempts of other records.
  */
 export function isolationLimit({ deliveryCount, deliverySize }: Waiting, { deliveryLimit }: Rules): number {
-  if (deliveryCount < Math.max(2, Math.ceil(deliveryLimit / 2))) return NEVER
+  if (deliverySize === 0 || deliveryCount < Math.max(2, Math.ceil(deliveryLimit / 2))) return NEVER
   return deliveryCount >= deliveryLimit - 1 ? 1 : Math.max(1, Math.floor(deliverySize / 2))
 }
 
@@ -88,12 +89,27 @@ export class Acquisition {
     this.#rules = rules
     this.#time = time
     this.#firstDeliveryEnd = firstDeliveryEnd(window, rules)
-    this.#firstDeliveriesLeft = DELIVERED_MAX - window.summary.delivered
+    this.#firstDeliveriesLeft = Math.min(ACQUIRED_MAX, rules.maxTracked - window.summary.delivered)
     this.#maxRecords = Math.min(demand.maxRecords, freeLocks(window, rules))
   }
 
   get isComplete(): boolean {
     return this.#isStopped || this.count >= this.#maxRecords
+  }
+
+  /** The acquired ranges that end at or after the offset. */
+  rangesFrom(offset: Offset): AcquiredRange[] {
+    return this.ranges.slice(this.ranges.findLastIndex(each => each.lastOffset < offset) + 1)
+  }
+
+  /** Whether a record that has not been examined, up to and including `last`, may be available. */
+  mayAcquireUpTo(last: Offset): boolean {
+    for (let offset = this.#offset; offset <= last; ) {
+      const range = this.#window.ranges.from(offset)
+      if (range.status.kind === 'waiting') return range.first <= last
+      offset = range.last + 1
+    }
+    return false
   }
 
   /** Skips the offsets up to and including `last`. The caller has found no record to deliver at these offsets. */
@@ -103,14 +119,15 @@ export class Acquisition {
     this.#offset = last + 1
   }
 
-  /** Returns true if records of the batch were acquired. */
+  /** Returns true if records of the batch were acquired. The caller has skipped any gap before it. */
   offer(batch: OfferedBatch): boolean {
     const before = this.count
-    this.skipTo(batch.first - 1)
+    const scanEnd = this.#window.order?.scanEnd ?? NEVER
     while (!this.#isStopped && this.#offset <= batch.last) {
-      const range = this.#window.rangeFrom(this.#offset)
-      const last = Math.min(range.last, batch.last)
-      if (range.first > this.#offset) this.#offset = range.first
+      const range = this.#window.ranges.from(this.#offset)
+      const last = Math.min(range.last, batch.last, scanEnd - 1)
+      if (this.#offset >= scanEnd) this.#isStopped = true
+      else if (range.first > this.#offset) this.#offset = range.first
       else if (range.status === UNDELIVERED) this.#deliverFirstTime(batch, last)
       else if (range.status.kind === 'waiting') this.#redeliver(range.status, last)
       else this.#offset = last + 1
@@ -127,10 +144,9 @@ export class Acquisition {
       this.#isStopped = true
     } else if (notBeforeMs > nowMs) {
       const bytes = batch.bytes / (batch.last - batch.first + 1)
-      this.#isStopped = !delayByHeader(this.#window, { offset, notBeforeMs, bytes }, nowMs)
+      this.#isStopped = !delayByHeader(this.#window, { offset, notBeforeMs, bytes }, this.#rules, nowMs)
     } else {
       let size = Math.min(last - offset + 1, this.#firstDeliveriesLeft, this.#recordsLeft())
-      if (this.#demand.isStrict) size = Math.min(size, this.#firstDeliveryEnd - offset)
       if (batch.notBefore !== null) size = countDue(batch.notBefore, offset, size, nowMs)
       this.#firstDeliveriesLeft -= size
       this.#lock(size, 1)
@@ -152,7 +168,8 @@ export class Acquisition {
 
   /** How many more records of the current batch may be acquired. */
   #recordsLeft(): number {
-    return this.#demand.isStrict || this.isIsolated ? this.#maxRecords - this.count : NEVER
+    const isStrict = this.#demand.isStrict || this.isIsolated || this.#window.order !== null
+    return isStrict ? this.#maxRecords - this.count : NEVER
   }
 
   #lock(size: number, deliveryCount: number): void {

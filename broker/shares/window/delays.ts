@@ -1,12 +1,10 @@
 // Tracks the records that are delayed by a not-before header, in bounded memory. Consecutive records that are not due
 // soon share one range, which has the earliest of their due times. At that time, the records are read again and the
-// range is split. Shared ranges are not stored, because the next leader reads the same headers.
+// range is split. Only pages store these ranges; otherwise the next leader reads the headers again.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import type { Delayed } from './status.ts'
-import { NEVER, type Window } from './window.ts'
+import { type Delayed, NEVER, type Range, type Rules } from './status.ts'
+import type { Window } from './window.ts'
 
-/** When a window has this many ranges, not-before headers create no more ranges. */
-export const RANGES_MAX = 10_000
 /**
  * A record that is due within this time keeps its exact due time, instead of sharing an earlier due time with other
  * records. So a shared range is read again at most once in this interval.
@@ -17,7 +15,7 @@ const SOON_MS = 2000
 const SHARED_RECORDS_MAX = 1000
 const SHARED_BYTES_MAX = 1024 * 1024
 /**
- * A range that could not be split because of RANGES_MAX is examined again after this time, because later records in the
+ * A range that could not be split for lack of room is examined again after this time, because later records in the
  * range may be due.
  */
 const UNDIVIDED_MS = 60_000
@@ -29,20 +27,21 @@ export interface DelayedRecord {
 }
 
 /**
- * Delays an undelivered record. Returns false if the record is at the end of the window and the window already has
- * RANGES_MAX ranges.
+ * Delays an undelivered record. Returns false if the record is at the end of the window and the window has no room
+ * for another range.
  */
-export function delayByHeader(window: Window, record: DelayedRecord, nowMs: TimestampMs): boolean {
+export function delayByHeader(window: Window, record: DelayedRecord, rules: Rules, nowMs: TimestampMs): boolean {
   const { offset, notBeforeMs, bytes } = record
-  const shared = statusToShare(window, record, nowMs)
+  const shared = rangeToShare(window, record, nowMs)
   if (shared !== null) {
-    shared.notBeforeMs = Math.min(shared.notBeforeMs, notBeforeMs)
-    shared.bytes += bytes
-    window.set(offset, offset, shared)
-  } else if (window.ranges.length < RANGES_MAX) {
+    const status = delayed(Math.min(shared.status.notBeforeMs, notBeforeMs), shared.status.bytes + bytes)
+    window.set(shared.first, shared.last, status)
+    window.set(offset, offset, status)
+  } else if (window.ranges.count < rules.maxTracked || window.order !== null) {
+    // With order, the scan of the keys has applied the limit.
     window.set(offset, offset, delayed(notBeforeMs, bytes))
   } else {
-    const { last } = window.rangeFrom(offset)
+    const { last } = window.ranges.from(offset)
     if (last === NEVER) return false
     const untilMs = last === offset ? notBeforeMs : Math.min(notBeforeMs, nowMs + UNDIVIDED_MS)
     window.set(offset, last, delayed(untilMs, SHARED_BYTES_MAX))
@@ -50,15 +49,19 @@ export function delayByHeader(window: Window, record: DelayedRecord, nowMs: Time
   return true
 }
 
-/** Returns the status of the previous record if this record can share that status, otherwise null. */
-function statusToShare(window: Window, { offset, notBeforeMs }: DelayedRecord, nowMs: TimestampMs): Delayed | null {
-  const { first, status } = window.rangeFrom(offset - 1)
+/** Returns the range of the previous record if this record can join it, otherwise null. */
+function rangeToShare(
+  window: Window,
+  { offset, notBeforeMs }: DelayedRecord,
+  nowMs: TimestampMs
+): Range<Delayed> | null {
+  const { first, last, status } = window.ranges.from(offset - 1)
   if (status.kind !== 'delayed' || status.deliveryCount > 0) return null
   if (offset - first >= SHARED_RECORDS_MAX || status.bytes >= SHARED_BYTES_MAX) return null
   const isSoon = Math.min(status.notBeforeMs, notBeforeMs) <= nowMs + SOON_MS
-  return isSoon && status.notBeforeMs !== notBeforeMs ? null : status
+  return isSoon && status.notBeforeMs !== notBeforeMs ? null : { first, last, status }
 }
 
 function delayed(notBeforeMs: TimestampMs, bytes: number): Delayed {
-  return { kind: 'delayed', deliveryCount: 0, deliverySize: 0, notBeforeMs, bytes }
+  return { kind: 'delayed', deliveryCount: 0, deliverySize: 0, cause: 'header', notBeforeMs, bytes }
 }

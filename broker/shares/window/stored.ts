@@ -1,10 +1,23 @@
-// Converts between a window and the state that the share coordinator stores.
-import type { Offset } from '../../../protocol/types.ts'
-import type { StateBatch, StateWrite } from '../state/persister.ts'
-import { type Changing, type Rules, type Status, StoredState } from './status.ts'
-import { type Range, Window } from './window.ts'
+// Converts the changes of a window into a write to the share coordinator. A small window is stored in Kafka's batches,
+// which every broker can read, and any other in pages.
+import type { Offset, TimestampMs } from '../../../protocol/types.ts'
+import type { Discards, StateBatch, StateContent, StateWrite } from '../state/persister.ts'
+import {
+  type Changing,
+  NEVER,
+  type Range,
+  type Rules,
+  StoredState,
+  type StoredStatus,
+  storedStatusOf
+} from './status.ts'
+import type { Summary } from './summary.ts'
+import type { Window } from './window.ts'
 
 const INT32_MAX = 2 ** 31 - 1
+/** The numbers of ranges above which pages are used and below which they are removed, as fractions of the limit. */
+const SHARE_FOR_PAGES = 1 / 125
+const SHARE_FOR_BATCHES = 1 / 500
 
 /** Consecutive records that have reached the delivery limit. */
 export interface Exhausted {
@@ -12,85 +25,108 @@ export interface Exhausted {
   readonly lastOffset: Offset
 }
 
-export type Changes = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount' | 'stateBatches'>
+export type Changes = Omit<StateWrite, 'stateEpoch' | 'leaderEpoch'>
 
-/** Builds a window from the stored state. Offsets that are in no stored batch count as never delivered. */
-export function restore(startOffset: Offset, batches: readonly StateBatch[], rules: Rules): Window {
-  const window = new Window(startOffset)
-  for (const batch of batches) {
-    const first = Math.max(batch.firstOffset, window.endOffset)
-    const isUndelivered = batch.deliveryState === StoredState.AVAILABLE && batch.deliveryCount <= 0
-    if (first <= batch.lastOffset && !isUndelivered) window.set(first, batch.lastOffset, statusOf(batch, rules))
-    window.highestDeliveryCount = Math.max(window.highestDeliveryCount, batch.deliveryCount)
+const hasChanges = (summary: Summary): boolean => summary.changing > 0
+
+/**
+ * Returns all changes that are not stored yet. `endWrite` must be called before the next call. `version` must be above
+ * that of every earlier write, also of other windows of this share partition.
+ */
+export function beginWrite(window: Window, rules: Rules, version: number, nowMs: TimestampMs): Changes {
+  const { firstActive, waiting, blocked, delayed, acquired, archiving } = window.summary
+  const parked = window.order?.parked
+  const startOffset = Math.min(firstActive, parked?.firstOffset ?? NEVER)
+  let unfinished = waiting + blocked + delayed + acquired + archiving + (parked?.records ?? 0)
+  let { discards } = window
+  window.visit(hasChanges, ({ first, last, status }) => {
+    if (status.kind !== 'changing') return
+    status.isSent = true
+    if (status.to !== null) unfinished += last - first + 1
+    discards = withDiscarded(discards, { first, last, status }, nowMs)
+  })
+  const content = contentOf(window, rules, startOffset, version)
+  window.skippedFrom = NEVER
+  return {
+    startOffset,
+    deliveryCompleteCount: Math.max(0, Math.min(window.endOffset - startOffset - unfinished, INT32_MAX)),
+    ...content,
+    ...(discards && { discards: [discards] })
   }
-  return window
 }
 
-function statusOf(batch: StateBatch, rules: Rules): Status | null {
-  const { deliveryState, deliveryCount, notBeforeMs = 0 } = batch
-  if (deliveryState === StoredState.ACKNOWLEDGED || deliveryState === StoredState.ARCHIVED) return null
-  if (deliveryState === StoredState.ARCHIVING) {
-    // The cause is not stored, so it is inferred from the delivery count.
-    return { kind: 'archiving', deliveryCount, cause: deliveryCount >= rules.deliveryLimit ? 'exhausted' : 'rejected' }
-  }
-  const deliverySize = batch.lastOffset - batch.firstOffset + 1
-  if (notBeforeMs > 0) return { kind: 'delayed', deliveryCount, deliverySize, notBeforeMs, bytes: 0 }
-  return { kind: 'waiting', deliveryCount, deliverySize }
+function withDiscarded(earlier: Discards | undefined, { first, last, status }: Range<Changing>, nowMs: TimestampMs) {
+  if (!status.events.includes('discarded')) return earlier
+  return { count: (earlier?.count ?? 0) + last - first + 1, offset: last, timeMs: Math.floor(nowMs) }
 }
 
-/** Returns all changes that are not stored yet. `endWrite` must be called before the next call. */
-export function beginWrite(window: Window, rules: Rules): Changes {
-  const startOffset = window.summary.firstActive
-  // An extended window (see `isExtended`) can contain any number of finished records. To keep the stored state small,
-  // all finished records between two unfinished records are written as one batch. That batch has the highest delivery
-  // count and state, so that it overrides the batches stored earlier for these offsets.
-  const joinsFinished = window.isExtended(rules)
-  const joined = { deliveryState: StoredState.ARCHIVED, deliveryCount: window.highestDeliveryCount }
-  const stateBatches: StateBatch[] = []
-  let finished = 0
+export function needsPages({ pages, ranges, order }: Window, { storesPages, maxTracked }: Rules): boolean {
+  if (order?.parked.byKey.size) return true
+  if (pages.areStored) return ranges.count - 1 > maxTracked * SHARE_FOR_BATCHES + 1
+  return storesPages && ranges.count - 1 > maxTracked * SHARE_FOR_PAGES + 1
+}
+
+function contentOf(window: Window, rules: Rules, startOffset: Offset, version: number): StateContent {
+  const { pages } = window
+  if (needsPages(window, rules)) return { stateBatches: [], ...pages.beginWrite(version) }
+  const stateBatches = batchesOf(window, startOffset, pages.areStored)
+  return pages.areStored ? { stateBatches, ...pages.beginRemoval(version) } : { stateBatches }
+}
+
+/**
+ * All finished records between two unfinished ones are written as one batch, to keep the stored state small. That batch
+ * has the highest delivery count and state, so that it overrides the batches stored earlier for these offsets.
+ */
+function batchesOf(window: Window, startOffset: Offset, includesUnchanged: boolean): StateBatch[] {
+  const finished = { deliveryState: StoredState.ARCHIVED, deliveryCount: window.highestDeliveryCount }
+  const batches: StateBatch[] = []
   let finishedFrom = startOffset
   let hasNewlyFinished = false
-  for (const range of window.ranges) {
-    const { first, last, status } = range
-    if (status.kind === 'changing') status.isSent = true
-    if (first < startOffset) continue
-    if (status.kind === 'changing' && status.to === null) {
-      if (joinsFinished) hasNewlyFinished = true
-      else stateBatches.push(batchOf(range, status))
-      continue
+  const add = ({ first, last, status: current }: Range): void => {
+    const status = storedStatusOf(current)
+    if (status === null) {
+      hasNewlyFinished = true
+      return
     }
-    if (hasNewlyFinished) stateBatches.push({ firstOffset: finishedFrom, lastOffset: first - 1, ...joined })
-    if (status.kind === 'changing') stateBatches.push(batchOf(range, status))
+    if ((hasNewlyFinished || includesUnchanged || first > window.skippedFrom) && finishedFrom < first)
+      batches.push({ firstOffset: finishedFrom, lastOffset: first - 1, ...finished })
+    if ((current.kind === 'changing' || includesUnchanged) && status.deliveryCount > 0)
+      batches.push(batchOf({ first, last, status }))
     hasNewlyFinished = false
-    finished += first - finishedFrom
     finishedFrom = last + 1
   }
-  return { startOffset, deliveryCompleteCount: Math.min(finished, INT32_MAX), stateBatches }
+  window.visit(() => true, add)
+  return batches
 }
 
-function batchOf({ first, last }: Range, status: Changing): StateBatch {
-  const { to, deliveryCount } = status
-  const notBeforeMs = to?.kind === 'delayed' ? to.notBeforeMs : 0
-  return { firstOffset: first, lastOffset: last, deliveryState: storedStateOf(status), deliveryCount, notBeforeMs }
-}
-
-function storedStateOf({ to, events }: Changing): number {
-  if (to === null) return events.includes('accepted') ? StoredState.ACKNOWLEDGED : StoredState.ARCHIVED
-  return to.kind === 'archiving' ? StoredState.ARCHIVING : StoredState.AVAILABLE
+function batchOf({ first, last, status }: Range<StoredStatus>): StateBatch {
+  return {
+    firstOffset: first,
+    lastOffset: last,
+    deliveryState: status.kind === 'archiving' ? StoredState.ARCHIVING : StoredState.AVAILABLE,
+    deliveryCount: status.deliveryCount,
+    notBeforeMs: status.kind === 'delayed' ? status.notBeforeMs : 0,
+    isOwnDelay: status.kind === 'delayed' && status.cause === 'worker'
+  }
 }
 
 /**
  * Applies the changes of the write. If the write has failed, acknowledgements are undone, because the members that sent
- * them get an error. All other changes apply even after a failure: if they are not stored, the next leader just repeats
- * a delivery or a dead letter. Returns the records that have reached the delivery limit with this write.
+ * them get an error. Other changes apply even after a failure: if they are not stored, the next leader just repeats
+ * a delivery or a dead letter. With order, a record is finished only by a stored write, because its repetition would
+ * follow the key's next record. Returns the records that have reached the delivery limit with this write.
  */
-export function endWrite(window: Window, isStored: boolean): Exhausted[] {
+export function endWrite(window: Window, isStored: boolean, nowMs: TimestampMs): Exhausted[] {
   const exhausted: Exhausted[] = []
-  window.update(({ first, last, status }) => {
+  window.pages.endWrite(isStored)
+  if (!isStored) window.skippedFrom = 0
+  window.update(hasChanges, ({ first, last, status }) => {
     if (status.kind !== 'changing' || !status.isSent) return status
     if (!isStored && status.from.kind === 'acquired' && !status.events.includes('expired')) return status.from
+    if (!isStored && status.to === null && window.order !== null) return { ...status, isSent: false }
     for (const event of status.events) window.totals[event] += last - first + 1
     if (status.events.includes('exhausted')) exhausted.push({ firstOffset: first, lastOffset: last })
+    window.discards = withDiscarded(window.discards, { first, last, status }, nowMs)
     return status.to
   })
   return exhausted

@@ -1,10 +1,15 @@
 // Describes a window for tools and metrics. A record whose change is not stored yet is shown with its previous status.
 import type { Offset } from '../../../protocol/types.ts'
-import type { Changing, Status, Time } from './status.ts'
-import { NEVER, type Window } from './window.ts'
+import { KEPT_KEY_BYTES } from './page-format.ts'
+import { type Changing, NEVER, type Range, type Status, type Time } from './status.ts'
+import type { Window } from './window.ts'
 
 /** The maximum number of ranges that a description lists for each state. */
 const LISTED_MAX = 250
+const LISTED_STATES = ['waiting', 'delayed', 'acquired', 'archiving'] as const
+const LISTED_KEYS_MAX = 20
+/** The heads of this many keys with the longest backlogs are looked up. */
+const EXAMINED_KEYS_MAX = 2000
 
 type Shown = Exclude<Status, Changing>
 export type StateCounts = Record<Shown['kind'], number>
@@ -13,20 +18,60 @@ function shown(status: Status): Shown {
   return status.kind === 'changing' ? status.from : status
 }
 
-/** The number of offsets below `readableEnd` in each state. */
+/** The number of offsets in each state, up to `readableEnd`. */
 export function countStates(window: Window, readableEnd: Offset): StateCounts {
-  const counts: StateCounts = { waiting: 0, delayed: 0, acquired: 0, archiving: 0 }
-  window.forEachPart(window.startOffset, readableEnd - 1, (first, last, status) => {
-    counts[shown(status).kind] += last - first + 1
-  })
+  const { waiting, blocked, delayed, acquired, archiving } = window.summary
+  const counts: StateCounts = {
+    waiting: waiting + Math.max(0, readableEnd - window.endOffset),
+    delayed,
+    acquired,
+    archiving,
+    blocked: blocked + (window.order?.parked.records ?? 0)
+  }
+  window.visit(
+    each => each.changing > 0,
+    ({ first, last, status }) => {
+      if (status.kind === 'changing') counts[status.from.kind] += last - first + 1
+    }
+  )
   return counts
 }
 
+function firstRangesIn(window: Window, state: Shown['kind']): Range[] {
+  const ranges: Range[] = []
+  window.ranges.find(
+    each => each[state] + each.changing > 0,
+    each => each.last !== NEVER && shown(each.status).kind === state && ranges.push(each) >= LISTED_MAX
+  )
+  return ranges
+}
+
+/** A key whose head is available is not blocked: it only lacks a worker. */
+function blockedKeysOf({ order, ranges }: Window, time: Time) {
+  if (order === null) return []
+  const backlogs: { key: string; offset: Offset; backlog: number }[] = []
+  for (const { key, offsets } of order.lists) {
+    const backlog = offsets.length - 1 + (order.parked.byKey.get(key)?.count ?? 0)
+    if (backlog > 0) backlogs.push({ key, offset: offsets[0]!, backlog })
+  }
+  return backlogs
+    .sort((a, b) => b.backlog - a.backlog)
+    .slice(0, EXAMINED_KEYS_MAX)
+    .map(each => ({ ...each, ...describeStatus(shown(ranges.from(each.offset).status), time) }))
+    .filter(each => each.state !== 'waiting')
+    .sort((a, b) => Number(a.state === 'acquired') - Number(b.state === 'acquired'))
+    .slice(0, LISTED_KEYS_MAX)
+    .map(({ key, ...each }) => ({
+      ...each,
+      key: Buffer.from(key.slice(0, KEPT_KEY_BYTES), 'latin1'),
+      isTruncated: key.length > KEPT_KEY_BYTES
+    }))
+}
+
 export function describeWindow(window: Window, readableEnd: Offset, time: Time) {
-  const { startOffset, endOffset, summary } = window
-  const listed: StateCounts = { waiting: 0, delayed: 0, acquired: 0, archiving: 0 }
-  const ranges = window.ranges
-    .filter(({ last, status }) => last !== NEVER && listed[shown(status).kind]++ < LISTED_MAX)
+  const { startOffset, endOffset, summary, discards } = window
+  const ranges = LISTED_STATES.flatMap(state => firstRangesIn(window, state))
+    .sort((a, b) => a.first - b.first)
     .map(({ first, last, status }) => ({
       firstOffset: first,
       lastOffset: last,
@@ -39,13 +84,15 @@ export function describeWindow(window: Window, readableEnd: Offset, time: Time) 
     ...window.totals,
     nextDueMs: summary.nextDueMs === NEVER ? -1 : Math.ceil(summary.nextDueMs),
     deadLetterFault: window.deadLetterFault ?? '',
-    ranges
+    ranges,
+    blockedKeys: blockedKeysOf(window, time),
+    discards: discards ? [discards] : []
   }
 }
 
 function describeStatus(status: Shown, { monotonicMs }: Time) {
   const common = { state: status.kind, deliveryCount: status.deliveryCount }
-  if (status.kind === 'waiting') return common
+  if (status.kind === 'waiting' || status.kind === 'blocked') return common
   if (status.kind === 'delayed') return { ...common, notBeforeMs: Math.ceil(status.notBeforeMs) }
   if (status.kind === 'archiving') return { ...common, cause: status.cause }
   const heldMs = Math.max(0, Math.round(monotonicMs - status.sinceMs))
@@ -53,8 +100,13 @@ function describeStatus(status: Shown, { monotonicMs }: Time) {
   return { ...common, memberId: status.memberId, heldMs, lockLeftMs }
 }
 
-export function oldestLockMs({ ranges }: Window, { monotonicMs }: Time): number {
+export function oldestLockMs(window: Window, { monotonicMs }: Time): number {
   let sinceMs = monotonicMs
-  for (const { status } of ranges) if (status.kind === 'acquired') sinceMs = Math.min(sinceMs, status.sinceMs)
+  window.visit(
+    each => each.acquired > 0,
+    ({ status }) => {
+      if (status.kind === 'acquired') sinceMs = Math.min(sinceMs, status.sinceMs)
+    }
+  )
   return Math.round(monotonicMs - sinceMs)
 }

@@ -128,11 +128,14 @@ test('empty batches and offsets removed by compaction count as finished without 
     rules,
     time
   )
-  const selection = new BatchSelector({ warn() {} }).select([Buffer.concat(batches)], acquisition, null, false)
+  const selection = new BatchSelector({ warn() {} }).select([Buffer.concat(batches)], acquisition, null, {
+    readsHeaders: false,
+    cutsBatches: false
+  })
   t.strictSame(selection.records, [batches[0], batches[2]])
   t.equal(textOf(acquisition.ranges), '5-7#1 20-20#1')
   t.strictSame(
-    window.ranges.map(each => each.first),
+    [0, 8, 21].map(offset => window.ranges.from(offset).first),
     [5, 20, 21]
   )
 })

@@ -2,9 +2,9 @@
 // unfinished records.
 import { test } from 'tap'
 import { AcknowledgeType, formRefusal } from '../../../broker/shares/window/acknowledge.ts'
-import { DELIVERED_MAX } from '../../../broker/shares/window/acquire.ts'
-import { RANGES_MAX } from '../../../broker/shares/window/delays.ts'
+import { ACQUIRED_MAX } from '../../../broker/shares/window/acquire.ts'
 import { releaseMember } from '../../../broker/shares/window/expiry.ts'
+import { stallOf } from '../../../broker/shares/window/limits.ts'
 import { shows } from '../../harness/shows.ts'
 import { Model, textOf } from './model.ts'
 
@@ -16,20 +16,19 @@ test('a fetch acquires whole batches, except in the acquire mode record_limit', 
   t.equal(model.take(11), '0-19#1')
   t.equal(model.take(3, { isStrict: true }), '20-22#1')
   t.equal(model.take(1), '23-29#1')
-  t.equal(new Model(50_000, {}, 50_000).take(1), `0-${DELIVERED_MAX - 1}#1`, 'a huge batch is divided')
+  t.equal(new Model(50_000, {}, 50_000).take(1), `0-${ACQUIRED_MAX - 1}#1`, 'a huge batch is divided')
 })
 
-test('when the in-flight window is full, only released records are delivered until its start advances', async t => {
+test('the lock limit counts locks, so a record that stays locked stops no others', async t => {
   const model = new Model(1000, { maxLocks: 100 })
   t.equal(model.take(500), '0-99#1')
+  t.equal(model.take(500), '')
+  t.strictSame(stallOf(model.window, model.rules, 1000), { reason: 'locks', offset: 0 })
   model.acknowledge(1, 98, ACCEPT)
   model.acknowledge(99, 99, RELEASE)
-  t.equal(model.take(500), '', 'the release is not stored yet')
+  t.equal(model.take(10), '100-109#1', 'the release is not stored yet')
   shows(t, model.write(), { startOffset: 0, deliveryCompleteCount: 98 })
-  t.equal(model.take(500), '99-99#2')
-  model.acknowledge(0, 0, ACCEPT)
-  shows(t, model.write(), { startOffset: 99, deliveryCompleteCount: 0 })
-  t.equal(model.take(500, { isStrict: true }), '100-198#1')
+  t.equal(model.take(500, { isStrict: true }), '99-99#2 110-197#1')
 })
 
 test('a member can acknowledge a range only if it holds the lock of every offset in the range', async t => {
@@ -43,7 +42,7 @@ test('a member can acknowledge a range only if it holds the lock of every offset
   t.equal(model.acknowledge(0, 0, ACCEPT), 'INVALID_RECORD_STATE', 'during the write')
   t.strictSame(
     model.write().stateBatches.map(each => each.deliveryState),
-    [0, 4, 4, 2]
+    [0, 4]
   )
   t.equal(model.acknowledge(0, 0, REJECT), 'NONE', 'before the start offset')
   t.equal(model.acknowledge(4, 5, ACCEPT), 'INVALID_RECORD_STATE', 'finished')
@@ -125,7 +124,7 @@ test('100,000 delayed records are tracked in 100 offset ranges, and do not block
   const model = new Model(100_010, { obeysNotBefore: true })
   for (let offset = 0; offset < 100_000; offset++) model.notBefore.set(offset, HOUR + 100_000 - offset)
   t.equal(model.take(500), '100000-100009#1')
-  t.equal(model.window.ranges.filter(each => each.status.kind === 'delayed').length, 100)
+  t.equal(model.window.ranges.count, 102, 'and one for the locked records, and the last one')
   model.advance(HOUR + 2)
   t.equal(model.take(500), '99998-99999#1')
   model.rules = { ...model.rules, obeysNotBefore: false }
@@ -138,27 +137,69 @@ test('all finished records that follow a delayed record are stored as a single s
   model.notBefore.set(0, HOUR)
   for (let round = 0; round < 500; round++) model.settle(model.acquire(1), round % 2 === 0 ? ACCEPT : REJECT)
   t.strictSame(
-    model.storedBatches.map(each => [each.firstOffset, each.lastOffset]),
+    model.stored.stateBatches.map(each => [each.firstOffset, each.lastOffset]),
     [[1, 4999]]
   )
 })
 
 test('with scattered delayed records, the offset ranges stay bounded and every record is delivered', async t => {
-  const model = new Model(30_000, { obeysNotBefore: true })
-  for (let offset = 0; offset < 29_999; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
+  const model = new Model(3000, { obeysNotBefore: true, maxTracked: 1000 })
+  for (let offset = 0; offset < 2999; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
   for (let hour = 0; hour <= 2; hour++) {
     for (let ranges = model.acquire(2000); ranges.length > 0; ranges = model.acquire(2000)) model.settle(ranges, ACCEPT)
-    t.ok(model.window.ranges.length <= RANGES_MAX + 1)
+    t.ok(model.window.ranges.count <= 1001)
     model.advance(HOUR)
   }
-  t.equal(model.window.totals.accepted, 30_000)
+  t.equal(model.window.totals.accepted, 3000)
 })
 
 test('with retry pauses, both the number of locked records and the number of paused records are limited', async t => {
-  const model = new Model(50_000, { backoffMs: 1000 })
+  const model = new Model(50_000, { backoffMs: 1000, maxTracked: 10_000 })
   for (let round = 0; round < 10; round++) model.settle(model.acquire(5000), RELEASE)
-  t.equal(model.window.endOffset, DELIVERED_MAX)
+  t.equal(model.window.endOffset, 10_000)
+  t.strictSame(stallOf(model.window, model.rules, 50_000), { reason: 'tracked-records', offset: 0 })
   model.advance(1000)
   t.equal(model.take(5000), '0-1999#2')
   t.equal(model.take(5000), '')
+})
+
+test("a worker's delay overrides the group's backoff, and its default delay applies only without one", async t => {
+  const cases = [
+    [{}, { defaultDelayMs: 700 }, 700],
+    [{ backoffMaxMs: 500 }, { defaultDelayMs: 700 }, 500],
+    [{ hasOwnBackoff: true, backoffMs: 5 }, { defaultDelayMs: 700 }, 5],
+    [{ hasOwnBackoff: true, backoffMs: 5 }, { delayMs: 24 * HOUR }, 24 * HOUR]
+  ] as const
+  for (const [rules, delays, pauseMs] of cases) {
+    const model = new Model(1, rules, 1)
+    model.take(1)
+    model.acknowledge(0, 0, RELEASE, 'a', delays)
+    model.write()
+    model.changeLeader()
+    model.advance(pauseMs - 1)
+    t.equal(model.take(1), '')
+    model.advance(1)
+    t.equal(model.take(1), '0-0#2')
+  }
+})
+
+test('records that fail without a dead letter are counted across leader changes', async t => {
+  const model = new Model(20)
+  for (let round = 0; round < 2; round++) {
+    model.advance(1000)
+    model.settle(model.acquire(10), REJECT)
+    model.changeLeader()
+  }
+  t.strictSame(model.window.discards, { count: 20, offset: 19, timeMs: 2000 })
+})
+
+test('with order, a last delivery whose end is not stored keeps its key blocked', async t => {
+  const model = new Model(2, { isOrdered: true, deliveryLimit: 1 }, 2)
+  model.keyOf = () => 'a'
+  t.equal(model.take(2), '0-0#1')
+  model.advance(HOUR)
+  model.write(false)
+  t.equal(model.take(2), '')
+  model.write()
+  t.equal(model.take(2), '1-1#1')
 })

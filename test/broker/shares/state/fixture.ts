@@ -21,7 +21,7 @@ export function batch(
   deliveryCount = 1,
   notBeforeMs = 0
 ): StateBatch {
-  return { firstOffset, lastOffset, deliveryState, deliveryCount, notBeforeMs }
+  return { firstOffset, lastOffset, deliveryState, deliveryCount, notBeforeMs, isOwnDelay: false }
 }
 
 export function writeOf(fields: Partial<StateWrite> = {}): StateWrite {
