@@ -27,6 +27,7 @@ export const FAILURES = {
   ERR_REQUEST_FAILED: 'a request to which a broker responded with an error code',
   ERR_NO_REGISTRY: 'a broker that has no schema registry, or has it turned off',
   ERR_LOCK_LOST: 'the lock on a queue job ended before the broker confirmed the acknowledgement',
+  ERR_JOB_DISCARDED: 'a queue job that has failed for the last time, in a group without a dead-letter topic',
   ERR_LISTEN: 'an address on which this process cannot listen',
   ERR_NOT_LEADER: 'leadership was lost before the records were committed',
   ERR_NOT_CONTROLLER: 'this node is not the active controller',

@@ -113,6 +113,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/mirror/commands',
     'clients/mirror/console',
     'clients/outages/',
+    'clients/queue/policy',
     'clients/queue/redrive',
     'clients/queue/security',
     'clients/records/plain-filters',

@@ -148,7 +148,8 @@ async function prepareTopic(remote: Remote, name: string): Promise<string> {
   }
   const replicas = Math.min(REPLICAS, (await remote.metadata([])).brokers.length)
   const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings: TOPIC_SETTINGS }])
-  if (created?.error) throw created.error
+  // Workers that start together all try to create the topic.
+  if (created?.error && created.error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw created.error
   await whenKnown(remote, name)
   return `created topic ${name}`
 }

@@ -26,11 +26,13 @@ export interface PlannedFetch<L> {
 /** The maximum wait of a long poll. Stopping waits for the fetches in flight, so this also bounds how long an idle
  *  worker takes to stop. */
 export const LONG_POLL_MS = 500
-const PAUSE_MAX_MS = 200
+const PAUSE_MAX_MS = 100
+/** Shorter, because few workers have a long job at a time, whereas all may be idle. */
+const PAUSE_WITH_LOCKS_MAX_MS = 50
 
 /** The minimum interval between the starts of two fetches from the same leader. */
-export function fetchIntervalMs(emptyFetches: number): number {
-  return backoffMs(emptyFetches, 2, PAUSE_MAX_MS)
+export function fetchIntervalMs({ emptyFetches, hasLocks }: LeaderState): number {
+  return backoffMs(emptyFetches, 2, hasLocks ? PAUSE_WITH_LOCKS_MAX_MS : PAUSE_MAX_MS)
 }
 
 /** `wanted` is the number of jobs that the worker can begin now. */

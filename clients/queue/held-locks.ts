@@ -30,6 +30,8 @@ const lockKey = ({ source, range }: Lock): string => `${sourceKey(source)}:${ran
 
 export class HeldLocks {
   readonly #locks = new Map<string, Lock>()
+  /** The highest offset that this worker has accepted, by partition. */
+  readonly #accepted = new Map<string, number>()
 
   get all(): readonly Lock[] {
     return [...this.#locks.values()]
@@ -57,11 +59,23 @@ export class HeldLocks {
     this.lose(expired, 'share.record.lock.duration.ms has passed without a renewal')
   }
 
+  /** Makes postponed releases due. The default backoff ends early if jobs far behind the record succeed, because its
+   *  lock would soon stop them. During an outage no job succeeds, so the backoff is kept. */
+  endPostponements(nowMs: number): void {
+    for (const lock of this.#locks.values()) {
+      const { postponedUntilMs, rules, delay, source, range } = lock
+      if (postponedUntilMs === null || rules.derived === undefined) continue
+      const distance = (this.#accepted.get(sourceKey(source)) ?? 0) - range.firstOffset
+      const isObstacle = delay?.isDefault && distance >= rules.derived.windowSize / 2
+      if (postponedUntilMs <= nowMs || isObstacle) lock.endPostponement()
+    }
+  }
+
   /** The contents of the next request, or null if nothing is due. Renewals go first, because they have a deadline. */
   due(nowMs: number): Acknowledgements | null {
     const due = this.all.filter(each => each.dueMs <= nowMs)
     if (due.length === 0) return null
-    const renewals = due.filter(each => each.outcome === null)
+    const renewals = due.filter(each => each.acknowledgement === 'renew')
     const isRenewal = renewals.length > 0
     const chosen = (isRenewal ? renewals : due).sort((a, b) => a.range.firstOffset - b.range.firstOffset)
     const partitions = [...groupedBy(chosen, each => sourceKey(each.source)).values()].map(locks => {
@@ -73,6 +87,10 @@ export class HeldLocks {
 
   confirm(locks: readonly Lock[]): void {
     for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.confirm()
+    const last = locks.findLast(each => each.outcome === 'accept')
+    if (last === undefined) return
+    const key = sourceKey(last.source)
+    this.#accepted.set(key, Math.max(this.#accepted.get(key) ?? 0, last.range.lastOffset))
   }
 
   /** Handles a partition's error in a fetch response. If the leader has changed, the partition's locks are lost,
@@ -94,7 +112,7 @@ export class HeldLocks {
     } else if (isWrongState && isRenewal) {
       // A group that forbids renewals returns the same error as a lost lock. So the worker stops renewing, and keeps
       // the locks until they expire.
-      for (const lock of locks) if (lock.outcome === null) lock.dueMs = lock.expiresMs
+      for (const lock of locks) if (lock.acknowledgement === 'renew') lock.dueMs = lock.expiresMs
     } else if (isRetriable(errorCode) && !NOT_LEADER.includes(errorCode)) {
       for (const lock of locks) lock.dueMs = nowMs + RETRY_MS
     } else {

@@ -6,8 +6,10 @@ import { WORKER_ERROR_CHARACTERS } from '../../protocol/messages/share-acknowled
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import { topicRecord } from '../records/topic-record.ts'
-import type { Job } from './job.ts'
-import { usageError } from './options.ts'
+import type { Delay } from './backoff.ts'
+import type { Job, ReleaseOptions } from './job.ts'
+import { checkOptions, DURATION, isObject, usageError } from './options.ts'
+import type { Rules } from './rules.ts'
 
 export interface SharePartition extends TopicPartition {
   readonly topicId: Uuid
@@ -24,6 +26,14 @@ export interface OffsetRange {
 export interface Delivery {
   readonly job: Job
   readonly lock: Lock
+  /** True if the record may have crashed earlier workers. */
+  readonly isIsolated: boolean
+}
+
+export interface LockContext {
+  readonly rules: Rules
+  readonly nowMs: () => number
+  readonly onSettled: () => void
 }
 
 /** A lock is renewed after this fraction of its duration, which leaves time to retry a failed renewal. */
@@ -35,10 +45,17 @@ export function errorText(error: unknown): string {
   return error instanceof Error || types.isNativeError(error) ? `${error.message}` : inspect(error)
 }
 
+/** Any value can be an error. Likely misspellings count as options, so that they fail instead of losing their delay. */
+function isReleaseOptions(value: unknown): value is ReleaseOptions {
+  const names = isObject(value) ? Object.keys(value).filter(each => each !== 'error') : []
+  return names.length === 1 && (names[0] === 'delayMs' || names[0] === 'delay')
+}
+
 export class Lock {
   readonly source: SharePartition
   readonly range: OffsetRange
-  /** Resolves with null when the leader has confirmed the outcome, and with an error when the lock is lost. */
+  /** Resolves with null when the leader has confirmed the outcome or the release is postponed, and with an error when
+   *  the lock is lost. */
   readonly ended: Promise<MoldauError | null>
   /** The time at which the next request for this lock is due: the acknowledgement if the job is settled, and otherwise
    *  a renewal. */
@@ -48,15 +65,19 @@ export class Lock {
   isSentAlone = false
   /** Why the job was released or rejected; empty if the application has not said it. */
   workerError = ''
+  delay: Delay | null = null
+  /** If the leader cannot delay a released record, the worker renews the lock until this time, and releases it then. */
+  postponedUntilMs: number | null = null
   readonly #lost = new AbortController()
-  readonly #onSettled: () => void
+  readonly #context: LockContext
+  #deliveryCount = 0
   #outcome: Outcome | null = null
   #end!: (error: MoldauError | null) => void
 
-  constructor(source: SharePartition, range: OffsetRange, onSettled: () => void) {
+  constructor(source: SharePartition, range: OffsetRange, context: LockContext) {
     this.source = source
     this.range = range
-    this.#onSettled = onSettled
+    this.#context = context
     this.ended = new Promise(resolve => {
       this.#end = resolve
     })
@@ -64,6 +85,15 @@ export class Lock {
 
   get outcome(): Outcome | null {
     return this.#outcome
+  }
+
+  get rules(): Rules {
+    return this.#context.rules
+  }
+
+  /** What the next request says about this lock. */
+  get acknowledgement(): Outcome | 'renew' {
+    return this.#outcome === null || this.postponedUntilMs !== null ? 'renew' : this.#outcome
   }
 
   /** True while the worker holds the lock and has not settled the job. */
@@ -78,16 +108,40 @@ export class Lock {
   /** Called when the leader has granted or renewed the lock. */
   extend(nowMs: number, durationMs: number): void {
     this.expiresMs = nowMs + durationMs
-    if (this.#outcome === null) this.dueMs = nowMs + durationMs * RENEW_AFTER
+    if (this.acknowledgement === 'renew') this.dueMs = nowMs + durationMs * RENEW_AFTER
   }
 
   /** Sets the outcome. Does nothing if the lock already has an outcome or is lost. */
-  settle(outcome: Outcome, error?: unknown): void {
+  settle(outcome: Outcome, error?: unknown, delay: Delay | null = null): void {
     if (!this.isOpen) return
     if (error !== undefined) this.workerError = errorText(error).slice(0, WORKER_ERROR_CHARACTERS)
     this.#outcome = outcome
+    this.delay = delay
+    if (delay !== null && this.#mustPostpone(delay)) {
+      this.postponedUntilMs = this.#context.nowMs() + delay.ms
+      this.#end(null)
+    } else {
+      this.dueMs = 0
+    }
+    this.#context.onSettled()
+  }
+
+  #mustPostpone({ ms, isDefault }: Delay): boolean {
+    const { derived, deliveryLimit } = this.rules
+    if (derived === undefined || ms === 0 || (isDefault && derived.hasOwnBackoff)) return false
+    // No delivery follows the last one. A later delivery proves that the limit was guessed too low.
+    return this.#deliveryCount !== deliveryLimit
+  }
+
+  endPostponement(): void {
+    if (this.postponedUntilMs === null) return
+    this.postponedUntilMs = null
     this.dueMs = 0
-    this.#onSettled()
+  }
+
+  /** Tells the application to stop its work. The lock remains until the leader has confirmed its outcome. */
+  abort(reason: MoldauError): void {
+    this.#lost.abort(reason)
   }
 
   confirm(): void {
@@ -102,20 +156,32 @@ export class Lock {
   }
 
   jobFor(record: LogRecord, deliveryCount: number): Job {
+    this.#deliveryCount = deliveryCount
     return {
       topic: this.source.topic,
       ...topicRecord(this.source.partition, record),
       deliveryCount,
       signal: this.#lost.signal,
       accept: () => this.#acknowledge('accept'),
-      release: error => this.#acknowledge('release', error),
+      release: (error, options) =>
+        isReleaseOptions(error) ? this.#release(undefined, error) : this.#release(error, options),
       reject: error => this.#acknowledge('reject', error)
     }
   }
 
-  async #acknowledge(outcome: Outcome, cause?: unknown): Promise<void> {
+  async #release(cause: unknown, options: ReleaseOptions = {}): Promise<void> {
+    checkOptions(options, { delayMs: DURATION })
+    const { delayMs } = options
+    await this.#acknowledge(
+      'release',
+      cause,
+      delayMs === undefined ? null : { ms: Math.ceil(delayMs), isDefault: false }
+    )
+  }
+
+  async #acknowledge(outcome: Outcome, cause?: unknown, delay: Delay | null = null): Promise<void> {
     this.#lost.signal.throwIfAborted()
-    this.settle(outcome, cause)
+    this.settle(outcome, cause, delay)
     if (this.#outcome !== outcome) throw usageError(`${this.title}: ${outcome}() was called after ${this.#outcome}()`)
     const error = await this.ended
     if (error !== null) throw error

@@ -12,7 +12,7 @@ import { RETRY_MS } from './held-locks.ts'
 import type { SharePartition } from './lock.ts'
 
 export interface Routes {
-  /** The assigned partitions that have a leader. */
+  /** The partitions to fetch from that have a leader. */
   readonly partitions: readonly (SharePartition & { readonly leader: Address })[]
   readonly brokers: readonly Address[]
 }
@@ -35,6 +35,9 @@ const JOINING_EPOCH = 0
 const LEAVING_EPOCH = -1
 const FIRST_INTERVAL_MS = 20
 const INTERVAL_GROWTH = 1.5
+/** Up to this number of partitions, a worker fetches from all of them. Apache Kafka may assign a partition to a single
+ *  member, so that its jobs wait while that member is busy, but leaders serve any member. */
+const ALL_PARTITIONS_MAX = 64
 
 export class Membership {
   readonly #o: MembershipOptions
@@ -128,13 +131,16 @@ export class Membership {
   }
 
   #routesIn({ brokers, topics }: ClusterMetadata): Routes {
+    const total = topics.reduce((sum, each) => sum + each.partitions.length, 0)
+    // Before the first assignment, the partitions may have no share state yet.
+    const usesAll = this.#assignment.length > 0 && total <= ALL_PARTITIONS_MAX
     const partitions = topics.flatMap(({ name, topicId, errorCode, partitions: known }) => {
       const topic = name ?? ''
       if (errorCode !== ErrorCode.NONE) this.#o.onFailure(new ResponseError(errorCode, `topic ${topic}`, null, 'READ'))
       else this.#warnIfRecreated(topic, topicId)
       const leaderIds = new Map(known.map(each => [each.partitionIndex, each.leaderId]))
       const assigned = this.#assignment.find(each => each.topicId === topicId)?.partitions ?? []
-      return assigned.flatMap(partition => {
+      return (usesAll ? [...leaderIds.keys()] : assigned).flatMap(partition => {
         const leader = brokers.find(each => each.nodeId === leaderIds.get(partition))
         if (leader !== undefined) return [{ topic, topicId, partition, leader }]
         this.#o.onFailure(new ResponseError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic}, partition ${partition}`))

@@ -14,6 +14,24 @@ export interface QueueOptions {
   /** Where the group starts reading a topic that it has never read before. The default is the group's
    *  share.auto.offset.reset if that is set, and otherwise 'start'. */
   readonly from?: 'start' | 'end' | undefined
+  /** With 'key', a job is delivered only after the previous job with its key is finished. A group setting. */
+  readonly order?: 'key' | undefined
+  /** The maximum number of deliveries of a job. A group setting, which is 5 by default. */
+  readonly attempts?: number | undefined
+  /** The delay after a handler has thrown or a job has timed out. The default is the group's backoff if that is set,
+   *  and otherwise about 1, 6, 36 and 216 seconds. */
+  readonly backoff?: Backoff | undefined
+  /** Keeps failed jobs in this topic, which is created if necessary. `true` uses the group's dead-letter topic, or
+   *  dlq.GROUP if it has none. A group setting, which is off by default. */
+  readonly deadLetters?: boolean | string | undefined
+  /** Whether a job that was added with a delay waits for its time. A group setting, which is on by default. */
+  readonly delays?: boolean | undefined
+  /** With 'read_committed', records of open and aborted transactions are not delivered. A group setting, which is
+   *  'read_uncommitted' by default. */
+  readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined
+  /** After this time, a job's signal is aborted, the attempt counts as failed, and another job can start. By default
+   *  there is no limit. */
+  readonly jobTimeoutMs?: number | undefined
   /** Stops the queue: the worker requests no further records, finishes its jobs and leaves the group. */
   readonly signal?: AbortSignal | undefined
   /** How long shutdown waits for unsettled jobs before it releases them. The default is 10 seconds. */
@@ -24,18 +42,40 @@ export interface QueueOptions {
   readonly onWarning?: ((warning: Error) => void) | undefined
 }
 
-interface Rule {
+export interface Backoff {
+  /** The delay before the second attempt. The default is 1 second; 0 retries at once. */
+  readonly firstMs?: number | undefined
+  /** Each further delay is this many times longer. The default is 6. */
+  readonly factor?: number | undefined
+  /** The longest delay. The default is 15 minutes, or `firstMs` if that is longer. */
+  readonly maxMs?: number | undefined
+}
+
+export interface Rule {
   readonly expected: string
   readonly allows: (value: unknown) => boolean
 }
 
 const CONCURRENCY_MAX = 10_000
+/** 100 years. */
+const DURATION_MAX_MS = 100 * 365 * 86_400_000
 const EXAMPLE = "queue('orders', { group: 'billing' })"
 
 const isName = (value: unknown): boolean => typeof value === 'string' && value.trim() !== ''
 const areNames = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 && value.every(isName) : isName(value)
-const isObject = (value: unknown): value is object => Object.prototype.toString.call(value) === '[object Object]'
+export const isObject = (value: unknown): value is object => Object.prototype.toString.call(value) === '[object Object]'
+
+export const DURATION: Rule = {
+  expected: 'a number of milliseconds',
+  allows: value => typeof value === 'number' && value >= 0 && value <= DURATION_MAX_MS
+}
+
+const BACKOFF_RULES: Readonly<Record<keyof Backoff, Rule>> = {
+  firstMs: DURATION,
+  factor: { expected: 'a number of at least 1', allows: value => Number.isFinite(value) && Number(value) >= 1 },
+  maxMs: DURATION
+}
 
 const RULES: Readonly<Record<keyof QueueOptions, Rule>> = {
   group: { expected: 'the name of a group', allows: isName },
@@ -45,6 +85,22 @@ const RULES: Readonly<Record<keyof QueueOptions, Rule>> = {
     allows: value => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= CONCURRENCY_MAX
   },
   from: { expected: "'start' or 'end'", allows: value => value === 'start' || value === 'end' },
+  order: { expected: "'key'", allows: value => value === 'key' },
+  attempts: {
+    expected: 'a whole number of at least 2 (job.reject() prevents a second attempt)',
+    allows: value => Number.isInteger(value) && Number(value) >= 2
+  },
+  backoff: { expected: 'an object such as { firstMs: 1000, factor: 2, maxMs: 60000 }', allows: isObject },
+  deadLetters: { expected: 'true, false or a topic', allows: value => typeof value === 'boolean' || isName(value) },
+  delays: { expected: 'true or false', allows: value => typeof value === 'boolean' },
+  isolation: {
+    expected: "'read_committed' or 'read_uncommitted'",
+    allows: value => value === 'read_committed' || value === 'read_uncommitted'
+  },
+  jobTimeoutMs: {
+    expected: 'a positive number of milliseconds',
+    allows: value => DURATION.allows(value) && value !== 0
+  },
   signal: { expected: 'an AbortSignal', allows: value => typeof (value as AbortSignal | null)?.aborted === 'boolean' },
   stopTimeoutMs: { expected: 'a number of milliseconds', allows: value => typeof value === 'number' && value >= 0 },
   properties: {
@@ -73,19 +129,25 @@ export function usageError(message: string): MoldauError {
 export function checkArguments(topics: unknown, options: unknown): void {
   if (!areNames(topics)) throw usageError(`the first argument must be a topic or a list of topics, as in ${EXAMPLE}`)
   if (!isObject(options)) throw usageError(`the second argument must be an object with a group, as in ${EXAMPLE}`)
-  for (const [name, value] of Object.entries(options)) checkOption(name, value)
+  checkOptions(options, RULES)
+  checkOptions((options as QueueOptions).backoff ?? {}, BACKOFF_RULES)
   if ((options as Partial<QueueOptions>).group === undefined) {
     throw usageError(`the option 'group' is required, as in ${EXAMPLE}`)
   }
 }
 
-function checkOption(name: string, value: unknown): void {
-  if (!Object.hasOwn(RULES, name)) {
-    const meant = KAFKAJS_OPTIONS.get(name)
-    const advice = meant === undefined ? `the options are ${Object.keys(RULES).join(', ')}` : `use '${meant}'`
+export function checkOptions(options: unknown, rules: Readonly<Record<string, Rule>>): void {
+  if (!isObject(options)) throw usageError(`the options must be an object with ${Object.keys(rules).join(', ')}`)
+  for (const [name, value] of Object.entries(options)) checkOption(name, value, rules)
+}
+
+function checkOption(name: string, value: unknown, rules: Readonly<Record<string, Rule>>): void {
+  if (!Object.hasOwn(rules, name)) {
+    const meant = rules === RULES ? KAFKAJS_OPTIONS.get(name) : undefined
+    const advice = meant === undefined ? `the options are ${Object.keys(rules).join(', ')}` : `use '${meant}'`
     throw usageError(`there is no option '${name}'; ${advice}`)
   }
-  const { expected, allows } = RULES[name as keyof QueueOptions]
+  const { expected, allows } = rules[name] as Rule
   if (value === undefined || allows(value)) return
   // The value of `properties` is not shown in the error, because it may contain a password.
   const given = name === 'properties' ? '' : `, but it is ${inspect(value, { depth: -1 })}`

@@ -1,18 +1,19 @@
-// What a worker does before it joins its group: it checks the broker and the topics, and sets the offsets at which the
-// group begins in topics that the group has never read.
+// What a worker does before it joins its group: it checks the broker and the topics, applies its policy, and sets the
+// offsets at which the group begins in topics that the group has never read.
 import { clientNetwork } from '../../broker/security/client-network.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../remote/addresses.ts'
-import { ofGroup, settingsOf } from '../remote/configs.ts'
+import { alterSettings, ofGroup, ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { hasErrorCode, type Remote, type RemoteOptions } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { timeLimits } from '../remote/time-limits.ts'
 import { END, offsetsAt, START, type TopicInfo, topicsOf } from '../remote/topics.ts'
 import type { QueueOptions } from './options.ts'
+import { applyPolicy, untilApplied } from './policy.ts'
 import { SHARE_VERSION } from './session.ts'
 
 export type Connection = RemoteOptions & Required<Pick<RemoteOptions, 'network' | 'clientId' | 'requestTimeoutMs'>>
@@ -36,35 +37,70 @@ export async function connectionOf(options: QueueOptions): Promise<Connection> {
   }
 }
 
-/** Sets the group's start offsets in topics that the group has never read. By default, a share group skips the records
- *  written before its first fetch, and the user of a queue does not expect that. The worker sets offsets instead of
- *  changing share.auto.offset.reset, because setting offsets needs only the rights of a consumer. */
+type Warn = (warning: Error) => void
+
 export async function prepareGroup(
   remote: Remote,
   names: readonly string[],
-  { group, from }: QueueOptions,
-  warn: (warning: Error) => void
+  options: QueueOptions,
+  warn: Warn
 ): Promise<void> {
   await checkVersion(remote)
-  const topics = await unreadTopics(remote, group, await topicsOf(remote, names))
-  if (topics.length === 0 || (from === undefined && (await hasResetSetting(remote, group)))) return
+  const topics = await topicsOf(remote, names)
+  await applyPolicy(remote, options, warn)
+  if (options.order === 'key') await Promise.all(names.map(name => warnIfCompacted(remote, name, warn)))
+  await setStarts(remote, await unreadTopics(remote, options.group, topics), options, warn)
+}
+
+async function warnIfCompacted(remote: Remote, topic: string, warn: Warn): Promise<void> {
+  const [settings = []] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
+  if (!settings[0]?.value?.includes('compact')) return
+  const message = `topic ${topic} is compacted, so a waiting job can be deleted when a later job has the same key`
+  warn(new MoldauError('ERR_CONFIG', `${message}; set cleanup.policy=delete to run every job`))
+}
+
+/** Sets the group's start offsets in topics that the group has never read. By default, a share group skips the records
+ *  written before its first fetch, and the user of a queue does not expect that. The worker sets offsets instead of
+ *  changing share.auto.offset.reset, because setting offsets needs only the rights of a consumer. */
+async function setStarts(
+  remote: Remote,
+  topics: readonly TopicInfo[],
+  options: QueueOptions,
+  warn: Warn
+): Promise<void> {
+  const { group, from } = options
+  if (topics.length === 0 || (from === undefined && (await resetSetting(remote, group))?.isSetHere)) return
   const timestamp = from === 'end' ? END : START
   const queries = topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partition }) => ({ topic: name, partition, timestamp }))
   )
+  const offsets = await offsetsAt(remote, queries)
   try {
-    await setShareOffsets(remote, group, await offsetsAt(remote, queries))
+    await setShareOffsets(remote, group, offsets, { isInitial: true })
   } catch (error) {
     // The group exists but is not a share group. The first heartbeat will report that error.
     if (hasErrorCode(error, ErrorCode.GROUP_ID_NOT_FOUND)) return
-    // Another worker that starts at the same time has set the offsets.
-    if (hasErrorCode(error, ErrorCode.FENCED_STATE_EPOCH)) return
-    if (!hasErrorCode(error, ErrorCode.NON_EMPTY_GROUP)) throw error
-    for (const { name } of await unreadTopics(remote, group, topics)) {
-      const message = `group ${group} has running members, so its setting ${RESET} decides where it begins in topic ${name}`
-      warn(new MoldauError('ERR_REQUEST_FAILED', `${message}; by default it skips the existing records`))
-    }
+    // Other workers are running, or are setting offsets at the same time.
+    if (![ErrorCode.NON_EMPTY_GROUP, ErrorCode.FENCED_STATE_EPOCH].some(code => hasErrorCode(error, code))) throw error
   }
+  const unread = await unreadTopics(remote, group, topics)
+  if (unread.length === 0 || (await unlessDenied(startBySetting(remote, options), false))) return
+  for (const { name } of unread) {
+    const message = `group ${group} has running members, so its setting ${RESET} decides where it begins in topic ${name}`
+    warn(new MoldauError('ERR_REQUEST_FAILED', `${message}; by default it skips the existing records`))
+  }
+}
+
+/** For coordinators that set no offsets while the group has members. Returns true if the group starts at `from`. */
+async function startBySetting(remote: Remote, { group, from }: QueueOptions): Promise<boolean> {
+  const value = from === 'end' ? 'latest' : 'earliest'
+  const setting = await resetSetting(remote, group)
+  if (setting?.value !== value) {
+    if (setting === undefined || setting.isSetHere) return false
+    await alterSettings(remote, ofGroup(group), [{ name: RESET, value }], [])
+  }
+  await untilApplied(remote, group, view => view.settings.get(RESET)?.value === value)
+  return true
 }
 
 async function checkVersion(remote: Remote): Promise<void> {
@@ -88,7 +124,7 @@ async function unreadTopics(
   return topics.filter(each => !read.has(each.name))
 }
 
-async function hasResetSetting(remote: Remote, group: string): Promise<boolean> {
+async function resetSetting(remote: Remote, group: string): Promise<RemoteSetting | undefined> {
   const [settings = []] = await unlessDenied(settingsOf(remote, [ofGroup(group)], [RESET]), [])
-  return settings.some(each => each.isSetHere)
+  return settings[0]
 }

@@ -18,6 +18,7 @@ import { acquiredIn } from './acquired.ts'
 import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
 import { type Acknowledgements, HeldLocks, partitionKey, RETRY_MS, sourceKey } from './held-locks.ts'
 import { type Delivery, Lock, type SharePartition } from './lock.ts'
+import type { Rules } from './rules.ts'
 
 export interface SessionOptions {
   readonly groupId: string
@@ -26,6 +27,9 @@ export interface SessionOptions {
   readonly network: Network
   readonly clock: Clock
   readonly requestTimeoutMs: number
+  readonly requiresOrder: boolean
+  /** The rules for a leader that sends none. */
+  readonly derivedRules: () => Promise<Rules>
   readonly onDelivery: (delivery: Delivery) => void
   /** Called when a request has ended or a job was settled, because another request may be due then. */
   readonly onChange: () => void
@@ -36,6 +40,13 @@ export interface SessionOptions {
 
 type Fetched = ResponseOf<typeof shareFetch>['responses'][number]['partitions'][number]
 
+/** What applies to all records of a response. */
+interface Grant {
+  readonly rules: Rules
+  readonly receivedMs: number
+  readonly lockMs: number
+}
+
 /** The first version of ShareFetch and ShareAcknowledge with renewals and with an exact limit on the records. */
 export const SHARE_VERSION = 2
 const ACKNOWLEDGE_TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
@@ -45,6 +56,9 @@ const CLOSING_EPOCH = -1
 const EPOCH_MAX = 0x7fffffff
 /** The size limit of a fetch. A leader returns the first batch even if that batch exceeds the limit. */
 const FETCH_BYTES = 1024 * 1024
+/** If the leader does not say which records are isolated, those with this delivery count are. With the default delivery
+ *  limit, such a leader begins to isolate at the same count. */
+const ISOLATED_FROM_DELIVERY = 4
 const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: 'the response omits the partition' }
 
 export class Session implements LeaderState {
@@ -68,6 +82,8 @@ export class Session implements LeaderState {
   #throttleMs = 0
   /** The lock duration of the latest acquired records. */
   #lockMs = 0
+  /** True if the latest response on this connection has confirmed the order by key. */
+  #isOrdered = false
 
   constructor(address: Address, options: SessionOptions) {
     this.#address = address
@@ -111,6 +127,7 @@ export class Session implements LeaderState {
   disconnect(reason: string): void {
     this.#link?.close()
     this.#link = null
+    this.#isOrdered = false
     this.#epoch = OPENING_EPOCH
     this.#registered = new Map()
     this.locks.lose(this.locks.all, reason)
@@ -118,6 +135,10 @@ export class Session implements LeaderState {
 
   get #identity(): { groupId: string; memberId: string; shareSessionEpoch: number } {
     return { groupId: this.#o.groupId, memberId: this.#o.memberId, shareSessionEpoch: this.#epoch }
+  }
+
+  get #lacksOrder(): boolean {
+    return this.#o.requiresOrder && !this.#isOrdered
   }
 
   get #title(): string {
@@ -173,24 +194,37 @@ export class Session implements LeaderState {
       maxWaitMs,
       minBytes: 1,
       maxBytes: FETCH_BYTES,
-      maxRecords,
+      // A leader that does not know `requiresOrder` would use up deliveries of records that the worker must not run.
+      maxRecords: this.#lacksOrder ? 0 : maxRecords,
+      wantsRules: true,
+      requiresOrder: this.#o.requiresOrder,
       batchSize: maxRecords,
       shareAcquireMode: RECORD_LIMIT_MODE,
       topics: byTopic(added, each => ({ partitionIndex: each.partition, acknowledgementBatches: [] })),
       forgottenTopicsData: byTopic(forgotten, each => each.partition)
     }
     const timeoutMs = this.#o.requestTimeoutMs + this.#throttleMs + maxWaitMs
-    const response = await this.#connection().send(shareFetch, SHARE_VERSION, request, timeoutMs)
+    const link = this.#connection()
+    const response = await link.send(shareFetch, SHARE_VERSION, request, timeoutMs)
     this.#advanceEpoch(response)
+    const receivedMs = this.#o.clock.monotonicMs()
+    const rules = response.groupRules[0] ?? (await this.#o.derivedRules())
+    if (link !== this.#link) return
+    this.#isOrdered = rules.isOrdered
+    if (this.#lacksOrder) {
+      throw new MoldauError('ERR_CONFIG', `it does not order group ${this.#o.groupId} by key, so its jobs are not run`)
+    }
     this.emptyFetches++
     for (const [key, fetched] of byPartition(response.responses)) {
       const source = sources.get(key)
-      if (source !== undefined) this.#receive(source, fetched, response.acquisitionLockTimeoutMs)
+      if (source !== undefined)
+        this.#receive(source, fetched, { rules, receivedMs, lockMs: response.acquisitionLockTimeoutMs })
     }
-    this.fetchDueMs = startMs + Math.max(this.#throttleMs, fetchIntervalMs(this.emptyFetches))
+    this.fetchDueMs = startMs + Math.max(this.#throttleMs, fetchIntervalMs(this))
   }
 
-  #receive(source: SharePartition, fetched: Fetched, lockMs: number): void {
+  #receive(source: SharePartition, fetched: Fetched, { rules, receivedMs, lockMs }: Grant): void {
+    const context = { rules, nowMs: () => this.#o.clock.monotonicMs(), onSettled: this.#o.onChange }
     if (fetched.errorCode !== ErrorCode.NONE) {
       this.locks.fetchFailed(source, fetched)
       this.#o.onFailure(partitionError(source, fetched))
@@ -198,11 +232,12 @@ export class Session implements LeaderState {
     for (const part of acquiredIn(fetched.records ?? Buffer.alloc(0), fetched.acquiredRecords)) {
       this.emptyFetches = 0
       this.#lockMs = lockMs
-      const lock = new Lock(source, { firstOffset: part.firstOffset, lastOffset: part.lastOffset }, this.#o.onChange)
-      lock.extend(this.#o.clock.monotonicMs(), lockMs)
+      const lock = new Lock(source, { firstOffset: part.firstOffset, lastOffset: part.lastOffset }, context)
+      lock.extend(receivedMs, lockMs)
       this.locks.add(lock)
       if (part.kind === 'record') {
-        this.#o.onDelivery({ lock, job: lock.jobFor(part.record, part.deliveryCount) })
+        const isIsolated = rules.derived ? part.deliveryCount >= ISOLATED_FROM_DELIVERY : fetched.isIsolated
+        this.#o.onDelivery({ lock, isIsolated, job: lock.jobFor(part.record, part.deliveryCount) })
       } else if (part.kind === 'gap') {
         lock.settle('gap')
       } else {
@@ -218,9 +253,7 @@ export class Session implements LeaderState {
       partitions.map(({ source, locks }) => ({ ...source, locks })),
       ({ partition, locks }) => ({
         partitionIndex: partition,
-        acknowledgementBatches: locks.map(({ range, outcome, workerError }) => {
-          return { ...range, acknowledgeTypes: [ACKNOWLEDGE_TYPES[outcome ?? 'renew']], workerError }
-        })
+        acknowledgementBatches: locks.map(batchOf)
       })
     )
     const request = { ...this.#identity, isRenewAck: isRenewal, topics }
@@ -241,8 +274,21 @@ export class Session implements LeaderState {
         for (const lock of locks) lock.extend(nowMs, response.acquisitionLockTimeoutMs)
       } else {
         this.locks.confirm(locks)
+        // The outcome may have made a record available, such as the next one of its key.
+        this.emptyFetches = 0
+        this.fetchDueMs = Math.min(this.fetchDueMs, nowMs + this.#throttleMs)
       }
     }
+  }
+}
+
+function batchOf({ range, acknowledgement, workerError, delay }: Lock) {
+  return {
+    ...range,
+    acknowledgeTypes: [ACKNOWLEDGE_TYPES[acknowledgement]],
+    workerError,
+    delayMs: delay?.isDefault === false ? delay.ms : -1,
+    defaultDelayMs: delay?.isDefault ? delay.ms : -1
   }
 }
 

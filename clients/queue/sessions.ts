@@ -28,6 +28,11 @@ export class Sessions {
     return this.#all.every(each => !each.isBusy && !each.hasLocks)
   }
 
+  /** Like `isIdle`, but postponed releases do not count. */
+  get hasNoWork(): boolean {
+    return this.#all.every(each => !each.isBusy && each.locks.all.every(lock => lock.postponedUntilMs !== null))
+  }
+
   get #all(): readonly Session[] {
     return [...this.#sessions.values()]
   }
@@ -64,6 +69,11 @@ export class Sessions {
     }
   }
 
+  releasePostponed(): void {
+    for (const lock of this.#all.flatMap(each => each.locks.all)) lock.endPostponement()
+    this.schedule()
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.#all.filter(each => !each.isBusy).map(each => each.close()))
   }
@@ -78,6 +88,7 @@ export class Sessions {
     const nowMs = this.#o.clock.monotonicMs()
     for (const [address, session] of this.#sessions) {
       session.locks.expire(nowMs)
+      session.locks.endPostponements(nowMs)
       if (session.assigned.length > 0 || session.hasLocks || session.isBusy) continue
       session.disconnect('the session has no partitions')
       this.#sessions.delete(address)
@@ -96,7 +107,10 @@ export class Sessions {
    *  a job, and `schedule` is called when that request or job ends. */
   #setTimer(nowMs: number): void {
     const times = this.#all
-      .flatMap(({ fetchDueMs, locks }) => [fetchDueMs, ...locks.all.flatMap(each => [each.dueMs, each.expiresMs])])
+      .flatMap(({ fetchDueMs, locks }) => [
+        fetchDueMs,
+        ...locks.all.flatMap(each => [each.dueMs, each.expiresMs, each.postponedUntilMs ?? 0])
+      ])
       .filter(each => each > nowMs)
     this.#timer?.cancel()
     if (times.length === 0) return

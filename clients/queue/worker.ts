@@ -4,12 +4,15 @@ import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broke
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
+import { retryDelay } from './backoff.ts'
 import type { Job } from './job.ts'
+import { discardWarning, earlyWarning } from './job-warnings.ts'
 import { LastingFailures } from './lasting-failures.ts'
 import { type Delivery, errorText } from './lock.ts'
 import { Membership } from './membership.ts'
 import { type QueueOptions, usageError } from './options.ts'
 import { connectionOf, prepareGroup } from './preparation.ts'
+import { rulesReader } from './rules.ts'
 import { Sessions } from './sessions.ts'
 import { runTraced } from './tracing.ts'
 
@@ -17,10 +20,9 @@ const STOP_TIMEOUT_MS = 10_000
 /** How long a stopping worker waits for the responses to its last acknowledgements. The same timeout applies to leaving
  *  the group. */
 const LAST_REQUESTS_MS = 3000
-/** A record with at least this delivery count may be one that crashes workers, so the worker pauses fetching while it
- *  handles the record. Otherwise the crashes would also use up the last deliveries of other records. With the default
- *  delivery limit, the leader also isolates records with at least this delivery count, but only within one response. */
-const ISOLATED_FROM_DELIVERY = 4
+/** How long a job of an ordered queue waits for an earlier handler of its key that has lost its lock or timed out.
+ *  Without a limit, a handler that never returns would stop its key forever. */
+const STALE_HANDLER_MS = 30_000
 /** The maximum time for which an isolated job pauses fetching, so that a long job does not leave the worker's other
  *  capacity unused. */
 const ISOLATION_MS = 10_000
@@ -38,8 +40,12 @@ export class Worker {
   readonly #fetched: Delivery[] = []
   /** The number of jobs that the application has received and not finished. */
   #inWork = 0
-  /** The number of isolated jobs (see ISOLATED_FROM_DELIVERY). The worker does not fetch while there are any. */
+  /** The number of jobs that may have crashed earlier workers. The worker does not fetch while there are any, because
+   *  a crash would also use up deliveries of the other records. */
   #isolated = 0
+  /** In an ordered queue, the latest job of each key whose handler has not returned. */
+  readonly #runningByKey = new Map<string, Job>()
+  #hasReportedPostponing = false
   #wantsJob = false
   #isStopping = false
   #failure: Error | null = null
@@ -55,8 +61,9 @@ export class Worker {
 
   async *jobs(): AsyncGenerator<Job, void, undefined> {
     const isSequential = this.#o.concurrency === undefined
-    for await (const { job, lock } of this.#deliveries(isSequential)) {
-      this.#countUntil(lock.ended)
+    for await (const delivery of this.#deliveries(isSequential)) {
+      const { job, lock } = delivery
+      this.#countUntil(this.#withTimeout(delivery, lock.ended).then(() => lock.ended))
       yield job
       // Throws if a sequential loop has not settled its job. Waiting for the job would block forever, and releasing it
       // automatically would use up the deliveries of every record.
@@ -77,19 +84,68 @@ export class Worker {
     return this.#lifetime
   }
 
-  async #handle({ job, lock }: Delivery, handler: (job: Job) => unknown): Promise<void> {
+  async #handle(delivery: Delivery, handler: (job: Job) => unknown): Promise<void> {
+    const { job, lock } = delivery
+    const key =
+      lock.rules.isOrdered && job.key !== null ? `${job.topic}:${job.partition}:${job.key.toString('latin1')}` : null
+    if (key !== null && this.#runningByKey.has(key)) await this.#awaitEarlierHandler(key, delivery)
+    if (lock.isOpen) {
+      if (key !== null) this.#runningByKey.set(key, job)
+      const returned = this.#call(delivery, handler).then(() => {
+        if (key === null || this.#runningByKey.get(key) !== job) return
+        this.#runningByKey.delete(key)
+        this.#changed()
+      })
+      await this.#withTimeout(delivery, returned)
+    }
+    const lost = await lock.ended
+    if (lost !== null) this.#warn(lost)
+  }
+
+  async #awaitEarlierHandler(key: string, { lock }: Delivery): Promise<void> {
+    const isOver = (): boolean => !this.#runningByKey.has(key) || !lock.isOpen
+    await this.#until(isOver, STALE_HANDLER_MS)
+    if (isOver()) return
+    const message = `the job starts although an earlier handler of its key is still running after ${STALE_HANDLER_MS} ms`
+    this.#warn(new MoldauError('ERR_TIMEOUT', `${lock.title}: ${message}`))
+  }
+
+  async #call(delivery: Delivery, handler: (job: Job) => unknown): Promise<void> {
+    const { job, lock } = delivery
     try {
       await runTraced(handler, job, this.#o.group)
       lock.settle('accept')
     } catch (cause) {
-      lock.settle('release', cause)
+      this.#retry(delivery, cause)
       const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${errorText(cause)}`
-      // If the lock was lost, only the lost lock is reported (below), because that is usually why the handler has
-      // failed.
+      // A lost lock or a timeout has its own warning, and is usually why the handler has failed.
       if (!job.signal.aborted) this.#warn(new Error(message, { cause }))
     }
-    const lost = await lock.ended
-    if (lost !== null) this.#warn(lost)
+  }
+
+  #retry({ job, lock }: Delivery, cause: unknown): void {
+    lock.settle('release', cause, retryDelay(this.#o.backoff, job.deliveryCount, Math.random()))
+  }
+
+  /** Resolves when `work` has ended or the job has timed out. */
+  #withTimeout(delivery: Delivery, work: Promise<unknown>): Promise<unknown> {
+    const { jobTimeoutMs } = this.#o
+    if (jobTimeoutMs === undefined) return work
+    return new Promise<void>(resolve => {
+      const timer = this.#clock.after(jobTimeoutMs, () => {
+        const { job, lock } = delivery
+        const reason = `the job timed out after ${jobTimeoutMs} ms`
+        const error = new MoldauError('ERR_TIMEOUT', `${lock.title}: ${reason} in delivery ${job.deliveryCount}`)
+        this.#retry(delivery, reason)
+        lock.abort(error)
+        this.#warn(error)
+        resolve()
+      })
+      void work.then(() => {
+        timer.cancel()
+        resolve()
+      })
+    })
   }
 
   #countUntil(finished: Promise<unknown>): void {
@@ -130,7 +186,22 @@ export class Worker {
 
   #receive(delivery: Delivery): void {
     this.#fetched.push(delivery)
-    if (delivery.job.deliveryCount < ISOLATED_FROM_DELIVERY) return
+    const early = this.#o.delays === false ? null : earlyWarning(delivery, Date.now())
+    if (early !== null) this.#warn(early)
+    void delivery.lock.ended.then(lost => this.#reportEnd(delivery, lost !== null))
+    if (delivery.isIsolated) this.#isolate(delivery)
+  }
+
+  #reportEnd(delivery: Delivery, isLost: boolean): void {
+    const discard = discardWarning(delivery, isLost)
+    if (discard !== null) this.#warn(discard)
+    if (delivery.lock.postponedUntilMs === null || this.#hasReportedPostponing) return
+    this.#hasReportedPostponing = true
+    const message = 'the broker cannot delay a released job, so this worker keeps such jobs locked until they are due'
+    this.#warn(new MoldauError('ERR_UNSUPPORTED_VERSION', `${message}; their delays end if the worker stops`))
+  }
+
+  #isolate(delivery: Delivery): void {
     this.#isolated++
     let hasEnded = false
     void delivery.lock.ended.then(() => {
@@ -180,6 +251,8 @@ export class Worker {
     const sessions = new Sessions({
       ...connection,
       ...member,
+      requiresOrder: this.#o.order === 'key',
+      derivedRules: rulesReader(remote, this.#o.group, this.#clock),
       wanted: () => this.#wanted(),
       onDelivery: delivery => this.#receive(delivery),
       onChange: () => this.#changed()
@@ -190,8 +263,9 @@ export class Worker {
   }
 
   async #finish(sessions: Sessions): Promise<void> {
-    await this.#until(() => sessions.isIdle && this.#inWork === 0, this.#o.stopTimeoutMs ?? STOP_TIMEOUT_MS)
+    await this.#until(() => sessions.hasNoWork && this.#inWork === 0, this.#o.stopTimeoutMs ?? STOP_TIMEOUT_MS)
     sessions.releaseOpen()
+    sessions.releasePostponed()
     await this.#until(() => sessions.isIdle, LAST_REQUESTS_MS)
     let hasLeft = false
     void Promise.all([sessions.close(), this.#membership?.leave()]).then(() => {

@@ -37,11 +37,13 @@ export async function shareOffsets(
 }
 
 /** Creates the group if it does not exist. For these partitions, the group forgets the delivery counts and which
- *  records are finished. Fails with NON_EMPTY_GROUP while the group has members. */
+ *  records are finished. Fails with NON_EMPTY_GROUP while the group has members, unless `isInitial` is set and the
+ *  coordinator knows that field. */
 export async function setShareOffsets(
   remote: Remote,
   groupId: string,
-  offsets: readonly (TopicPartition & { readonly offset: Offset })[]
+  offsets: readonly (TopicPartition & { readonly offset: Offset })[],
+  { isInitial = false } = {}
 ): Promise<void> {
   const topics = [...groupedBy(offsets, each => each.topic)].map(([topicName, partitions]) => ({
     topicName,
@@ -51,7 +53,7 @@ export async function setShareOffsets(
     const response = await remote.toCoordinator(
       groupId,
       alterShareGroupOffsets,
-      { groupId, topics },
+      { groupId, topics, isInitial },
       each => each.errorCode
     )
     if (response.errorCode !== ErrorCode.NONE) {

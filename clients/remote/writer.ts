@@ -37,6 +37,8 @@ export interface WriterOptions {
   readonly compression?: Codec
   /** Called when records are acknowledged, with the total number of records acknowledged so far. */
   readonly onAcknowledged?: (total: number, topic: string, origins: readonly (number | null)[]) => void
+  /** If present, a record that is too large is reported here and left out, and the other records are written. */
+  readonly onTooLarge?: (error: RefusedRecord) => void
 }
 
 interface QueuedRecord extends RecordDraft {
@@ -216,7 +218,9 @@ export class RecordWriter {
       const { length } = records
       if (length === 1) {
         const refusal = new ResponseError(code, `topic ${topic}: a record of ${batch.length} bytes`)
-        throw new RefusedRecord(origins[0] ?? null, refusal)
+        const error = new RefusedRecord(origins[0] ?? null, refusal)
+        if (this.#o.onTooLarge === undefined) throw error
+        return this.#o.onTooLarge(error)
       }
       // The topic's limit is smaller than BATCH_BYTES, so the batch is sent in two halves.
       await this.#append(queue, records.slice(0, length >> 1))

@@ -1,6 +1,6 @@
 // AlterShareGroupOffsets, API key 91 (KIP-932).
 
-import { api, array, i16, i32, i64, text, uuid } from '../schema.ts'
+import { api, array, bool, i16, i32, i64, text, uuid } from '../schema.ts'
 
 /** Sets the start offsets of a share group. */
 export const alterShareGroupOffsets = api({
@@ -17,7 +17,9 @@ export const alterShareGroupOffsets = api({
         partitionIndex: i32,
         startOffset: i64
       })
-    })
+    }),
+    /** moldau's own: the group may have members. In that case, topics that it already reads are left as they are. */
+    isInitial: bool.tag(1000, 0)
   },
   response: {
     throttleTimeMs: i32,

@@ -1,4 +1,5 @@
-// AlterShareGroupOffsets and DeleteShareGroupOffsets (KIP-932). Both need a group without members.
+// AlterShareGroupOffsets and DeleteShareGroupOffsets (KIP-932). Both need a group without members, except for
+// the first offsets of a topic.
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import type { deleteShareGroupOffsets } from '../../../protocol/messages/delete-share-group-offsets.ts'
@@ -7,7 +8,14 @@ import type { Offset } from '../../../protocol/types.ts'
 import type { StateResult } from '../../shares/state/persister.ts'
 import { type Context, invalid, type Job, Refusal, type Topic } from '../assigned/context.ts'
 import { followTopics } from '../assigned/target.ts'
-import { BY_RESET_POLICY, deleteStates, initialize, requireEmpty } from './partition-states.ts'
+import {
+  BY_RESET_POLICY,
+  deleteStates,
+  type Failures,
+  initialize,
+  requireEmpty,
+  type TopicStart
+} from './partition-states.ts'
 import type { ShareGroupState } from './state.ts'
 
 type Alter = typeof alterShareGroupOffsets
@@ -40,13 +48,10 @@ export function alterOffsets(
     })
     return { topicName, topicId: topic?.topicId, partitions: results }
   })
+  if (!request.isInitial) requireEmpty(group)
   return begin<ResponseDraft<Alter>>(group, context, async job => {
-    const failures = await initialize(
-      group,
-      job,
-      Array.from(starts, ([topic, offsets]) => ({ topic, offsets })),
-      'reset'
-    )
+    const asked = Array.from(starts, ([topic, offsets]) => ({ topic, offsets }))
+    const failures = await (request.isInitial ? setInitial(group, job, asked) : initialize(group, job, asked, 'reset'))
     if (failures instanceof Refusal) return failures
     const responses = checked.map(topic => ({
       ...topic,
@@ -54,6 +59,18 @@ export function alterOffsets(
     }))
     return { responses }
   })
+}
+
+async function setInitial(
+  group: ShareGroupState,
+  job: Job,
+  starts: readonly TopicStart[]
+): Promise<Failures | Refusal> {
+  // Only a reset reaches a partition that has a state without a start offset. A member can join while it runs.
+  const reset = await initialize(group, job, starts, 'reset')
+  if (!(reset instanceof Refusal) || reset.errorCode !== ErrorCode.NON_EMPTY_GROUP) return reset
+  const unread = starts.filter(({ topic }) => !group.initialized.has(topic.topicId))
+  return await initialize(group, job, unread, 'subscription')
 }
 
 function startRefusal(topic: Topic | undefined, { partitionIndex, startOffset }: AskedStart): StateResult | null {
@@ -72,6 +89,7 @@ export function deleteOffsets(
     topicName,
     topicId: context.topics.byName.get(topicName)?.topicId
   }))
+  requireEmpty(group)
   return begin<ResponseDraft<Delete>>(group, context, async job => {
     const listed = group.listedTopicIds
     const failures = await deleteStates(
@@ -89,7 +107,6 @@ export function deleteOffsets(
 }
 
 function begin<T>(group: ShareGroupState, { jobs }: Context, respond: (job: Job) => Promise<T>): Begun<T> {
-  requireEmpty(group)
   const response = new Promise<T>((resolve, reject) => {
     jobs.push({ name: 'offsets', work: job => group.inTurn(() => respond(job)).then(resolve, reject) })
   })

@@ -109,7 +109,7 @@ export async function shareGroupOf(
         })
       )
       const begun = await o.groups.ask(ShareGroup, groupId, true, (group, context) =>
-        alterOffsets(group, context, { groupId, topics })
+        alterOffsets(group, context, { groupId, topics, isInitial: false })
       )
       if (begun instanceof Refusal) return begun.errorCode
       const { errorCode, responses = [] } = await begun.response

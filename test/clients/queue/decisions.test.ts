@@ -2,11 +2,14 @@
 import fc from 'fast-check'
 import { test } from 'tap'
 import { acquiredIn } from '../../../clients/queue/acquired.ts'
+import { retryDelay } from '../../../clients/queue/backoff.ts'
 import { type LeaderState, LONG_POLL_MS, planFetches } from '../../../clients/queue/fetch-plan.ts'
 import { HeldLocks, RETRY_MS } from '../../../clients/queue/held-locks.ts'
 import { LastingFailures } from '../../../clients/queue/lasting-failures.ts'
 import { Lock } from '../../../clients/queue/lock.ts'
+import { type NewJob, recordsOf } from '../../../clients/queue/new-job.ts'
 import { checkArguments } from '../../../clients/queue/options.ts'
+import { rulesFrom } from '../../../clients/queue/rules.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
@@ -14,11 +17,11 @@ import { shows } from '../../harness/shows.ts'
 const IDLE: LeaderState = { requested: 0, isBusy: false, hasLocks: false, emptyFetches: 1, fetchDueMs: 0 }
 const WRONG_STATE = { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: null }
 
-function hold(held: HeldLocks, offset: number): Lock {
+function hold(held: HeldLocks, offset: number, rules = rulesFrom([])): Lock {
   const lock = new Lock(
     { topic: 'orders', topicId: 'id', partition: 0 },
     { firstOffset: offset, lastOffset: offset },
-    () => {}
+    { rules, nowMs: () => 0, onSettled: () => {} }
   )
   lock.extend(0, 30_000)
   held.add(lock)
@@ -110,6 +113,49 @@ test('if a renewal is refused, the worker keeps the lock until it expires or the
   t.notOk(second.isOpen)
 })
 
+test('the backoff grows from a second to minutes, with jitter and a maximum', async t => {
+  const delays = (random: number) => [1, 2, 3, 4, 5, 999].map(count => retryDelay(undefined, count, random).ms / 1000)
+  t.strictSame(delays(0), [1, 6, 36, 216, 900, 900])
+  t.strictSame(delays(1), [1.2, 7.2, 43.2, 259.2, 900, 900])
+  t.strictSame(retryDelay({ firstMs: 0 }, 999, 1), { ms: 0, isDefault: false })
+})
+
+test('if the leader cannot delay a release, the lock is renewed until the delay ends or obstructs other jobs', async t => {
+  const held = new HeldLocks()
+  const ownBackoff = rulesFrom([{ name: 'moldau.share.retry.backoff.ms', value: '0', isSetHere: true }])
+  hold(held, 0).settle('release', '', { ms: 5000, isDefault: true })
+  hold(held, 1).settle('release', '', { ms: 5000, isDefault: false })
+  hold(held, 2, ownBackoff).settle('release', '', { ms: 5000, isDefault: true })
+  const sentAt = (nowMs: number): string => {
+    held.endPostponements(nowMs)
+    return held.all.map(each => each.acknowledgement).join()
+  }
+  t.equal(sentAt(4999), 'renew,renew,release')
+  const far = hold(held, 1500)
+  far.settle('accept')
+  held.confirm([far])
+  t.equal(sentAt(4999), 'release,renew,release')
+  t.equal(sentAt(5000), 'release,release,release')
+})
+
+test('a job that cannot be added as given is refused', async t => {
+  const cases: [object, RegExp][] = [
+    [{ value: {} }, /JSON.stringify/],
+    [{ delay: 5 }, /no option 'delay'/],
+    [{ delayMs: Number.NaN }, /milliseconds/],
+    [{ at: new Date('soon') }, /a Date/],
+    [{ at: 1_800_000_000 }, /milliseconds since 1970/],
+    [{ at: new Date(), delayMs: 1 }, /not both/],
+    [{ key: 7 }, /a string or bytes/],
+    [{ topic: undefined }, /one of the queue's topics: a, b/]
+  ]
+  for (const [job, message] of cases)
+    t.throws(() => recordsOf([{ value: '', topic: 'a', ...job } as NewJob], ['a', 'b'], 0), {
+      code: 'ERR_USAGE',
+      message
+    })
+})
+
 test('a worker reports a continuing failure once per outage', async t => {
   const failures = new LastingFailures()
   t.strictSame(
@@ -126,6 +172,10 @@ test('queue() refuses invalid arguments with a message that says how to fix them
     [{ groupId: 'g' }, /no option 'groupId'; use 'group'/],
     [{ group: 'g', concurency: 2 }, /the options are group, bootstrap, concurrency/],
     [{ group: 'g', concurrency: '4' }, /a whole number from 1 to 10000, but it is '4'/],
+    [{ group: 'g', attempts: 1 }, /at least 2/],
+    [{ group: 'g', order: true }, /must be 'key'/],
+    [{ group: 'g', backoff: { delay: 5 } }, /the options are firstMs, factor, maxMs/],
+    [{ group: 'g', jobTimeoutMs: 0 }, /a positive number/],
     [{ group: 'g', from: 'earliest' }, /'start' or 'end'/],
     [{ group: 'g', signal: new AbortController() }, /an AbortSignal/],
     [{ group: 'g', properties: 'password=secret' }, /numbers or booleans$/]

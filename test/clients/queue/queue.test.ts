@@ -5,6 +5,7 @@ import { nodeNetwork } from '../../../broker/net/network.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { type Job, queue } from '../../../clients/index.ts'
 import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
+import { rulesFrom } from '../../../clients/queue/rules.ts'
 import { Session } from '../../../clients/queue/session.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
@@ -180,6 +181,8 @@ test("a worker's share session requests no records from a broker until that brok
       network: nodeNetwork,
       clock: systemClock,
       requestTimeoutMs: LIMIT_MS,
+      requiresOrder: false,
+      derivedRules: async () => rulesFrom([]),
       onDelivery: ignore,
       onChange: ignore,
       onFailure: ignore,

@@ -94,14 +94,15 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
   async 'run() releases a job whose handler throws, until the delivery limit'(stage) {
     await stage.set('share.delivery.count.limit', '2')
     await stage.fill(['bad', 'good'])
-    const jobs = stage.queue()
+    const jobs = stage.queue({ backoff: { firstMs: 0 } })
     const handled: string[] = []
     await jobs.run(job => {
       if (handled.push(titleOf(job)) === 3) void jobs.close()
       if (job.text === 'bad') throw new Error('no such customer')
     })
     assert.deepEqual(handled.sort(), ['bad#1', 'bad#2', 'good#1'])
-    assert.match(String(stage.warnings.at(-1)), /offset 0: the handler failed in delivery 2: no such customer/)
+    assert.match(String(stage.warnings.at(-2)), /offset 0: the handler failed in delivery 2: no such customer/)
+    assert.match(String(stage.warnings.at(-1)), /offset 0: the job is discarded after 2 attempts \(no such customer/)
     await stage.finished()
   },
 

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { Value } from 'typebox/value'
 import { Group } from '../../../clients/console/contract/groups.ts'
-import { queue } from '../../../clients/index.ts'
+import { type QueueOptions, queue } from '../../../clients/index.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
@@ -17,7 +17,7 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await ask(ADMIN, 'POST /api/topics', { name: 'orders', partitions: 1 })
   await ask(ADMIN, 'POST /api/topics/orders/records', { value: 'a' })
   await ask(ADMIN, 'PATCH /api/groups/billing', { deadLetterTopic: '' })
-  const rejectOne = async (password = bob.auth.slice('bob:'.length)): Promise<void> => {
+  const open = (options: Partial<QueueOptions>, password = bob.auth.slice('bob:'.length)) => {
     const properties = {
       'security.protocol': 'SASL_SSL',
       'ssl.truststore.type': 'PEM',
@@ -25,7 +25,10 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
       'sasl.mechanism': 'SCRAM-SHA-512',
       'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="${password}";`
     }
-    for await (const job of queue('orders', { group: 'billing', bootstrap, properties })) return await job.reject()
+    return queue('orders', { group: 'billing', bootstrap, properties, ...options })
+  }
+  const rejectOne = async (password?: string, options: Partial<QueueOptions> = {}): Promise<void> => {
+    for await (const job of open(options, password)) return await job.reject()
   }
   await t.rejects(rejectOne('wrong'), { code: 'ERR_AUTHENTICATION' })
   await t.rejects(rejectOne(), /topic orders: this user lacks/)
@@ -37,6 +40,8 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it fetches')
   await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
   await rejectOne()
+  await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*DESCRIBE_CONFIGS on the group/)
+  await t.rejects(open({}).add('b'), /lacks the permission WRITE/)
 
   const view = async (caller: typeof bob): Promise<Group> =>
     JSON.parse((await ask(caller, 'GET /api/groups/billing')).text)
@@ -60,4 +65,9 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   }
   shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: /"sent":1,/ })
   t.equal((await view(ADMIN)).partitions[0]?.end, 2)
+
+  await t.rejects(rejectOne(undefined, { attempts: 3 }), /cannot apply 'attempts'.*ALTER_CONFIGS on the group/)
+  await t.resolves(rejectOne(undefined, { attempts: 5, deadLetters: true }), 'matching settings are not written')
+  await t.resolves(open({}).add('b', { delayMs: 60_000 }))
+  await t.rejects(open({ group: 'other' }).add('b', { delayMs: 60_000 }), /DESCRIBE_CONFIGS on the group/)
 })

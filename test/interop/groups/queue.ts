@@ -5,8 +5,9 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../clients/commands/command-process.ts'
+import { POLICY_SCENARIOS } from '../../clients/queue/policy-scenarios.ts'
 import { SCENARIOS, surviveFaults } from '../../clients/queue/scenarios.ts'
-import { QUEUE_SETTINGS, Stage } from '../../clients/queue/stage.ts'
+import { numbers, QUEUE_SETTINGS, Stage, titleOf } from '../../clients/queue/stage.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
 import { noTools } from '../java/tools.ts'
@@ -24,6 +25,18 @@ const TIMED_SCENARIOS: typeof SCENARIOS = {
     await stage.finished()
   },
 
+  async 'a delay that is longer than the lock is kept'(stage) {
+    await stage.set('share.record.lock.duration.ms', String(LOCK_MS))
+    await stage.fill(['a'])
+    const next = stage.worker()
+    const job = await next()
+    const early = sleep(1.5 * LOCK_MS, 'nothing')
+    await job.release({ delayMs: 2 * LOCK_MS })
+    const again = next()
+    assert.equal(await Promise.race([early, again]), 'nothing')
+    assert.equal(titleOf(await again), 'a#2')
+  },
+
   async 'a lock expires if the group forbids renewals'(stage) {
     await stage.set('share.record.lock.duration.ms', String(LOCK_MS))
     await stage.set('share.renew.acknowledge.enable', 'false')
@@ -32,6 +45,23 @@ const TIMED_SCENARIOS: typeof SCENARIOS = {
     await once(job.signal, 'abort')
     await assert.rejects(job.accept(), { code: 'ERR_LOCK_LOST' })
     assert.deepEqual(await stage.take(1), ['a#2'])
+  }
+}
+
+const KAFKA_SCENARIOS: typeof SCENARIOS = {
+  async 'order and delayed jobs are refused'(stage) {
+    await stage.fill([])
+    const unsupported = { code: 'ERR_UNSUPPORTED_VERSION' }
+    await assert.rejects(stage.worker({ order: 'key' })(), unsupported)
+    await assert.rejects(stage.worker({ delays: true })(), unsupported)
+    await assert.rejects(stage.queue().add('a', { delayMs: 60_000 }), unsupported)
+  },
+
+  async 'the default backoff of a failing job does not stop its partition'(stage) {
+    await stage.set('share.partition.max.record.locks', '100')
+    await stage.fill(numbers(300))
+    void stage.queue({ concurrency: 8 }).run(job => assert.notEqual(job.text, '0'))
+    await stage.finished()
   }
 }
 
@@ -56,7 +86,13 @@ async function commands(stage: Stage): Promise<void> {
 }
 
 async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: Checks): Promise<void> {
-  for (const [index, [title, scenario]] of Object.entries({ ...SCENARIOS, ...TIMED_SCENARIOS }).entries()) {
+  const ofKind = kind === 'kafka' ? KAFKA_SCENARIOS : {}
+  for (const [index, [title, scenario]] of Object.entries({
+    ...SCENARIOS,
+    ...POLICY_SCENARIOS,
+    ...TIMED_SCENARIOS,
+    ...ofKind
+  }).entries()) {
     await checks.check(`${kind}: ${title}`, () => Stage.use(bootstrap, `queue-${index}-${tag}`, scenario))
   }
   const { out } = await run({ bootstrap }, ['config', 'get', 'group:any', '--all'])

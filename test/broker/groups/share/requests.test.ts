@@ -25,7 +25,7 @@ function failOnce(persister: Persister, method: 'initialize' | 'delete'): void {
   Object.assign(persister, { [method]: failing })
 }
 
-test("members of a share group divide the partitions, and the group's size limit and timeouts apply", async t => {
+test("members of a share group share the partitions, and the group's size limit and timeouts apply", async t => {
   const { world, group } = await shareGroupOn(
     t,
     'group.share.max.size=3',
@@ -52,13 +52,13 @@ test("members of a share group divide the partitions, and the group's size limit
   pass(700)
   for (const memberId of 'abc') await group.beat(memberId)
   const { members, history } = await group.describe()
-  t.strictSame(members.map(each => each.assignment.topicPartitions[0]?.partitions.join()).sort(), ['0', '0,1', '1'])
+  t.strictSame(members.map(each => each.assignment.topicPartitions[0]?.partitions.join()).sort(), ['0,1', '0,1', '0,1'])
   t.match(history.map(each => each.reason).join(), /member a .*joined.*partitions were initialized.*member c .*joined/)
   await group.leave('c')
   pass(1500)
   await group.beat('b')
   pass(700)
-  await group.untilAssigned('b', '0,1')
+  await until(async () => (await group.describe()).members.length === 1, 'the removal of a')
   t.equal(await group.beat('a'), 'UNKNOWN_MEMBER_ID')
 })
 

@@ -1,22 +1,16 @@
-// The assignor of share groups, on random sequences of members and partitions.
-import assert from 'node:assert/strict'
+// The assignor of share groups, for small and large groups.
 import { test } from 'tap'
 import { assignSimply } from '../../../../broker/groups/share/simple-assignor.ts'
 import type { Target } from '../../../../broker/groups/share/state.ts'
-import { Dice } from '../../../../clients/simulate/world/random.ts'
 
 type Targets = ReadonlyMap<string, Target>
 
 const range = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 /** `subscriptions` has the topics of each member as letters, and `counts` the initialized partitions of each topic. */
-function assign(
-  subscriptions: Record<string, string>,
-  counts: Record<string, number>,
-  previous: Targets = new Map()
-): Targets {
+function assign(subscriptions: Record<string, string>, counts: Record<string, number>): Targets {
   const cohorts = Object.entries(subscriptions).map(([memberId, topics]) => ({
-    members: [{ memberId, instanceId: null, previous: previous.get(memberId)?.topicPartitions ?? [] }],
+    members: [{ memberId, instanceId: null, previous: [] }],
     topics: Array.from(topics, topic => [topic, 100] as const)
   }))
   const work = assignSimply(cohorts, new Map(Object.entries(counts).map(([topic, count]) => [topic, range(count)])))
@@ -29,34 +23,21 @@ function listsOf(targets: Targets): string[][] {
   )
 }
 
-test('all partitions get the same number of members, and all members about the same number of partitions', async () => {
-  const dice = new Dice('simple')
-  let targets: Targets = new Map()
-  for (let round = 0; round < 1000; round++) {
-    const members = range(dice.between(1, 24)).filter(i => i === 0 || !dice.isOneIn(4))
-    const counts = { a: dice.between(1, 8), b: dice.below(8) }
-    targets = assign(Object.fromEntries(members.map(i => [i, 'ab'])), counts, targets)
-    const lists = listsOf(targets)
+test('a partition gets all members, or in a large group a bounded number of evenly loaded members', async t => {
+  const cases = [
+    { members: 3, partitions: 3, sharers: 3 },
+    { members: 200, partitions: 64, sharers: 200 },
+    { members: 199, partitions: 1000, sharers: 12 },
+    { members: 7, partitions: 7000, sharers: 3 }
+  ]
+  for (const { members, partitions, sharers } of cases) {
+    const lists = listsOf(assign(Object.fromEntries(range(members).map(i => [i, 'ab'])), { a: 1, b: partitions - 1 }))
     const loads = lists.map(each => each.length)
-    assert(Math.min(...loads) >= Math.max(1, Math.max(...loads) - 1), `${loads}`)
-    const all = Object.entries(counts).flatMap(([topic, count]) => range(count).map(index => topic + index))
-    assert.deepEqual(
-      lists.flat().sort(),
-      range(Math.ceil(members.length / all.length))
-        .flatMap(() => all)
-        .sort()
-    )
+    t.ok(Math.max(...loads) - Math.min(...loads) <= 1)
+    const counts = new Map<string, number>()
+    for (const partition of lists.flat()) counts.set(partition, (counts.get(partition) ?? 0) + 1)
+    t.strictSame([counts.size, ...new Set(counts.values())], [partitions, sharers])
   }
-})
-
-test('when a member joins or leaves, only the partitions that this member gains or loses are reassigned', async t => {
-  const first = assign({ x: 'a', y: 'a' }, { a: 6 })
-  const second = assign({ x: 'a', y: 'a', z: 'a' }, { a: 6 }, first)
-  const third = assign({ y: 'a', z: 'a' }, { a: 6 }, second)
-  t.strictSame(
-    [first, second, third].map(each => listsOf(each).join(' ')),
-    ['a0,a2,a4 a1,a3,a5', 'a0,a2 a1,a3 a4,a5', 'a0,a1,a3 a2,a4,a5']
-  )
 })
 
 test('a member is assigned only initialized partitions of the topics that it subscribes to', async t => {

@@ -1,0 +1,139 @@
+// Adds jobs to a queue, in the order of the calls. The calls that arrive while a write is in flight share the next one.
+// The connections stay open for further calls, but do not keep the process alive.
+import type { Socket } from 'node:net'
+import type { Network } from '../../broker/net/network.ts'
+import { keepingAlive } from '../../broker/runtime/clock.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { notBeforeOf } from '../../protocol/not-before.ts'
+import { Remote } from '../remote/remote.ts'
+import { type OutgoingRecord, RecordWriter } from '../remote/writer.ts'
+import type { QueueOptions } from './options.ts'
+import { brokerViews, namingOptions, SETTING_OF_OPTION } from './policy.ts'
+import { connectionOf } from './preparation.ts'
+
+interface Call {
+  readonly records: readonly OutgoingRecord[]
+  unacknowledged: number
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+interface Producer {
+  readonly remote: Remote
+  readonly writer: RecordWriter
+  readonly openedMs: number
+  delaysCheckedMs: number
+}
+
+/** A producer is replaced at this age, so that it finds added partitions. The default of Java's metadata.max.age.ms. */
+const PRODUCER_AGE_MS = 300_000
+const DELAYS_CHECK_MS = 10_000
+
+export class JobWriter {
+  readonly #o: QueueOptions
+  readonly #waiting: Call[] = []
+  /** The calls whose records are being written. A record's origin is the index of its call. */
+  #writing: readonly Call[] = []
+  #lastWork: Promise<void> = Promise.resolve()
+  #producer: Producer | null = null
+
+  constructor(options: QueueOptions) {
+    this.#o = options
+  }
+
+  async add(records: readonly OutgoingRecord[]): Promise<void> {
+    if (records.length === 0) return
+    await new Promise<void>((resolve, reject) => {
+      this.#waiting.push({ records, unacknowledged: records.length, resolve, reject })
+      if (this.#waiting.length === 1) this.#lastWork = keepingAlive(this.#lastWork.then(() => this.#writeWaiting()))
+    })
+  }
+
+  /** Waits for the earlier calls. A later call connects again. */
+  close(): Promise<void> {
+    this.#lastWork = this.#lastWork.then(() => this.#disconnect())
+    return this.#lastWork
+  }
+
+  async #writeWaiting(): Promise<void> {
+    this.#writing = this.#waiting.splice(0)
+    if (this.#writing.length === 0) return
+    try {
+      if (performance.now() - (this.#producer?.openedMs ?? 0) > PRODUCER_AGE_MS) this.#disconnect()
+      this.#producer ??= await this.#connect()
+      await this.#refuseUnkeptDelays(this.#producer)
+      await this.#write(this.#producer.writer)
+    } catch (error) {
+      // The waiting calls fail too, because their jobs would otherwise be stored without the earlier jobs of their keys.
+      for (const call of [...this.#writing, ...this.#waiting.splice(0)]) call.reject(error)
+      this.#disconnect()
+    }
+    this.#writing = []
+  }
+
+  async #write(writer: RecordWriter): Promise<void> {
+    try {
+      for (const [origin, { records }] of this.#writing.entries()) {
+        for (const record of records) await writer.write({ ...record, origin })
+      }
+    } finally {
+      await writer.flush()
+    }
+  }
+
+  async #refuseUnkeptDelays(producer: Producer): Promise<void> {
+    if (performance.now() - producer.delaysCheckedMs < DELAYS_CHECK_MS) return
+    const nowMs = Date.now()
+    const delayed = new Set(
+      this.#writing.filter(call => call.records.some(each => notBeforeOf(each.headers ?? []) > nowMs))
+    )
+    if (delayed.size === 0) return
+    try {
+      await checkDelays(producer.remote, this.#o)
+      producer.delaysCheckedMs = performance.now()
+    } catch (error) {
+      for (const call of delayed) call.reject(error)
+      this.#writing = this.#writing.filter(call => !delayed.has(call))
+    }
+  }
+
+  async #connect(): Promise<Producer> {
+    const connection = await connectionOf(this.#o)
+    const remote = await Remote.connect({ ...connection, network: unreferenced(connection.network) })
+    try {
+      const writer = await RecordWriter.open(remote, {
+        onAcknowledged: (_total, _topic, origins) => {
+          for (const origin of origins) {
+            const call = this.#writing[origin as number] as Call
+            if (--call.unacknowledged === 0) call.resolve()
+          }
+        },
+        onTooLarge: error => this.#writing[error.origin as number]?.reject(error)
+      })
+      return { remote, writer, openedMs: performance.now(), delaysCheckedMs: Number.NEGATIVE_INFINITY }
+    } catch (error) {
+      remote.close()
+      throw error
+    }
+  }
+
+  #disconnect(): void {
+    this.#producer?.remote.close()
+    this.#producer = null
+  }
+}
+
+async function checkDelays(remote: Remote, { group, delays }: QueueOptions): Promise<void> {
+  const refusal = 'queue: the job was not added, because its delay would be ignored'
+  if (delays === false) throw new MoldauError('ERR_USAGE', `${refusal}: the option 'delays' is false`)
+  for (const { nodeId, settings } of await namingOptions(['delayMs', 'at'], brokerViews(remote, group))) {
+    const value = settings.get(SETTING_OF_OPTION.delays)?.value
+    if (!value) throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${refusal}: broker ${nodeId} does not run moldau`)
+    if (value.toLowerCase() === 'true') continue
+    throw new MoldauError('ERR_CONFIG', `${refusal}; run 'moldau group configure ${group} --not-before'`)
+  }
+}
+
+function unreferenced(network: Network): Network {
+  return { ...network, connect: (host, port) => (network.connect(host, port) as Socket).unref() }
+}

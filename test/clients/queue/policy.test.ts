@@ -1,0 +1,99 @@
+// The options of queue() for retries, group settings and order, and adding jobs.
+import { test } from 'tap'
+import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
+import { Worker } from '../../../clients/queue/worker.ts'
+import { alterSettings, ofGroup, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
+import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { startBroker } from '../../harness/brokers.ts'
+import { until } from '../../harness/waiting.ts'
+import { HOUR_MS, POLICY_SCENARIOS } from './policy-scenarios.ts'
+import { QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
+
+const warned = (stage: Stage, text: RegExp) => until(async () => text.test(stage.warnings.join()), `a warning ${text}`)
+
+test('queue() applies its policy', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  const runs = Object.entries(POLICY_SCENARIOS).map(([title, scenario], index) => {
+    return t.resolves(Stage.use(broker.bootstrap, `queue-${index}`, scenario), title)
+  })
+  await Promise.all(runs)
+
+  await Stage.use(broker.bootstrap, 'letters', async stage => {
+    await stage.fill(['a', 'b', 'c'])
+    const rejectOne = async () => (await stage.worker({ deadLetters: true, attempts: 3 })()).reject()
+    await Promise.all([rejectOne(), rejectOne()])
+    await until(async () => (await broker.records('dlq.letters')).length === 2, 'the dead letters')
+    t.strictSame(stage.warnings, [], 'workers that agree can start together')
+    await t.rejects(stage.worker({ attempts: 1000 })(), /cannot apply 'attempts'/)
+    await (await stage.worker({ deadLetters: false, attempts: 4 })()).reject()
+    t.match(stage.warnings.join(), /attempts: 4 has replaced share.delivery.count.limit=3.*is discarded after reject/)
+
+    await stage.finished()
+    await setShareOffsets(stage.remote, 'letters', [{ topic: 'letters', partition: 0, offset: 0 }], { isInitial: true })
+    t.equal((await shareOffsets(stage.remote, 'letters'))[0]?.offset, 3, 'initial offsets do not move a running group')
+    await broker.produce('second', ['a'])
+    await Stage.use(broker.bootstrap, 'second', async other => (await other.worker({ group: 'letters' })()).accept())
+    const [reset] = await settingsOf(stage.remote, [ofGroup('letters')], ['share.auto.offset.reset'])
+    t.equal(reset?.[0]?.value, 'latest', 'a second topic needs no setting')
+  })
+
+  await Stage.use(broker.bootstrap, 'delays', async stage => {
+    const jobs = stage.queue()
+    await t.rejects(jobs.add('a'), /there is no topic 'delays'/)
+    await stage.fill([])
+    broker.faults.fail('Produce', 'NOT_LEADER_OR_FOLLOWER')
+    await jobs.addAll([{ value: 'later', delayMs: HOUR_MS }, { value: 'now' }])
+    t.strictSame(await stage.take(1), ['now#1'])
+    await stage.set('moldau.share.not.before.enable', 'false')
+    await t.rejects(stage.queue().add('a', { at: Date.now() + HOUR_MS }), /its delay would be ignored/)
+    const job = await stage.worker()()
+    t.match(stage.warnings.join(), /offset 0: the job runs although it is not due/)
+    await t.rejects(job.release({ delay: 5 }), /no option 'delay'/)
+  })
+})
+
+test("an ordered worker waits for its key's stale handler, and takes no job without the order", async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill([])
+    await alterSettings(stage.remote, ofTopic('orders'), [{ name: 'cleanup.policy', value: 'compact' }], [])
+    await stage.set('share.record.lock.duration.ms', '60000')
+    const jobs = stage.queue()
+    await jobs.addAll(['a1', 'a2', 'a3'].map(value => ({ value, key: 'a' })))
+    const clock = new MovingClock()
+    const worker = new Worker(['orders'], stage.options({ order: 'key', concurrency: 4, stopTimeoutMs: 0 }), clock)
+    t.teardown(() => worker.stop())
+    const returns = new Map<string, (value?: unknown) => void>()
+    const accepted = (title: string) => until(async () => returns.has(title), title)
+    void worker.run(async job => {
+      await job.accept()
+      await new Promise(resolve => returns.set(titleOf(job), resolve))
+    })
+    await accepted('a1#1')
+    t.match(stage.warnings.join(), /topic orders is compacted/)
+    await jobs.add('b1', { key: 'b' })
+    await accepted('b1#1')
+    t.strictSame([...returns.keys()], ['a1#1', 'b1#1'])
+    returns.get('a1#1')?.()
+    returns.get('b1#1')?.()
+    await accepted('a2#1')
+    await jobs.add('b2', { key: 'b' })
+    await accepted('b2#1')
+    clock.advance(30_000)
+    await warned(stage, /offset 2: the job starts although an earlier handler of its key is still running/)
+    await worker.stop()
+  })
+  await Stage.use(broker.bootstrap, 'payments', async stage => {
+    await stage.fill(['a'])
+    const next = stage.worker({ order: 'key' })
+    await (await next()).accept()
+    await stage.set('moldau.share.order', 'none')
+    await stage.write(['b'])
+    const job = next()
+    await warned(stage, /does not order group payments by key/)
+    await stage.set('moldau.share.order', 'key')
+    t.equal(titleOf(await job), 'b#1')
+  })
+})
