@@ -1,14 +1,9 @@
 // Reads the header `moldau.not.before` from the records of a batch. A value that is not a valid timestamp causes no
 // delay, because the record would otherwise never be delivered.
+import { NOT_BEFORE_HEADER, notBeforeOf } from '../../../protocol/not-before.ts'
 import { baseOffset } from '../../../protocol/records/batch.ts'
 import { isBadBatch, RecordCursor } from '../../../protocol/records/records.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-
-const HEADER = 'moldau.not.before'
-const VALUE_BYTES_MAX = 40
-const EPOCH_MS = /^\d{1,15}$/
-/** The time zone is required, because brokers may have different time zones. */
-const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\d)$/
 
 export interface NotBeforeHeaders {
   readonly times: Map<Offset, TimestampMs>
@@ -23,12 +18,12 @@ export function notBeforeHeaders(buffer: Buffer, position: number): NotBeforeHea
   try {
     const cursor = new RecordCursor(buffer, position)
     found.examinedBytes = cursor.payload.length
-    if (!cursor.payload.includes(HEADER)) return found
+    if (!cursor.payload.includes(NOT_BEFORE_HEADER)) return found
     while (cursor.next()) {
-      const header = cursor.headers.findLast(({ key }) => key === HEADER)
-      if (header === undefined) continue
+      const { headers } = cursor
+      if (!headers.some(({ key }) => key === NOT_BEFORE_HEADER)) continue
       const offset = baseOffset(buffer, position) + cursor.offsetDelta
-      const timeMs = parseTime(header.value)
+      const timeMs = notBeforeOf(headers)
       if (Number.isNaN(timeMs)) found.malformedOffset ??= offset
       else found.times.set(offset, timeMs)
     }
@@ -37,10 +32,4 @@ export function notBeforeHeaders(buffer: Buffer, position: number): NotBeforeHea
     if (!isBadBatch(error)) throw error
   }
   return found
-}
-
-function parseTime(value: Buffer | null): TimestampMs {
-  const text = value === null || value.length > VALUE_BYTES_MAX ? '' : value.toString('latin1')
-  if (EPOCH_MS.test(text)) return Number(text)
-  return ISO_8601.test(text) ? Date.parse(text) : Number.NaN
 }

@@ -32,8 +32,10 @@ test('queue() applies its policy', async t => {
     await stage.finished()
     await setShareOffsets(stage.remote, 'letters', [{ topic: 'letters', partition: 0, offset: 0 }], { isInitial: true })
     t.equal((await shareOffsets(stage.remote, 'letters'))[0]?.offset, 3, 'initial offsets do not move a running group')
-    await broker.produce('second', ['a'])
-    await Stage.use(broker.bootstrap, 'second', async other => (await other.worker({ group: 'letters' })()).accept())
+    await Stage.use(broker.bootstrap, 'second', async other => {
+      await other.fill(['a'])
+      await other.worker({ group: 'letters' })()
+    })
     const [reset] = await settingsOf(stage.remote, [ofGroup('letters')], ['share.auto.offset.reset'])
     t.equal(reset?.[0]?.value, 'latest', 'a second topic needs no setting')
   })
