@@ -33,6 +33,11 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
 }
 
 if (process.argv[2] === 'clients') process.exit(await benchClients(process.argv.slice(3)))
+if (process.argv[2] === 'queues') {
+  // It observes all sockets of the process from its import on.
+  const { benchQueues } = await import('./bench/queues/command.ts')
+  process.exit(await benchQueues(process.argv.slice(3)))
+}
 if (process.argv[2] === 'half-broken') process.exit(await benchHalfBroken(process.argv.slice(3)))
 if (process.argv[2] === 'rented') process.exit(await benchRented(process.argv.slice(3)))
 
@@ -67,6 +72,7 @@ const HELP = `npm run bench -- [options]             measure a single broker
 npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 npm run bench -- clients [options]      compare moldau/kafkajs with other Node.js clients; see clients --help
+npm run bench -- queues [options]       measure moldau/queue with order, delays and retries; see queues --help
 npm run bench -- half-broken [options]  measure three brokers of which one has partly failed; see half-broken --help
 npm run bench -- rented [options]       measure three brokers with simulated cloud latency; see rented --help
 npm run bench -- goals [options]        measure moldau's goals beside Apache Kafka's defaults; see goals --help

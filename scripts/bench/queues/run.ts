@@ -1,0 +1,118 @@
+// The topic and the group of one row. A round writes a backlog, and measures a new worker from its first job to its last.
+import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
+import stock, { type Message } from 'kafkajs'
+import { Kafka } from '../../../clients/kafkajs/index.ts'
+import { Latch } from '../../../clients/kafkajs/waiting.ts'
+import { pause } from '../../../clients/pause.ts'
+import { queue } from '../../../clients/queue/index.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
+import { Meter } from '../node-clients/meter.ts'
+import type { Nodes } from '../workload.ts'
+import { CONCURRENCY, FAILING, HOUR_MS, ordinaryJob, type Row } from './rows.ts'
+
+const JOBS_PER_SEND = 100
+/** Only for the jobs before the rounds. */
+const JOBS_PER_LARGE_SEND = 2000
+
+export interface Round {
+  readonly perSecond: number
+  readonly brokerCpuMicros: number
+  /** All bytes that the worker has received, divided by the size of the jobs in the log. */
+  readonly sentPerByte: number
+}
+
+const sockets: Socket[] = []
+subscribe('net.client.socket', message => sockets.push((message as { socket: Socket }).socket))
+
+function logBytesPerJob(): number {
+  const records = Array.from({ length: JOBS_PER_SEND }, ordinaryJob).map(({ key, value }) => {
+    return { timestamp: 0, key: Buffer.from(key!), value: Buffer.from(value!) }
+  })
+  return buildBatch({ records }).length / JOBS_PER_SEND
+}
+
+export class Run {
+  readonly rounds: Round[] = []
+  readonly row: Row
+  readonly #nodes: Nodes
+  /** Also the id of the group. */
+  readonly #topic: string
+  readonly #config: stock.KafkaConfig & { brokers: string[] }
+
+  constructor(nodes: Nodes, row: Row, topic: string) {
+    this.row = row
+    this.#nodes = nodes
+    this.#topic = topic
+    this.#config = {
+      brokers: nodes.places.map(({ host, port }) => `${host}:${port}`),
+      logLevel: stock.logLevel.NOTHING
+    }
+  }
+
+  async prepare(): Promise<void> {
+    if (this.row.unfinished === undefined) return
+    const { count, run, job } = this.row.unfinished
+    await this.#write(count + count / run, JOBS_PER_LARGE_SEND, index =>
+      index % (run + 1) < run ? job() : ordinaryJob()
+    )
+    await this.#work(count / run)
+  }
+
+  async round(): Promise<Round> {
+    await this.#write(this.row.jobsPerRound, JOBS_PER_SEND, ordinaryJob)
+    return await this.#work(this.row.jobsPerRound)
+  }
+
+  async #write(count: number, perSend: number, jobAt: (index: number) => Message): Promise<void> {
+    const producer = new Kafka(this.#config).producer({ idempotent: true })
+    await producer.connect()
+    for (let sent = 0; sent < count; sent += perSend) {
+      const messages = Array.from({ length: Math.min(perSend, count - sent) }, (_, index) => jobAt(sent + index))
+      await producer.send({ topic: this.#topic, messages })
+    }
+    await producer.disconnect()
+  }
+
+  async #work(jobs: number): Promise<Round> {
+    const { reader, handlerMs } = this.row
+    const meter = new Meter(this.#nodes.pids())
+    const finished = new Latch()
+    let stop: (() => void) | undefined
+    const handle = async (): Promise<void> => {
+      stop ??= meter.start()
+      if (handlerMs > 0) await pause(handlerMs)
+      if (++meter.records !== jobs) return
+      stop()
+      finished.open()
+    }
+    sockets.length = 0
+    await (reader === 'consumer' ? this.#consume(handle, finished) : this.#runQueue(handle, finished))
+    const received = sockets.reduce((sum, each) => sum + each.bytesRead, 0)
+    return { ...meter.round(), sentPerByte: received / jobs / logBytesPerJob() }
+  }
+
+  async #consume(eachMessage: () => Promise<void>, finished: Latch): Promise<void> {
+    const consumer = new stock.Kafka(this.#config).consumer({ groupId: this.#topic, maxWaitTimeInMs: 100 })
+    await consumer.subscribe({ topic: this.#topic, fromBeginning: true })
+    await consumer.run({ eachMessage })
+    await finished.opened
+    await consumer.disconnect()
+  }
+
+  async #runQueue(handle: () => Promise<void>, finished: Latch): Promise<void> {
+    const isOrdered = this.row.reader === 'ordered'
+    const options = { group: this.#topic, bootstrap: this.#config.brokers, concurrency: CONCURRENCY }
+    const worker = queue(this.#topic, isOrdered ? { ...options, order: 'key' } : options)
+    const latest = new Map<string, number>()
+    let unordered = 0
+    void finished.opened.then(() => worker.close())
+    await worker.run(async job => {
+      if (job.text === FAILING) return await job.release({ delayMs: HOUR_MS })
+      await handle()
+      if (job.offset < (latest.get(String(job.key)) ?? 0)) unordered++
+      latest.set(String(job.key), job.offset)
+    })
+    if (isOrdered && unordered > 0) throw new Error(`${unordered} jobs were handled out of order`)
+  }
+}
