@@ -209,6 +209,7 @@ export class Health {
     const { disks } = this
     const worst = (key: keyof Timing): number => Math.max(0, ...disks.map(each => each[key]))
     if (this.#o.config.get('moldau.log.flush.policy') === 'group-commit') {
+      if (this.#sharesDrive()) return { ...IDLE, waitMs: worst('waitMs') }
       return { waitMs: worst('waitMs'), lowMs: worst('lowMs'), medianMs: worst('medianMs') }
     }
     return { ...IDLE, waitMs: Math.max(0, worst('waitMs') - PAGE_CACHE_ALLOWANCE_MS) }
@@ -306,9 +307,14 @@ export class Health {
   #probeDisks(): void {
     const { files, clock, directories } = this.#o
     const online = directories()
+    const sharesDrive = this.#sharesDrive()
+    if (sharesDrive) this.#peak.add(this.oldestSyncMs, clock.monotonicMs())
+    // A shared drive is probed only to find out which directory hangs.
+    const isDue = !sharesDrive || this.oldestSyncMs >= WARNING_MS
     for (const directory of this.#probes.keys()) if (!online.includes(directory)) this.#probes.delete(directory)
     for (const directory of online) {
       const onProbed = (ms: number): void => this.#peak.add(ms, clock.monotonicMs())
+      const isFirst = !this.#probes.has(directory)
       const probe =
         this.#probes.get(directory) ??
         new DiskProbe({ files, directory, clock, awakeMs: this.#o.stalls.awakeMs, onProbed })
@@ -316,8 +322,15 @@ export class Health {
       const change = this.#changeOf(probe)
       if (change === 'late') this.#o.logger.warn({ directory, waitMs: Math.round(probe.waitMs) }, 'disk-hangs')
       else if (change === 'resumed') this.#o.logger.info({ directory }, 'disk-resumed')
-      void probe.run()
+      if (isDue || isFirst) void probe.run()
     }
+  }
+
+  /** Brokers on one drive would all measure the same, and no leader could move to a better disk. */
+  #sharesDrive(): boolean {
+    const { config, metadata } = this.#o
+    if (config.isGiven('moldau.disk.shared')) return config.get('moldau.disk.shared')
+    return [...metadata.image.brokers.keys()].every(id => this.clusterClock.sharesMachine(id))
   }
 
   #ping(peers: readonly Broker[]): void {

@@ -75,6 +75,10 @@ export const ownSettings = {
     'Clients may not append records while the disk has fewer free bytes than this; -1: 1% of the disk, at most 256 MiB.',
     { min: -1 }
   ),
+  'moldau.disk.shared': boolean(
+    false,
+    'All brokers of the cluster use the same drive, so they do not probe it periodically to compare their disks. If it is not set, it is assumed when all have the same moldau.machine. moldau dev and the test kit set it.'
+  ),
   'moldau.group.rebalance.heartbeat.interval.ms': int(
     100,
     'The heartbeat interval while a member of a consumer, share or streams group waits for partitions. For a minute after a member has left, the remaining members use five times this value. 0: always the usual interval, as in Kafka.',

@@ -224,6 +224,7 @@ function settingsOf({ nodeId, brokers, ports, dataDirectory, more }: NodeFacts):
     'default.replication.factor': copies,
     'min.insync.replicas': Math.max(1, copies - 1),
     'offsets.topic.replication.factor': copies,
+    'moldau.disk.shared': true,
     'group.initial.rebalance.delay.ms': 0,
     'moldau.http.listener': 'off',
     ...REGISTRY_DEFAULTS,
