@@ -137,6 +137,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'simulate/',
     'storage/catalog/crash',
     'storage/catalog/damage',
+    'storage/catalog/few-syncs',
     'storage/cleaner/clean-log',
     'storage/journal/crash',
     'storage/journal/replay'

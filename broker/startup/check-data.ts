@@ -16,6 +16,7 @@ import {
   surveyDirectories
 } from '../../storage/catalog/directory/directory-set.ts'
 import { takeStock } from '../../storage/catalog/directory/partition-names.ts'
+import { SHUTDOWN_RECORD } from '../../storage/catalog/directory/shutdown-record.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, dynamicRefusals, loadConfig } from '../config/config.ts'
@@ -122,7 +123,7 @@ function checkTopics(image: MetadataImage, config: BrokerConfig, { obstacles, no
 
 async function checkDirectory(files: Files, { directory, names }: SurveyedDirectory, found: Findings): Promise<void> {
   const partitions = [...takeStock(names).partitions].filter(name => name !== METADATA_LOG)
-  if (partitions.length > 0 && !names.includes(CLEAN_SHUTDOWN)) {
+  if (partitions.length > 0 && !names.includes(CLEAN_SHUTDOWN) && !names.includes(SHUTDOWN_RECORD)) {
     found.notes.push(`log directory ${directory}: its broker is running or was not shut down gracefully`)
   }
   for (const name of partitions.sort()) {

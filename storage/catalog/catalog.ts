@@ -12,15 +12,15 @@ import type { DiskSpace } from '../files/disk-space.ts'
 import { isOutOfSpace } from '../files/files.ts'
 import { Limiter } from '../files/limiter.ts'
 import { Turns } from '../files/turns.ts'
-import { isWrittenDown } from '../log/checkpoint.ts'
-import { discard, remove } from '../log/close.ts'
+import { checkpoint, isWrittenDown } from '../log/checkpoint.ts'
+import { discard, remove, shutDown } from '../log/close.ts'
 import type { Log } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
 import { pathIn } from '../log/segments/file-names.ts'
+import type { ClosedLog } from '../log/state/closed-log.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { withMetadataAdvice } from './damaged-metadata.ts'
-import { readTopicId } from './directory/checkpoints.ts'
 import { endUse } from './directory/in-use.ts'
 import { type LogDirectory, markCleanShutdown } from './directory/log-directory.ts'
 import {
@@ -31,8 +31,10 @@ import {
   takeStock
 } from './directory/partition-names.ts'
 import type { ShortLogs } from './directory/short-logs.ts'
+import { writeShutdownRecord } from './directory/shutdown-record.ts'
 import { SnapshotCache } from './directory/snapshot-cache.ts'
 import { Spellings } from './directory/spellings.ts'
+import { readTopicId } from './directory/topic-id.ts'
 import { asFailure } from './directory-failure.ts'
 import { type FoundDirectory, loadDirectory } from './directory-loading.ts'
 
@@ -57,6 +59,8 @@ export class Catalog {
   readonly #wanted = new Set<string>()
   /** Kept logs that have their names again, and are not open yet. No clean shutdown has covered them. */
   readonly #unrecovered = new Set<string>()
+  /** Logs that this process or an earlier one has closed without a checkpoint, and that are not open. */
+  readonly #closedLogs: Map<string, ClosedLog>
   readonly #shortLogs: ShortLogs
   readonly spellings: Spellings
   /** Serializes operations on the same partition directory. */
@@ -116,6 +120,7 @@ export class Catalog {
       error => o.onEvent('warn', 'snapshot-cache-failed', { err: error })
     )
     const { partitions, doomed, futures } = takeStock(found.names)
+    this.#closedLogs = new Map([...found.closedLogs].filter(([name]) => partitions.has(name)))
     this.#unclaimed = partitions
     this.#leftovers = doomed.map(name => path.join(home.path, name))
     this.futures = new Map([...futures].map(([partition, name]) => [partition, path.join(home.path, name)]))
@@ -384,8 +389,10 @@ export class Catalog {
       await checkpoints.writeAll(logs)
       await this.#shortLogs.save()
       // Kafka and the next start would trust the indexes of a log for whose checkpoint there was no room.
-      const areWrittenDown = [...logs.values()].every(log => log.state.recoveryPoint === log.logEndOffset)
-      if (isClean && areWrittenDown) await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
+      const areWrittenDown = [...logs].every(
+        ([name, log]) => log.recoveryPoint === log.logEndOffset || this.#closedLogs.has(name)
+      )
+      if (isClean && areWrittenDown) await this.#markClean(brokerEpoch)
     } catch (error) {
       if (!isOutOfSpace(error)) throw error
       await failure.ofWork(error)
@@ -395,6 +402,13 @@ export class Catalog {
     const isNothingKnown =
       suspects.all.length === 0 && this.#shortLogs.isEmpty && unchecked.every(name => checkpoints.isForeign(name))
     if (isClean || isNothingKnown) await endUse(this.#o.files, this.directory)
+  }
+
+  #markClean(brokerEpoch: number): Promise<void> {
+    const { files, checkpoints } = this.parts
+    const logs = [...this.#closedLogs]
+    if (logs.length === 0) return markCleanShutdown(files, this.directory, brokerEpoch)
+    return writeShutdownRecord(files, this.directory, { brokerEpoch, generations: checkpoints.generations, logs })
   }
 
   /** Whether the shutdown may be marked as clean. After a clean shutdown, the next start assumes that each log ends at
@@ -408,8 +422,14 @@ export class Catalog {
 
   async #closeLogs(): Promise<void> {
     await this.diskSpace.check()
-    const close = async (log: Log) => await (isWrittenDown(log.state) ? discard(log.state) : log.close())
-    const closing = [...this.parts.logs.values()].map(log => this.#slots.run(() => close(log)))
+    const [first, second] = [...this.all()].filter(log => !isWrittenDown(log.state))
+    // Every run appends to the metadata log. That alone should not make Kafka recover the directory.
+    if (first?.topicPartition.topic === METADATA_TOPIC && !second && !first.isOffline) await checkpoint(first.state)
+    const close = async (log: Log): Promise<void> => {
+      const closed = await shutDown(log.state)
+      if (closed !== null) this.#closedLogs.set(log.name, closed)
+    }
+    const closing = [...this.all()].map(log => this.#slots.run(() => close(log)))
     for (const each of await Promise.allSettled(closing)) if (each.status === 'rejected') throw each.reason
   }
 
@@ -439,9 +459,11 @@ export class Catalog {
         ? this.parts.opener.openUnmade(topicPartition, topicId, config)
         : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, {
             isNew: isNew || this.#unrecovered.has(name),
-            isOnlyReplica
+            isOnlyReplica,
+            closed: this.#closedLogs.get(name)
           })
       this.parts.logs.set(name, log)
+      this.#closedLogs.delete(name)
       this.#unrecovered.delete(name)
       this.#unclaimed.delete(name)
       this.#topicIds.delete(name)
@@ -524,6 +546,7 @@ export class Catalog {
     this.#unclaimed.delete(name)
     this.#topicIds.delete(name)
     this.#refused.delete(name)
+    this.#closedLogs.delete(name)
     this.parts.unreadable.forget(name)
     this.#shortLogs.forget(name)
     try {

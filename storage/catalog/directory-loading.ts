@@ -7,6 +7,7 @@ import { ignoresCase } from '../files/name-rules.ts'
 import type { ReserveFile } from '../files/reserve-file.ts'
 import { ReservingFiles } from '../files/reserving-files.ts'
 import { hasVersion1Journal } from '../journal/journal-directory.ts'
+import type { ClosedLog } from '../log/state/closed-log.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { CatalogFiles } from './directory/catalog-files.ts'
 import { dropStaleFirstSegments, markUpkeep } from './directory/first-segments.ts'
@@ -20,6 +21,7 @@ import {
 } from './directory/log-directory.ts'
 import { takeStock } from './directory/partition-names.ts'
 import { ShortLogs } from './directory/short-logs.ts'
+import { readShutdownRecord } from './directory/shutdown-record.ts'
 import { type OpenKeyStore, openLevelStore } from './directory/snapshot-cache.ts'
 import { Suspects } from './directory/suspects.ts'
 import { replayJournal } from './journal-replay.ts'
@@ -36,6 +38,8 @@ export interface FoundDirectory {
   readonly shortLogs: ShortLogs
   readonly reserveFile: ReserveFile | null
   readonly cleanShutdown: { readonly brokerEpoch: number } | null
+  /** The logs that the clean shutdown has closed without a checkpoint. */
+  readonly closedLogs: Map<string, ClosedLog>
   readonly wasUnused: boolean
   readonly ignoresCase: boolean
 }
@@ -67,12 +71,17 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
     onEvent('warn', 'checkpoint-damaged', { file, err: error })
   )
   const shortLogs = new ShortLogs(files, directory)
-  const cleanShutdown = wasLeftInUse(names) ? null : await readCleanShutdown(files, directory)
+  const ofKafka = wasLeftInUse(names) ? null : await readCleanShutdown(files, directory)
+  const record =
+    wasLeftInUse(names) || ofKafka ? null : await readShutdownRecord(files, directory, checkpoints.generations)
+  const cleanShutdown = record ? { brokerEpoch: record.brokerEpoch } : ofKafka
+  const closedLogs = new Map(record?.logs)
   const past = { wasStopped: cleanShutdown !== null, wasLeftInUse: wasLeftInUse(names) }
   const wasUnused = home.isNew || (!past.wasStopped && (await holdsNoLog(files, directory, names)))
   // moldau 0.2.0 did not keep Kafka out, but its journal at least shows that it has crashed.
   const hasCrashed = past.wasLeftInUse || (!past.wasStopped && hasVersion1Journal(names))
-  if (!wasUnused) await checkpoints.doubt(takeStock(names).partitions, { wasStopped: past.wasStopped, hasCrashed })
+  if (!wasUnused)
+    await checkpoints.doubt(takeStock(names).partitions, { wasStopped: past.wasStopped, hasCrashed, closedLogs })
   const onShort = async (short: readonly string[], reason: string): Promise<void> => {
     await shortLogs.add(short)
     await checkpoints.discountJournal(short)
@@ -87,6 +96,7 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
     suspects,
     shortLogs,
     cleanShutdown,
+    closedLogs,
     wasUnused,
     ignoresCase: await ignoresCase(files, directory)
   }

@@ -23,7 +23,7 @@ const SLICE = 256
  *  costs six syncs, which is more than a start needs to check these bytes. */
 const SMALL_CHECKPOINTS_MAX = 256
 /** Of these, at most this many are tiny. A start checks a tiny log sooner than it would read the files of its checkpoint,
- *  so that checkpoint only saves time at a clean stop. */
+ *  so that checkpoint only saves time for other programs (directory/shutdown-record.ts). */
 const TINY_CHECKPOINTS_MAX = 32
 const TINY_BYTES = 4096
 

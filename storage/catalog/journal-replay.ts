@@ -19,9 +19,10 @@ import { replaceByCopy } from '../log/segments/segment-files.ts'
 import { setAsidePath } from '../log/state/set-aside.ts'
 import { isValidBatch } from '../log/state/walk.ts'
 import type { CatalogOptions } from './catalog-options.ts'
-import { differInOneBit, readTopicId } from './directory/checkpoints.ts'
+import { differInOneBit } from './directory/checkpoints.ts'
 import { parseDirectoryName, takeStock } from './directory/partition-names.ts'
 import type { Suspects } from './directory/suspects.ts'
+import { readTopicId } from './directory/topic-id.ts'
 import { asFailure } from './directory-failure.ts'
 
 /** Number of logs that are restored concurrently. */
@@ -217,7 +218,8 @@ async function restoreRun(
   const position = place.position + from
   const fileBytes = files.sizeOf(file) as number
   const previous = await readAt(files, fd, position - previousSize, BATCH_HEADER_BYTES)
-  if (fileBytes < position || sizeInBytes(previous, 0) !== previousSize || crc(previous, 0) !== previousCrc)
+  if (fileBytes < position) return SKIPPED.noPrevious
+  if (position > 0 && (sizeInBytes(previous, 0) !== previousSize || crc(previous, 0) !== previousCrc))
     return SKIPPED.noPrevious
   if (await hasOtherBatch(files, fd, { position, fileBytes }, crc(wanted, from))) return SKIPPED.otherBatch
   files.writev(fd, [wanted.subarray(from)], position)

@@ -16,8 +16,8 @@ import type { Log } from '../log/log.ts'
 import { fileName } from '../log/segments/file-names.ts'
 import type { Deletions } from './deletions.ts'
 import type { CatalogFiles, LogOffsets } from './directory/catalog-files.ts'
-import { readTopicId } from './directory/checkpoints.ts'
 import { fateName, parseDirectoryName, partitionName } from './directory/partition-names.ts'
+import { readTopicId } from './directory/topic-id.ts'
 import type { LogOpener } from './log-opener.ts'
 
 const NAME = /-(\d+)\.kept([0-9a-f]{32})-stray$/

@@ -1,6 +1,6 @@
 // Opens logs for the catalog. Passes three things to each log: the components that all logs share, the offsets of the
 // log from the checkpoint files, and callbacks for failures. A log without data on the disk is opened without disk
-// access. Its directory and partition.metadata are created durably before the first batch is written (LogOptions.make).
+// access. Its directory is created durably, with its topic id, before the first batch is written (LogOptions.make).
 // If no batch is ever written, the directory is never created.
 
 import path from 'node:path'
@@ -10,16 +10,16 @@ import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import { Limiter } from '../files/limiter.ts'
 import { Log, type LogFailure, type SharedStorage } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
-import { fileName, pathIn } from '../log/segments/file-names.ts'
+import { pathIn } from '../log/segments/file-names.ts'
+import type { ClosedLog } from '../log/state/closed-log.ts'
 import type { DamagedRange } from '../log/state/damage.ts'
 import type { LogOptions } from '../log/state/options.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
-import { writeTopicId } from './directory/checkpoints.ts'
 import { partitionName } from './directory/partition-names.ts'
 import type { Suspects } from './directory/suspects.ts'
+import { restoreTopicId, syncTopicId, writeTopicId } from './directory/topic-id.ts'
+import { NewDirectories } from './new-directories.ts'
 
-/** Number of directories that are created concurrently. */
-const MADE_AT_ONCE = 16
 /** Number of recovered logs that are synced concurrently. Each log uses up to two threads, and some threads must remain
  *  free for appends and for the metadata log. */
 const SYNCED_AT_ONCE = 6
@@ -50,15 +50,13 @@ export interface LogOpenerOptions {
 
 export class LogOpener {
   readonly #o: LogOpenerOptions
-  /** Limits how many directories are created concurrently. Sharing the catalog's Limiter could deadlock: closing a log
-   *  occupies a slot there, and may first have to create the log's directory, which would need a second slot. */
-  readonly #slots: Limiter
+  readonly #newDirectories: NewDirectories
   readonly #syncs: Limiter
 
   constructor(o: LogOpenerOptions) {
     this.#o = o
     this.#syncs = new Limiter(SYNCED_AT_ONCE, { clock: o.storage.clock })
-    this.#slots = new Limiter(MADE_AT_ONCE, { clock: o.storage.clock })
+    this.#newDirectories = new NewDirectories(o.storage, () => o.checkpoints.syncDirectory())
   }
 
   /** Opens a log whose directory exists. */
@@ -66,11 +64,15 @@ export class LogOpener {
     topicPartition: TopicPartition,
     topicId: Uuid | null,
     config: LogConfig,
-    { isNew, isOnlyReplica }: { isNew: boolean; isOnlyReplica: boolean }
+    { isNew, isOnlyReplica, closed }: { isNew: boolean; isOnlyReplica: boolean; closed: ClosedLog | undefined }
   ): Promise<Log> {
     const { checkpoints, logs } = this.#o
     const options = this.optionsOf(topicPartition, topicId, config, isNew)
-    const log = await Log.open(options, names => checkpoints.firstSegments.check(options, names, isOnlyReplica, logs))
+    const checkFiles = async (names: readonly string[]): Promise<void> => {
+      await checkpoints.firstSegments.check(options, names, isOnlyReplica, logs)
+      if (topicId !== null) restoreTopicId(options.files, options.directory, topicId, names)
+    }
+    const log = await Log.open(options, checkFiles, closed)
     const { directory, logEndOffset, truncatedBytes, setAside, rebuiltFiles } = log.state
     if (rebuiltFiles.length > 0) this.#o.onRebuilt({ directory, files: rebuiltFiles })
     if (setAside.length > 0) this.#o.onSetAside({ directory, logEndOffset, files: setAside })
@@ -82,7 +84,7 @@ export class LogOpener {
   /** Opens a log without any data on the disk. */
   openUnmade(topicPartition: TopicPartition, topicId: Uuid, config: LogConfig): Log {
     const name = partitionName(topicPartition)
-    const make = () => this.#slots.run(() => this.make(name, topicId, fileName(0, 'log')))
+    const make = () => this.#newDirectories.make(pathIn(this.#o.directory, name), topicId)
     // The spread comes last, so that V8 gives the options of all logs the same hidden class.
     return Log.openUnmade({ make, ...this.optionsOf(topicPartition, topicId, config, true) })
   }
@@ -148,6 +150,7 @@ export class LogOpener {
       recordFirstSegment: o.recordFirstSegment,
       recordLoss: isMetadata ? undefined : o.recordLoss,
       keepCut: o.keepCut,
+      syncTopicId,
       beforeTruncation: to => o.beforeTruncation(name, to)
     }
   }

@@ -117,7 +117,14 @@ export interface Files {
 /** `Files.writeFileAtomically`, from the other operations. */
 export async function writeAtomically(files: Files, file: string, bytes: Uint8Array, urgent = false): Promise<void> {
   const temporary = `${file}.tmp`
-  const fd = files.open(temporary, 'create')
+  await writeSynced(files, temporary, bytes, urgent)
+  files.rename(temporary, file)
+  await files.syncDirectory(dirname(file), urgent)
+}
+
+/** Writes and syncs a file in place, so a crash may tear it. Its name is durable after a sync of its directory. */
+export async function writeSynced(files: Files, file: string, bytes: Uint8Array, urgent = false): Promise<void> {
+  const fd = files.open(file, 'create')
   try {
     files.ftruncate(fd, 0)
     files.writev(fd, [bytes], 0)
@@ -125,8 +132,6 @@ export async function writeAtomically(files: Files, file: string, bytes: Uint8Ar
   } finally {
     files.close(fd, true)
   }
-  files.rename(temporary, file)
-  await files.syncDirectory(dirname(file), urgent)
 }
 
 const FAILURE_OF_CODE: Readonly<Record<string, FailureCode>> = {

@@ -68,6 +68,12 @@ export class Feed implements Source {
     return this.#pendingReleases > 0
   }
 
+  /** Called before the first write of a new log, whose empty segment at offset 0 is durable. */
+  beginsEmpty(): void {
+    this.#next = { segmentBase: 0, position: 0, previousSize: 0, previousCrc: 0 }
+    this.#isIncomplete = false
+  }
+
   /** Called after each write to a segment file. Each buffer is one batch. */
   wrote(segmentBase: Offset, position: number, batches: readonly Buffer[], sizeInBytes: number, end: Offset): void {
     const place = this.#next

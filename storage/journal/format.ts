@@ -35,11 +35,12 @@ const RELEASE = 2
 /** The size of an entry without its name and its batches, at most. */
 const ENTRY_BYTES = 39 + TOPIC_ID_BYTES
 
-/** A place in a segment file, directly after a batch. */
+/** A place in a segment file, directly after a batch or at the start of a new log. */
 export interface Place {
   readonly segmentBase: Offset
   readonly position: number
-  /** The size and the checksum of the batch that ends at `position`. They identify the content of the file. */
+  /** The size and the checksum of the batch that ends at `position`. They identify the content of the file. Both
+   *  are 0 at the start of the file. */
   readonly previousSize: number
   readonly previousCrc: number
 }

@@ -149,11 +149,18 @@ export class Journal {
   /** Queues a log for the next commit. Returns false if the journal takes no batches at present. */
   submit(source: Source): boolean {
     if (this.#failure !== null || this.#isClosed) return false
-    if (this.#files === null) this.#background ??= this.#inBackground(this.#create())
+    if (this.#files === null) void this.prepare()
     if (this.#files === null) return false
     this.#waiting.push(source)
     this.#schedule()
     return true
+  }
+
+  /** Creates the files if they are missing. Never rejects: without them, the journal declines appends. */
+  async prepare(): Promise<void> {
+    if (this.#files !== null || this.#failure !== null || this.#isClosed) return
+    this.#background ??= this.#inBackground(this.#create())
+    await this.#background
   }
 
   /** Durably cancels the entries of a log that end at or below `end`. Its segments must have been synced that far. */
@@ -172,7 +179,7 @@ export class Journal {
     this.#sources.delete(source)
   }
 
-  /** Waits for running work and closes the files. `isDrained`: all logs have released their entries, so the files are
+  /** Waits for running work and closes the files. `isDrained`: all logs have synced their segments, so the files are
    *  deleted. */
   async close(isDrained: boolean): Promise<void> {
     this.#isClosed = true

@@ -16,7 +16,7 @@ const CHECKPOINT_BYTES = 64 * 1024 * 1024
 /** Maximum number of segments whose index files a checkpoint opens and syncs concurrently. */
 const SEGMENTS_AT_ONCE = 4
 /** The space that a checkpoint may take: a block for each of the two indexes, the snapshot and the epochs. */
-const CHECKPOINT_SPACE_BYTES = 4 * 4096
+export const CHECKPOINT_SPACE_BYTES = 4 * 4096
 
 /** Starts a checkpoint when CHECKPOINT_BYTES have been appended since the last one. This limits what recovery has to
  *  read. With the flush policy page-cache, checkpoints start only when a segment is rolled, and periodically, as in
@@ -106,7 +106,7 @@ async function writeDownIfRoom(log: LogState): Promise<Offset> {
 
 /** Makes everything durable and returns the new recovery point. */
 async function writeDown(log: LogState): Promise<Offset> {
-  const { files, isUrgent = false } = log.options
+  const { files, topicId, isUrgent = false } = log.options
   const end = log.logEndOffset
   const producers = encodeProducers(log.producers)
   const epochs = Buffer.from(log.epochs.format(), 'latin1')
@@ -120,6 +120,7 @@ async function writeDown(log: LogState): Promise<Offset> {
   for (const [offset, atRoll] of atRolls ?? []) if (offset < end) await log.snapshots.write(offset, atRoll, isUrgent)
   if (log.config.tiering) await writeTieredProducers(log, end, producers)
   else await log.snapshots.write(end, producers, isUrgent)
+  if (topicId !== null) await log.options.syncTopicId?.(files, log, topicId)
   // This call ends with a sync of the directory, which also covers the index files and the snapshot.
   await files.writeFileAtomically(path.join(log.directory, EPOCHS_FILE), epochs, isUrgent)
   await log.snapshots.prune(new Set([...log.segments].map(segment => segment.baseOffset)))

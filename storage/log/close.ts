@@ -1,9 +1,16 @@
 // Closes a log, with or without a final checkpoint. The log cannot be used afterwards.
-import { MoldauError } from '../../protocol/failure.ts'
+import path from 'node:path'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { checkpoint } from './checkpoint.ts'
+import { isOutOfSpace } from '../files/files.ts'
+import { CHECKPOINT_SPACE_BYTES, checkpoint, checkpointsIdle, isWrittenDown } from './checkpoint.ts'
+import { encodeProducers } from './producers/producer-snapshots.ts'
 import { trim } from './segment-life.ts'
+import { fileName } from './segments/file-names.ts'
+import { CHECKSUMS_FILE } from './state/checksums.ts'
+import { type ClosedLog, readTail } from './state/closed-log.ts'
 import type { LogState } from './state/state.ts'
+import { writeChecksums } from './write-checksums.ts'
 
 /** Waits for a running truncation, makes everything durable and closes all files. Returns the recovery point. */
 export async function close(log: LogState): Promise<Offset> {
@@ -14,6 +21,63 @@ export async function close(log: LogState): Promise<Offset> {
   }
   await discard(log)
   return log.recoveryPoint
+}
+
+/** Closes the log at a graceful shutdown, and syncs only its records. Its entries stay in the journal, which the caller
+ *  deletes. Returns null if the log's files are all durable, or if the next start has to recover it. */
+export async function shutDown(log: LogState): Promise<ClosedLog | null> {
+  await log.truncation.last
+  while (log.checkpoint.running) await checkpointsIdle(log)
+  let closed: ClosedLog | null = null
+  if (!log.isOffline && !isWrittenDown(log)) {
+    await log.writer.made()
+    trim(log, log.segments.active)
+    await log.writer.syncSegments()
+    if (hasOnlyGrown(log)) closed = await writeUnsyncedIfRoom(log)
+    else if (!isWrittenDown(log)) await checkpoint(log)
+  }
+  await discard(log)
+  return closed
+}
+
+/** Whether appends to the active segment are all that has happened since the last checkpoint. Recovery would not rebuild
+ *  what a truncation or a repair has changed below the recovery point. */
+function hasOnlyGrown({ segments, recoveryPoint, logEndOffset }: LogState): boolean {
+  const { active } = segments
+  if (recoveryPoint < active.baseOffset || recoveryPoint === logEndOffset) return false
+  return [...segments].every(segment => segment === active || segment.areIndexesDurable)
+}
+
+async function writeUnsyncedIfRoom(log: LogState): Promise<ClosedLog | null> {
+  if (log.options.diskSpace.takeRoom?.(CHECKPOINT_SPACE_BYTES) === false) return null
+  try {
+    return await writeUnsynced(log)
+  } catch (error) {
+    if (isOutOfSpace(error) || isFailure(error, 'ERR_TOO_MANY_FILES')) return null
+    log.writer.fail(error, 'checkpoint')
+    throw error
+  }
+}
+
+/** Writes the files of a checkpoint, except the epochs file: Kafka does not start with a torn one, and a tiered log
+ *  could not rebuild it. The checksums file has the epochs too. */
+async function writeUnsynced(log: LogState): Promise<ClosedLog | null> {
+  const { snapshots, logEndOffset: endOffset } = log
+  const { active } = log.segments
+  if (!snapshots.offsets.includes(endOffset)) {
+    await snapshots.deleteAbove(log.recoveryPoint)
+    if (log.logEndOffset !== endOffset) return null
+    snapshots.writeUnsynced(endOffset, encodeProducers(log.producers))
+  }
+  active.seal()
+  active.writeIndexes()
+  if (log.durableEndOffset !== endOffset || !writeChecksums(log, endOffset)) return null
+  const tailOf = (name: string, from: number) => readTail(log.options.files, log.directory, name, from)
+  const tails = [tailOf(CHECKSUMS_FILE, 0), tailOf(fileName(endOffset, 'snapshot'), 0)]
+  for (const index of active.indexes) {
+    if (index.unsyncedFrom !== null) tails.push(tailOf(path.basename(index.path), index.unsyncedFrom))
+  }
+  return { endOffset, appendedBytes: log.checkpoint.bytes, tails }
 }
 
 /** Closes all files. Data that is not written yet is lost. */

@@ -20,6 +20,7 @@ import type { AbortedTransaction } from './segments/aborted-index.ts'
 import type { LogConfig } from './segments/config.ts'
 import type { EpochEntry, LeaderEpochs } from './segments/epochs.ts'
 import { partitionName } from './segments/partition-name.ts'
+import type { ClosedLog } from './state/closed-log.ts'
 import { readForConsumer } from './state/consumer-read.ts'
 import type { DamagedRange } from './state/damage.ts'
 import type { LogFailure, LogOptions } from './state/options.ts'
@@ -62,9 +63,10 @@ export class Log {
 
   /** Opens an existing log. If the log ends below the synced end offset recorded in the checkpoint file, throws
    *  ERR_LOG_CORRUPT and leaves its files unchanged. */
-  static async open(o: LogOptions, checkFiles?: FilesCheck): Promise<Log> {
-    const recovered = await recover(o, checkFiles)
+  static async open(o: LogOptions, checkFiles?: FilesCheck, closed?: ClosedLog): Promise<Log> {
+    const recovered = await recover(o, checkFiles, closed)
     const log = new Log(o, recovered)
+    log.state.checkpoint.bytes = closed?.appendedBytes ?? 0
     if (recovered.needsCheckpoint) await checkpoint(log.state)
     else if (recovered.lacksChecksums) writeChecksums(log.state)
     return log

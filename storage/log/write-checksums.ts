@@ -1,18 +1,19 @@
 // Writes the checksums of the files beside a log's segments (state/checksums.ts). They come from memory, so damage to a
 // file does not get into them.
 import { ignoreFailure } from '../../protocol/failure.ts'
+import type { Offset } from '../../protocol/types.ts'
 import { PAGE_BYTES } from '../files/files.ts'
 import { pathIn } from './segments/file-names.ts'
 import { NO_ENTRIES } from './segments/index-file.ts'
 import { CHECKSUMS_FILE, encodeChecksums, type LogChecksums, STILL_GROWING } from './state/checksums.ts'
 import type { LogState } from './state/state.ts'
 
-/** A failure is ignored, because a start can do without the file. */
-export function writeChecksums(log: LogState): void {
+/** Returns whether the file was written. A failure is no error, because a start can do without the file. */
+export function writeChecksums(log: LogState, upto = log.recoveryPoint): boolean {
   const { files, diskSpace } = log.options
-  if (log.isOffline) return
-  const bytes = encodeChecksums(checksumsOf(log))
-  if (diskSpace.isLow && diskSpace.takeRoom?.(Math.max(PAGE_BYTES, bytes.length)) === false) return
+  if (log.isOffline) return false
+  const bytes = encodeChecksums(checksumsOf(log, upto))
+  if (diskSpace.isLow && diskSpace.takeRoom?.(Math.max(PAGE_BYTES, bytes.length)) === false) return false
   try {
     const fd = files.open(pathIn(log.directory, CHECKSUMS_FILE), 'create')
     try {
@@ -22,12 +23,14 @@ export function writeChecksums(log: LogState): void {
     } finally {
       files.close(fd, true)
     }
+    return true
   } catch (error) {
     ignoreFailure(error)
+    return false
   }
 }
 
-function checksumsOf({ recoveryPoint, snapshots, epochs, segments }: LogState): LogChecksums {
+function checksumsOf({ snapshots, epochs, segments }: LogState, recoveryPoint: Offset): LogChecksums {
   return {
     recoveryPoint,
     snapshotCrc: snapshots.crcAt(recoveryPoint),

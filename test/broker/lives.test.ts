@@ -1,6 +1,6 @@
 // Restarts a broker on the same directory. Tests which data must still exist afterwards, and which deleted data must
 // not return.
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { type Broker, startBroker } from '../../broker/broker.ts'
@@ -147,7 +147,7 @@ test('a topic with a damaged log can be deleted and created again', async t => {
   const bytes = readFileSync(file)
   bytes.writeUInt8(bytes.readUInt8(100) ^ 1, 100)
   writeFileSync(file, bytes)
-  rmSync(join(lives.directory, '.kafka_cleanshutdown'))
+  rmSync(join(lives.directory, 'moldau-clean-shutdown'))
   rmSync(join(lives.directory, 'orders-0', '00000000000000000000.index'))
   await lives.start()
   t.equal((await lives.produce('orders', 'x')).errorCode, 56)
@@ -184,7 +184,10 @@ test('an unreadable partition.metadata makes only its own partition unavailable'
   await lives.create('others')
   await lives.produce('orders', 'v')
   await lives.stop()
-  writeFileSync(join(lives.directory, 'orders-0', 'partition.metadata'), 'garbage')
+  const directory = join(lives.directory, 'orders-0')
+  // As after the log's first checkpoint.
+  for (const name of readdirSync(directory)) if (name.startsWith('moldau-topic-')) rmSync(join(directory, name))
+  writeFileSync(join(directory, 'partition.metadata'), 'garbage')
   await lives.start()
   t.equal((await lives.produce('orders', 'x')).errorCode, 56)
   t.equal((await lives.produce('others', 'x')).errorCode, 0)

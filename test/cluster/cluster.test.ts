@@ -256,7 +256,7 @@ test('a stopped cluster starts again with the same records', { ...LONG, ...longO
   const logged = [...first.lines.values()].flat().join('\n')
   t.notMatch(logged, 'controlled-shutdown-failed', 'no node waits until its time for a controlled shutdown is over')
   for (const node of first.cluster.layout) {
-    t.match(readFileSync(`${node.directory}/.kafka_cleanshutdown`, 'utf8'), /brokerEpoch/, `node ${node.nodeId}`)
+    t.match(readFileSync(`${node.directory}/moldau-clean-shutdown`, 'utf8'), /brokerEpoch/, `node ${node.nodeId}`)
   }
   const second = over(t, await layOutAnywhere({ directory, brokers: 3 }))
   await second.cluster.start()

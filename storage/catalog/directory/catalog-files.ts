@@ -12,6 +12,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import type { Log } from '../../log/log.ts'
+import type { ClosedLog } from '../../log/state/closed-log.ts'
 import type { ActiveSegment, LogOptions } from '../../log/state/options.ts'
 import {
   CLEANER_POINTS,
@@ -109,6 +110,13 @@ export class CatalogFiles {
     await this.#cleanerPoints.repair()
   }
 
+  /** Changes when any program writes or deletes one of these files. Kafka writes the high watermarks as soon as it has
+   *  replicas, the recovery points for a truncation or a deletion, and the cleaner points for a compaction. */
+  get generations(): string {
+    const files = [this.#recoveryPoints, this.#highWatermarks, this.#syncedEnds, this.#cleanerPoints]
+    return files.map(file => file.generation).join()
+  }
+
   /** Keeps the offsets of these logs in the files, even if the logs are not opened. */
   retain(names: Iterable<string>): void {
     for (const name of names) this.#retained.add(name)
@@ -122,7 +130,10 @@ export class CatalogFiles {
   /** Called at a start. Another program may have truncated, compacted or removed any log, unless `hasCrashed` says that
    *  moldau was the last to use the directory. So each synced end is believed only as far as Kafka's own files confirm
    *  it. `found` are the partition directories. */
-  async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasCrashed: boolean }): Promise<void> {
+  async doubt(
+    found: Iterable<string>,
+    o: { wasStopped: boolean; hasCrashed: boolean; closedLogs: ReadonlyMap<string, ClosedLog> }
+  ): Promise<void> {
     // moldau compacts only below the synced end that it has recorded.
     const isCompactedByOther = (name: string): boolean =>
       (this.#cleanerPoints.get(name) ?? 0) > (this.#syncedEnds.get(name) ?? 0)
@@ -133,7 +144,7 @@ export class CatalogFiles {
       const end = entry?.offset ?? 0
       const recoveryPoint = this.#recoveryPoints.get(name) ?? 0
       if (o.hasCrashed && !isCompactedByOther(name)) return entry
-      if (o.wasStopped && entry && end <= recoveryPoint) return entry
+      if (o.wasStopped && entry && end <= (o.closedLogs.get(name)?.endOffset ?? recoveryPoint)) return entry
       const { topic, partition } = entry ?? (parseDirectoryName(name) as TopicPartition)
       const offset = Math.min(end, Math.max(recoveryPoint, this.highWatermarkOf(name)))
       return { topic, partition, offset, ...(entry?.topicId ? { topicId: entry.topicId } : {}) }

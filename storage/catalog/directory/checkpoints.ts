@@ -1,11 +1,10 @@
 // Parses and formats the small files of a log directory and its partitions: offset checkpoints (CheckpointFile.java),
-// meta.properties, partition.metadata and .kafka_cleanshutdown. These files are written atomically. A parse error names
-// the file and the line, and the caller decides how to handle it.
+// meta.properties, partition.metadata and .kafka_cleanshutdown. A parse error names the file and the line, and the
+// caller decides how to handle it.
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { linesOf } from '../../files/text-lines.ts'
-import { pathIn } from '../../log/segments/file-names.ts'
 import type { ActiveSegment } from '../../log/state/options.ts'
 
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
@@ -144,18 +143,6 @@ export function differInOneBit(first: Uuid, second: Uuid): boolean {
   const differences = Array.from(first, (_, index) => first.charCodeAt(index) ^ second.charCodeAt(index))
   const [bits, further] = differences.filter(difference => difference !== 0)
   return bits !== undefined && further === undefined && (bits & (bits - 1)) === 0
-}
-
-/** Returns null if the file is missing or empty, which happens after a crash or with an older Kafka. */
-export async function readTopicId(files: Files, directory: string): Promise<Uuid | null> {
-  const file = pathIn(directory, PARTITION_METADATA)
-  const bytes = await files.readFile(file)
-  return bytes === null || bytes.length === 0 ? null : parsePartitionMetadata(bytes.toString('utf8'), file)
-}
-
-export function writeTopicId(files: Files, directory: string, topicId: Uuid): Promise<void> {
-  const file = pathIn(directory, PARTITION_METADATA)
-  return files.writeFileAtomically(file, Buffer.from(formatPartitionMetadata(topicId)))
 }
 
 export function formatCleanShutdown(brokerEpoch: number): string {

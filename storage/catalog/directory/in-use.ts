@@ -5,6 +5,7 @@ import path from 'node:path'
 import type { Files } from '../../files/files.ts'
 import { IN_USE_DIRECTORY, JOURNAL_DIRECTORY } from '../../journal/journal-directory.ts'
 import { CLEAN_SHUTDOWN } from './checkpoints.ts'
+import { SHUTDOWN_RECORD } from './shutdown-record.ts'
 
 /** Whether the last program that used the log directory was moldau, and did not stop cleanly. `names` are the entries
  *  of the log directory. moldau never writes a clean-shutdown file while it has a journal, so such a file is from a
@@ -19,6 +20,7 @@ export async function beginUse(files: Files, directory: string, addMarks?: () =>
   await files.mkdir(path.join(directory, IN_USE_DIRECTORY))
   await addMarks?.()
   await files.unlink(path.join(directory, CLEAN_SHUTDOWN))
+  await files.unlink(path.join(directory, SHUTDOWN_RECORD))
   await files.syncDirectory(directory)
 }
 

@@ -71,6 +71,11 @@ export class OffsetCheckpoint {
     })
   }
 
+  /** Counts the writes of the file. It is 0 if the file is missing, damaged or from another program. */
+  get generation(): number {
+    return this.#generation
+  }
+
   get(name: string): Offset | undefined {
     return this.#entries.get(name)?.offset
   }

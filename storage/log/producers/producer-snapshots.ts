@@ -154,6 +154,13 @@ export class ProducerSnapshots {
     }
   }
 
+  /** For a snapshot beyond the recovery point, which no recovery depends on. */
+  writeUnsynced(offset: Offset, { snapshot, older }: ProducerFiles): void {
+    if (older !== null) this.#files.close(this.#create(this.#path(offset) + OLDER_SUFFIX, older), true)
+    this.#files.close(this.#create(this.#path(offset), snapshot), true)
+    this.#add(offset, snapshot)
+  }
+
   /** Writes a snapshot durably. A crash leaves the new file or the old one. */
   async replace(offset: Offset, snapshot: Buffer): Promise<void> {
     await this.#files.writeFileAtomically(this.#path(offset), snapshot)

@@ -33,7 +33,7 @@ export abstract class IndexFile {
   #written = 0
   /** True if the file may contain more than `#written` entries, so that it must be truncated. */
   #isCut = false
-  #isSynced = true
+  #unsyncedFrom: number | null = null
   /** Of the file, as it was last read or written. */
   #checksum = NO_ENTRIES
   /** True if the file contains invalid entries, so that the index must be rebuilt from the log. */
@@ -96,7 +96,7 @@ export abstract class IndexFile {
 
   /** True if all entries are written to the file and synced. */
   get isDurable(): boolean {
-    return this.#isSynced && !this.#isCut && this.#written === this.#count
+    return this.#unsyncedFrom === null && !this.#isCut && this.#written === this.#count
   }
 
   protected get bytes(): Buffer {
@@ -176,14 +176,23 @@ export abstract class IndexFile {
     this.#written = this.#count
     this.#updateChecksum(unchanged)
     this.#isCut = false
-    this.#isSynced = false
+    this.noteUnsynced(unchanged * this.#entryBytes)
+  }
+
+  /** The position from which the file has changed since its last sync, or null if it has not. */
+  get unsyncedFrom(): number | null {
+    return this.#unsyncedFrom
+  }
+
+  noteUnsynced(from: number): void {
+    this.#unsyncedFrom = Math.min(from, this.#unsyncedFrom ?? from)
   }
 
   /** Syncs the bytes that `write` has written to disk. */
   async sync(urgent = false): Promise<void> {
-    if (this.#isSynced) return
+    if (this.#unsyncedFrom === null) return
     const fd = this.#files.open(this.path, 'create')
-    this.#isSynced = true
+    this.#unsyncedFrom = null
     try {
       await this.#files.fdatasync(fd, urgent)
     } finally {

@@ -9,6 +9,7 @@ import { CLOSED, type OpenFile } from '../../files/open-files.ts'
 import { AbortedIndex, type AbortedTransaction } from './aborted-index.ts'
 import type { LogConfig } from './config.ts'
 import { type FileStage, filePath } from './file-names.ts'
+import type { IndexFile } from './index-file.ts'
 import { OFFSET_ENTRY_BYTES, OffsetIndex } from './offset-index.ts'
 import { TIME_ENTRY_BYTES, type TimeEntry, TimeIndex } from './time-index.ts'
 
@@ -243,6 +244,11 @@ export class Segment {
     if (timestamp <= this.maxTimestamp) return
     this.#maxTimestamp = timestamp
     this.#maxTimestampOffset = last
+  }
+
+  get indexes(): IndexFile[] {
+    const { offsetIndex, timeIndex, abortedIndex } = this
+    return abortedIndex ? [offsetIndex, timeIndex, abortedIndex] : [offsetIndex, timeIndex]
   }
 
   /** False if a checkpoint has to write or sync an index. */

@@ -2,8 +2,9 @@
 // have no checksum, and nothing shows that one of them, or a producer snapshot, is outdated. This file says what they
 // contained at the recovery point.
 //
-// It never supplies a value: a file that contradicts it is rebuilt from the batches. So it needs no fsync, and costs
-// only time if it is outdated, as after a run of Kafka or an older release. Appends leave all that it says true.
+// A file that contradicts it is rebuilt from the batches. So it needs no fsync, and costs only time if it is outdated, as
+// after a run of Kafka or an older release. Appends leave all that it says true. It supplies a value in one case: the
+// epochs of a log that was closed without a checkpoint, when a synced checksum has proved it current (closed-log.ts).
 import { crc32 } from 'node:zlib'
 import type { Offset } from '../../../protocol/types.ts'
 import type { EpochEntry, LeaderEpochs } from '../segments/epochs.ts'

@@ -73,6 +73,8 @@ export interface LogOptions extends SharedStorage {
   readonly cleanerPoint?: Offset
   /** True if the broker was shut down cleanly. The recovery point is then the log end offset. */
   readonly cleanShutdown: boolean
+  /** Called by each checkpoint, to make durable what `make` has left unsynced. */
+  readonly syncTopicId?: (files: Files, log: { readonly directory: string }, topicId: Uuid) => Promise<void>
   /** The offset up to which the log was synced, according to the checkpoint file; more may have been synced since. If
    *  the log ends below this offset, it has lost synced records and counts as corrupt. */
   readonly syncedEnd?: Offset | undefined

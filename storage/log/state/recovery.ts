@@ -18,6 +18,7 @@ import { Segment } from '../segments/segment.ts'
 import { rewriteSegment, syncSegment } from '../segments/segment-files.ts'
 import type { RecoveredUnsynced } from '../write/writer.ts'
 import { CHECKSUMS_FILE, contradictsEpochs, decodeChecksums, type LogChecksums } from './checksums.ts'
+import { type ClosedLog, isAsClosed } from './closed-log.ts'
 import { findSegments } from './found-segments.ts'
 import { HeaderOrder } from './header-order.ts'
 import { settleLeftovers } from './leftovers.ts'
@@ -63,11 +64,23 @@ export interface Recovered {
 /** Gets the names of a log's files before recovery changes any, and may refuse the log. */
 export type FilesCheck = (names: readonly string[]) => Promise<void>
 
-export async function recover(o: LogOptions, checkFiles?: FilesCheck): Promise<Recovered> {
+export async function recover(o: LogOptions, checkFiles?: FilesCheck, closed?: ClosedLog): Promise<Recovered> {
   const found = await o.files.readdir(o.directory).catch(error => makeIfMissing(o, error))
   await checkFiles?.(found)
   const names = await settleLeftovers(o.files, o.directory, found)
-  const recovery = new Recovery(o, names)
+  if (closed === undefined) return await run(new Recovery(o, names))
+  if (!o.cleanShutdown || o.syncedEnd !== closed.endOffset || !isAsClosed(o.files, o.directory, closed))
+    return await run(new Recovery({ ...o, cleanShutdown: false }, names))
+  // The files are those of a checkpoint at the log end. They may still be only in the page cache, so the recovery point
+  // stays until the next checkpoint has synced them.
+  const recovered = await run(new Recovery({ ...o, recoveryPoint: closed.endOffset }, names, true))
+  for (const index of recovered.segments.at(-1)!.indexes) {
+    for (const [name, from] of closed.tails) if (index.path.endsWith(name)) index.noteUnsynced(from)
+  }
+  return { ...recovered, recoveryPoint: o.recoveryPoint }
+}
+
+async function run(recovery: Recovery): Promise<Recovered> {
   try {
     return await recovery.run()
   } catch (error) {
@@ -132,8 +145,11 @@ class Recovery {
   #checksums: LogChecksums | null = null
   #hasUncheckedSegments = false
   #rebuiltFiles = NO_FILES
+  /** True if the log was closed without a checkpoint, and its files are verified (closed-log.ts). */
+  readonly #isAsClosed: boolean
 
-  constructor(o: LogOptions, names: string[]) {
+  constructor(o: LogOptions, names: string[], isAsClosed = false) {
+    this.#isAsClosed = isAsClosed
     this.#o = o
     this.#names = new Set(names)
     const snapshots: Offset[] = []
@@ -202,6 +218,11 @@ class Recovery {
   }
 
   async #loadEpochs(): Promise<void> {
+    if (this.#isAsClosed) {
+      for (const { epoch, startOffset } of this.#checksums?.epochs ?? []) this.#epochs.assign(epoch, startOffset)
+      this.#hasEpochs = this.#checksums !== null
+      return
+    }
     if (!this.#names.has(EPOCHS_FILE)) return
     const bytes = await this.#o.files.readFile(pathIn(this.#o.directory, EPOCHS_FILE))
     try {

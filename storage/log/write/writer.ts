@@ -80,6 +80,8 @@ export class LogWriter {
   /** Null until the first write, and while the log does not use a journal. */
   #feed: Feed | null = null
   #isJournalPaused = false
+  /** True until the first write of a log whose empty segment `make` has made durable. */
+  #isNew: boolean
   #flushTimer: { cancel(): void } | null = null
   /** Retry timer while no descriptor is available for the segment. */
   #shortage: { cancel(): void } | null = null
@@ -102,6 +104,7 @@ export class LogWriter {
   ) {
     this.#o = o
     this.#make = make
+    this.#isNew = make !== null
     this.#syncs = new SyncRound({
       files: o.files,
       openFiles: o.openFiles,
@@ -247,11 +250,14 @@ export class LogWriter {
     this.#unmadeSegments?.get(segment)?.()
     this.#unmadeSegments?.delete(segment)
     const fd = openFiles.use(segment.file)
+    const isFirst = this.#isNew && this.#dirty.size === 0
+    this.#isNew = false
     this.#dirty.add(segment)
     assert(segment.writtenBytes === run.position)
     this.#o.files.writev(fd, run.buffers, run.position)
     segment.writtenBytes += run.sizeInBytes
     this.#feed ??= this.#newFeed()
+    if (isFirst) this.#feed?.beginsEmpty()
     this.#feed?.wrote(segment.baseOffset, run.position, run.buffers, run.sizeInBytes, run.end)
   }
 
@@ -290,12 +296,13 @@ export class LogWriter {
   /** Resolves when everything appended so far is synced in the segments, and the journal has no entry for it. After
    *  that, the segments may be truncated, compacted or deleted. The result is the durable end offset. */
   flush(): Promise<Offset> {
-    const synced = this.#syncSegments()
+    const synced = this.syncSegments()
     const feed = this.#feed
     return feed === null ? synced : synced.then(end => feed.release(end).then(() => end))
   }
 
-  #syncSegments(): Promise<Offset> {
+  /** Like `flush`, but the entries stay in the journal. */
+  syncSegments(): Promise<Offset> {
     this.write()
     if (this.#failure) return Promise.reject(offline(this.#failure))
     // Data stays queued while the directory is missing or no descriptor is free. That data needs a sync too.

@@ -22,7 +22,10 @@ test('so it does after a kill', longOnly, async t => {
 
 test('the checkpoints of a stop leave the last free space to the next start', async t => {
   t.strictSame(await stories.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
-  const planted = await withBug(t, one('storage/log/checkpoint.js', 'isUrgent || diskSpace', 'true || diskSpace'))
+  const planted = await withBug(
+    t,
+    one('storage/log/close.js', 'log.options.diskSpace.takeRoom?.(CHECKPOINT_SPACE_BYTES)', 'true')
+  )
   t.strictNotSame(await planted.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
 })
 

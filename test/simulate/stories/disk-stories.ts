@@ -35,7 +35,9 @@ function recordsOf(node: SimNode, topic: string): number {
 /** A broker has 60 partitions without a checkpoint when another program takes all free space. The broker is stopped or
  *  killed, and the other program takes what is free then. The broker is started, and a large topic is deleted. */
 export function fullDiskAtStop(how: 'stop' | 'kill'): Promise<string[]> {
-  return play({ layout: onLinux(1), settings: { 'moldau.disk.reserve.bytes': 100_000 } }, async (world, courier) => {
+  // The deletion of a journal would free space at the start.
+  const settings = { 'moldau.disk.reserve.bytes': 100_000, 'moldau.log.journal.bytes': 0 }
+  return play({ layout: onLinux(1), settings }, async (world, courier) => {
     const node = world.node(1)
     await createOwnTopic(courier, 'orders', { 'index.interval.bytes': '1' }, 60)
     await create(courier, 'bulk')

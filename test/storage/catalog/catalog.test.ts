@@ -23,6 +23,10 @@ import { append, Life, orders, settle, topicId } from './fixture.ts'
 
 const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
+function isMarkedClean({ directory }: Life): boolean {
+  return ['.kafka_cleanshutdown', 'moldau-clean-shutdown'].some(name => existsSync(join(directory, name)))
+}
+
 test('after a clean shutdown, logs open with their offsets and high watermarks without reading a batch', async t => {
   const life = new Life()
   let catalog = await life.begin()
@@ -35,6 +39,7 @@ test('after a clean shutdown, logs open with their offsets and high watermarks w
   advanceLogStartOffset(log.state, 2)
   catalog.recordHighWatermark('orders-0', 5)
   await append(await catalog.getOrCreate(orders(1), topicId(1), config), 2)
+  await catalog.parts.housekeeping.checkpoint()
   await catalog.close({ brokerEpoch: 42 })
   t.equal(life.offsetsIn('recovery-point-offset-checkpoint'), '0\n2\norders 0 5\norders 1 2\n')
   t.equal(life.offsetsIn('log-start-offset-checkpoint'), '0\n1\norders 0 2\n')
@@ -44,7 +49,7 @@ test('after a clean shutdown, logs open with their offsets and high watermarks w
 
   catalog = await life.begin()
   t.strictSame(catalog.cleanShutdown, { brokerEpoch: 42 })
-  t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')), 'removed, to recognize a later crash')
+  t.notOk(isMarkedClean(life), 'removed, to recognize a later crash')
   const again = await catalog.getOrCreate(orders(0), topicId(1), config)
   shows(t, again.state, { logStartOffset: 2, logEndOffset: 5, wasWalked: false })
   t.equal(catalog.highWatermarkOf(orders(0)), 5)
@@ -85,7 +90,7 @@ test('after a kill, all synced records exist, and no checkpointed offset is beyo
   ])
   t.strictSame(life.eventNames(), ['unclean-start'], 'one event for all logs')
   await catalog.close({ brokerEpoch: 1 })
-  t.ok(existsSync(join(life.directory, '.kafka_cleanshutdown')), 'every log was recovered')
+  t.ok(isMarkedClean(life), 'every log was recovered')
 })
 
 test('a shutdown counts as clean only if every log of the directory was opened', async t => {
@@ -96,7 +101,7 @@ test('a shutdown counts as clean only if every log of the directory was opened',
   catalog = await life.begin()
   await catalog.getOrCreate(orders(0), topicId(1), config)
   await catalog.close({ brokerEpoch: 1 })
-  t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')), 'orders-1 was not recovered')
+  t.notOk(isMarkedClean(life), 'orders-1 was not recovered')
   catalog = await life.begin()
   t.equal((await catalog.getOrCreate(orders(1), topicId(1), config)).logEndOffset, 4)
   await catalog.close({ brokerEpoch: 1 })
@@ -128,7 +133,7 @@ test('a log that ends before its checkpointed synced offset is refused, and no f
   t.equal(life.eventNames().filter(each => each === 'log-corrupt').length, 1, 'reported once')
   t.strictSame(life.offline, [], 'and the directory stays online')
   await catalog.close({ brokerEpoch: 1 })
-  t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')))
+  t.notOk(isMarkedClean(life))
   catalog = await life.begin()
   await t.rejects(
     catalog.getOrCreate(orders(0), topicId(1), config),
@@ -212,7 +217,7 @@ test('a failed write takes the log directory offline once, and the next shutdown
   await t.rejects(catalog.getOrCreate(orders(2), topicId(1), config), { code: 'ERR_LOG_OFFLINE' })
   life.files.fault = null
   await catalog.close({ brokerEpoch: 1 })
-  t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')))
+  t.notOk(isMarkedClean(life))
   t.notOk(existsSync(join(life.directory, `moldau-suspect-${catalog.directoryId}.json`)), 'no log is suspect')
 })
 

@@ -17,6 +17,7 @@ test('the checkpointed log end is correct after a log is truncated and grows bac
   for (let offset = 0; offset < 6; offset++) await append(log)
   t.equal(await log.truncateTo(4), 4)
   for (let offset = 4; offset < 6; offset++) await append(log)
+  await catalog.parts.housekeeping.checkpoint()
   await catalog.close({ brokerEpoch: 1 })
   t.match(read(life, 'recovery-point-offset-checkpoint'), /orders 0 6/)
   catalog = await life.begin()

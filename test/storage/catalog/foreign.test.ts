@@ -5,9 +5,10 @@ import {
   CLEANER_POINTS,
   HIGH_WATERMARKS,
   RECOVERY_POINTS,
-  writeOffsets,
-  writeTopicId
+  readOffsets,
+  writeOffsets
 } from '../../../storage/catalog/directory/checkpoints.ts'
+import { writeTopicId } from '../../../storage/catalog/directory/topic-id.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
 import { Machine, segmentOf, valuesOf } from '../journal/fixture.ts'
@@ -27,8 +28,10 @@ function stop({ agenda, catalog }: Machine): Promise<void> {
   return agenda.settled(catalog.close({ brokerEpoch: 1 }))
 }
 
-function kafkaIsKilled({ agenda, files }: Machine): Promise<void> {
-  return agenda.settled(files.unlink('/data/.kafka_cleanshutdown'))
+async function kafkaIsKilled({ agenda, files }: Machine): Promise<void> {
+  await agenda.settled(files.unlink('/data/.kafka_cleanshutdown'))
+  const file = `/data/${HIGH_WATERMARKS}`
+  await agenda.settled(readOffsets(files, file).then(entries => writeOffsets(files, file, entries)))
 }
 
 async function addSegments({ agenda, files }: Machine, ...offsets: number[]): Promise<void> {
@@ -113,6 +116,7 @@ for (const isKilled of [true, false]) {
     const machine = await stopped()
     await truncate(machine, RECOVERY_POINTS, HIGH_WATERMARKS)
     if (isKilled) await kafkaIsKilled(machine)
+    else machine.files.replace('/data/.kafka_cleanshutdown', Buffer.alloc(0))
     t.strictSame(await values(machine), ['first'])
   })
 }

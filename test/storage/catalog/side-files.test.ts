@@ -2,14 +2,11 @@
 // exactly as without the damage, or refuse to open.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
-import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import { buildBatch } from '../../../protocol/records/builder.ts'
 import { formatCheckedOffsets, parseCheckedOffsets } from '../../../storage/catalog/directory/checked-offsets.ts'
 import { formatOffsets } from '../../../storage/catalog/directory/checkpoints.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import { abortedBetween } from '../../../storage/log/read/committed-read.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
 import { LogScrub } from '../../../storage/repair/log-scrub.ts'
@@ -17,8 +14,8 @@ import { variant } from '../../form.ts'
 import { Machine } from '../journal/fixture.ts'
 import { config } from '../log/fixture.ts'
 import { topicId } from './fixture.ts'
+import { answersOf, appendEpoch, START_MS } from './sample-log.ts'
 
-const START_MS = 1_700_000_000_000
 const PARTITION = { topic: 't', partition: 0 }
 const ABORTS = `/data/t-0/${fileName(0, 'txnindex')}`
 const CHECKSUMS = '/data/t-0/moldau-checksums'
@@ -29,6 +26,8 @@ const MAY_REFUSE = /(partition\.metadata|meta\.properties)$/
 /** After these kinds of damage, a second start checks what the first one has written. */
 const SECOND_START = /missing|to 24 bytes|checkpoint 2/
 
+const ENDINGS = ['shutdown', 'crash', 'checkpoint and a shutdown'] as const
+
 type Changes = Record<string, Buffer | null>
 
 async function openLog(machine: Machine, id = 1): Promise<Log> {
@@ -38,22 +37,8 @@ async function openLog(machine: Machine, id = 1): Promise<Log> {
   )
 }
 
-/** Six batches in one leader epoch. Their last transaction stays open, and is aborted in the next epoch. */
-function appendEpoch(log: Log, leaderEpoch: number): void {
-  const producer = { producerId: 7, producerEpoch: 0 }
-  for (const step of ['record', 'abort', 'record', 'commit', 'record', 'record']) {
-    const nowMs = START_MS + log.logEndOffset
-    const records = [{ timestamp: nowMs, key: null, value: Buffer.from('value') }]
-    const batch =
-      step === 'record'
-        ? buildBatch({ ...producer, transactional: true, records })
-        : buildMarker({ ...producer, commits: step === 'commit', coordinatorEpoch: 0 }, nowMs)
-    assert.equal(log.appendAsLeader(batch, { leaderEpoch, origin: 'coordinator', nowMs }).kind, 'appended')
-  }
-}
-
 /** Returns the disk with two segments, and its state after each earlier checkpoint. */
-async function written(ending: 'shutdown' | 'crash'): Promise<{ disk: MemoryFiles; earlier: MemoryFiles[] }> {
+async function written(ending: (typeof ENDINGS)[number]): Promise<{ disk: MemoryFiles; earlier: MemoryFiles[] }> {
   const machine = new Machine({ journalBytes: 0 })
   const log = await openLog(machine)
   const { agenda, catalog } = machine
@@ -72,7 +57,8 @@ async function written(ending: 'shutdown' | 'crash'): Promise<{ disk: MemoryFile
   }
   appendEpoch(log, 6)
   await agenda.drain()
-  if (ending === 'shutdown') await agenda.settled(catalog.close({ brokerEpoch: 1 }))
+  if (ending === 'checkpoint and a shutdown') await agenda.settled(housekeeping.checkpoint())
+  if (ending !== 'crash') await agenda.settled(catalog.close({ brokerEpoch: 1 }))
   return { disk: machine.files, earlier }
 }
 
@@ -81,25 +67,6 @@ function machineWith(disk: MemoryFiles, changes: Changes = {}): Machine {
   machine.files = disk.copy({ later: complete => machine.agenda.add(complete) })
   for (const [file, bytes] of Object.entries(changes)) machine.files.replace(file, bytes)
   return machine
-}
-
-/** What clients, other replicas, compaction and uploads can learn from the log. */
-async function answersOf(log: Log) {
-  const { logStartOffset, logEndOffset, epochs } = log
-  const byOffset = []
-  for (let offset = logStartOffset; offset < logEndOffset; offset += 1 + (offset % 2)) {
-    const read = await log.read(offset, { maxBytes: 1, upto: logEndOffset, minOneMessage: true })
-    const found = await log.offsetForTimestamp(START_MS + offset, logEndOffset)
-    byOffset.push([read.endOffset, found?.offset, epochs.epochForOffset(offset)])
-  }
-  return {
-    logStartOffset,
-    logEndOffset,
-    byOffset,
-    lastEpoch: epochs.latest,
-    stableOffset: log.lastStableOffset(logEndOffset),
-    aborted: abortedBetween(log.state, logStartOffset, logEndOffset)
-  }
 }
 
 async function answersAfterStart(machine: Machine) {
@@ -131,8 +98,8 @@ function* damagesOf(file: string, bytes: Buffer, earlier: readonly MemoryFiles[]
     if (position in bytes) yield [`flipped at ${position}`, flipped(bytes, position, position % 3)]
 }
 
-for (const [index, ending] of (['shutdown', 'crash'] as const).entries()) {
-  test(`damage to any one file is harmless or refused, after a ${ending}`, variant(index, 2), async t => {
+for (const [index, ending] of ENDINGS.entries()) {
+  test(`damage to any one file is harmless or refused, after a ${ending}`, variant(index, 3), async t => {
     const { disk, earlier } = await written(ending)
     const expected = await answersAfterStart(machineWith(disk))
     t.strictSame([expected.logStartOffset, expected.logEndOffset, expected.aborted.length], [4, 30, 4])
@@ -154,7 +121,7 @@ for (const [index, ending] of (['shutdown', 'crash'] as const).entries()) {
   })
 }
 
-const { disk: stopped } = await written('shutdown')
+const { disk: stopped } = await written('checkpoint and a shutdown')
 const undamaged = await answersAfterStart(machineWith(stopped))
 const eventsOf = ({ events }: Machine): string[] => events.map(({ event }) => event)
 
@@ -238,7 +205,9 @@ test('a new topic does not get the records of an old one that has lost its parti
 test('a flipped bit in a topic id loses no record, even before a synced end is recorded', async t => {
   const [machine, log] = await Machine.withLogs(1)
   await machine.append([log!], 'only in the journal')
+  const metadata = machine.files.readFileSync('/data/t-0/partition.metadata')
   machine.end('drop')
+  machine.files.replace('/data/t-0/partition.metadata', metadata)
   machine.files.flipBit('/data/t-0/partition.metadata', 21 * 8)
   await t.rejects(openLog(machine), { code: 'ERR_LOG_CORRUPT' })
   machine.files.replace('/data/t-0/partition.metadata', null)

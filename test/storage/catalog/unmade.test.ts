@@ -51,9 +51,9 @@ test('a new log has no files until its first batch, and writes that batch once t
   const done = steps(life, from, 'orders-3')
   const at = (step: string) => done.indexOf(step)
   t.ok(at('mkdir orders-3') >= 0)
-  t.ok(at('writeFileAtomically partition.metadata') > at('mkdir orders-3'))
-  t.ok(at('open 00000000000000000000.log') < at('writeFileAtomically partition.metadata'), 'one sync covers both names')
-  t.ok(at('syncDirectory data') > at('writeFileAtomically partition.metadata'))
+  for (const name of ['partition.metadata', '00000000000000000000.log'])
+    t.ok(at('mkdir orders-3') < at(`open ${name}`) && at(`open ${name}`) < at('syncDirectory orders-3'), name)
+  t.ok(at('syncDirectory data') > at('mkdir orders-3'))
   t.ok(
     at('writev 00000000000000000000.log') > at('syncDirectory data'),
     'no data is written before the directory is durable'
@@ -126,10 +126,10 @@ test('removing a log while its directory is being created does not affect a new 
   let release: (() => void) | null = null
   const files: Files = new Proxy(life.files, {
     get: (target, key) => {
-      if (key !== 'writeFileAtomically' || release !== null) return Reflect.get(target, key)
-      return async (...args: Parameters<Files['writeFileAtomically']>) => {
-        if (args[0].endsWith('partition.metadata')) await new Promise<void>(resolve => (release = resolve))
-        await target.writeFileAtomically(...args)
+      if (key !== 'syncDirectory' || release !== null) return Reflect.get(target, key)
+      return async (...args: Parameters<Files['syncDirectory']>) => {
+        if (args[0].endsWith('orders-0')) await new Promise<void>(resolve => (release = resolve))
+        await target.syncDirectory(...args)
       }
     }
   })
@@ -160,8 +160,7 @@ test('if the partition directory of a new log cannot be created, the whole log d
   const life = new Life()
   const catalog = await life.begin()
   const log = catalog.begin(orders(0), topicId(1), config) as Log
-  life.files.fault = (operation, path) =>
-    operation === 'writeFileAtomically' && path.endsWith('partition.metadata') ? 'EIO' : null
+  life.files.fault = (operation, path) => (operation === 'syncDirectory' && path.endsWith('orders-0') ? 'EIO' : null)
   queue(log)
   await t.rejects(log.flush(), { code: 'ERR_LOG_OFFLINE' })
   t.equal(life.offline.length, 1)

@@ -55,8 +55,13 @@ export class Machine {
     await machine.start()
     const logs: Log[] = []
     for (let partition = 0; partition < count; partition++) logs.push(await machine.log(partition))
-    // The first append to a file cannot use the journal, and the second one creates the journal's files.
-    for (const value of ['first', 'second']) await machine.append(logs, value)
+    // Neither record goes to the journal: the first write after a pause syncs the segment too.
+    for (const log of logs) void log.state.writer.pauseJournal()
+    await machine.append(logs, 'first')
+    for (const log of logs) log.state.writer.resumeJournal()
+    await machine.append(logs, 'second')
+    void machine.catalog.parts.journal?.prepare()
+    await machine.agenda.drain()
     machine.synced.length = 0
     return [machine, ...logs]
   }

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { putInt64 } from '../../../protocol/records/batch.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
-import { writeTopicId } from '../../../storage/catalog/directory/checkpoints.ts'
+import { writeTopicId } from '../../../storage/catalog/directory/topic-id.ts'
 import { type Entry, encodeHeader, generationOf, liveEntries } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
