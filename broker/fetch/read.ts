@@ -108,6 +108,9 @@ const SHARED_BYTES_MAX = 64 * 1024
 /** Older clients are not told about trouble with the object store or about damaged records, and just get no records. One of them is kafkajs, which
  *  drops the whole response if one partition has an error, and ends its consumer after five such responses. */
 const STORE_ERRORS_SINCE = 12
+/** A response counts as full after this many batches have not fitted into its remainder. Each attempt can read as much
+ *  as that remainder from the disk, and a fetch can have thousands of partitions. */
+const MISFITS_MAX = 4
 
 /** The parts of the broker that a fetch uses. */
 export interface FetchServices {
@@ -158,6 +161,8 @@ export class Pass {
   readonly results: Result[] = []
   /** The unused part of `maxBytes`. */
   leftBytes: number
+  /** The number of partitions whose next batch was larger than `leftBytes`. */
+  misfits = 0
   /** The set in which this consumer has to wait for the next round of wake-ups, even if there are records to read
    *  already. Null if the consumer need not wait for a round. */
   restsWith: PacedWaiters | null = null
@@ -258,7 +263,8 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
     pass.isUrgent = true
     return { ...nothing(), preferredReadReplica }
   }
-  if (fetchOffset >= upto || (leftBytes <= 0 && !minOneMessage)) return nothing()
+  const isFull = !minOneMessage && (leftBytes <= 0 || pass.misfits >= MISFITS_MAX)
+  if (fetchOffset >= upto || isFull) return nothing()
   if (pass.isFirst && isToRest(plan, target, partition)) {
     pass.restsWith = partition.consumers
     return nothing()
@@ -381,6 +387,7 @@ function readRecords(
   const first = new FirstBatch(plan, partition.log, fetchOffset, maxBytes)
   const done = (read: ReadResult | SharedRead): Result => {
     responseMemory.settle(first.reservedBytes, read.sizeInBytes)
+    if (read.sizeInBytes === 0 && !minOneMessage && wanted === leftBytes) pass.misfits++
     // After a removal during the read, the records may be from either version of the log. The follower fetches again.
     if (logVersion && logVersion.removalCount !== partition.log.removals.count) {
       pass.isUrgent = true
