@@ -2,6 +2,7 @@
 import type { Codec } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
+import { isWithin } from '../ranges.ts'
 import type { Filter } from '../records/filter/filter.ts'
 import { boundsOf, type RangeOptions, rangesWithin } from '../remote/places.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
@@ -9,11 +10,11 @@ import type { Remote } from '../remote/remote.ts'
 import { partitionOf, type TopicInfo } from '../remote/topics.ts'
 import type { RecordDecoder } from '../schemas/decoder.ts'
 
-export interface Part extends Span {
+export interface Part extends Omit<Span, 'times'> {
   readonly to: Offset
   /** Null if the records were not counted. */
   readonly records: number | null
-  /** The timestamps of the first and the last record. Null if the range has no records. */
+  /** The timestamps of the first and the last record. Null if there is none, or if it was not looked up. */
   readonly first: TimestampMs | null
   readonly last: TimestampMs | null
 }
@@ -45,15 +46,18 @@ export async function preview(
 ): Promise<{ readonly parts: readonly Part[]; readonly compression: Codec }> {
   let compression: Codec = 'none'
   const parts = await Promise.all(
-    ranges.map(async range => {
+    ranges.map(async ({ times, ...range }) => {
+      // With `times`, the search for a selected record could read the whole range, so only its two ends are examined.
+      const selected = (record: LogRecord | undefined): TimestampMs | null =>
+        record !== undefined && (times === undefined || isWithin(times, record.timestamp)) ? record.timestamp : null
       const first = await firstRead(remote, range)
       const last = first === null ? null : await lastRead(remote, range)
       compression = last?.compression ?? compression
       return {
         ...range,
         records: null,
-        first: first?.records[0]?.timestamp ?? null,
-        last: last?.records.at(-1)?.timestamp ?? null
+        first: selected(first?.records[0]),
+        last: selected(last?.records.at(-1))
       }
     })
   )
@@ -114,7 +118,9 @@ export async function countMatches(
   search: Search,
   signal: AbortSignal
 ): Promise<readonly Part[]> {
-  const parts = new Map(ranges.map(each => [each.partition, { ...each, records: 0, first: null, last: null } as Part]))
+  const parts = new Map<number, Part>()
+  for (const { topic, partition, from, to } of ranges)
+    parts.set(partition, { topic, partition, from, to, records: 0, first: null, last: null })
   for await (const read of readSpans(remote, ranges, { signal })) {
     const { partition } = read
     const found = read.records.filter(await matcherFor(search, read))

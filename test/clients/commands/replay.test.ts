@@ -3,6 +3,7 @@
 // printed.
 import { randomBytes } from 'node:crypto'
 import { type Test, test } from 'tap'
+import { preview, rangesOf } from '../../../clients/admin/replay-plan.ts'
 import { parseRate } from '../../../clients/records/rate.ts'
 import { ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
@@ -148,6 +149,12 @@ test('--exact selects records whose timestamps are out of order, also when a cop
   broker.faults.clear()
   await run(broker, /moldau (replay .*)/.exec(err)![1]!.replace(/['"]/g, '').split(' '))
   t.equal(await consumed('copy', '--exit'), '10\n15\n12\n')
+
+  const [topic] = await topicsOf(remote, ['orders'])
+  const to = { kind: 'time', timestamp: 11_000 } as const
+  const { parts } = await preview(remote, await rangesOf(remote, topic!, { from: { kind: 'start' }, to, exact: true }))
+  const part = { topic: 'orders', partition: 0, from: 0, to: 6, records: null, first: 10_000, last: null }
+  t.strictSame(parts, [part], 'the preview does not search the topic for the last selected record')
 })
 
 test('the rate limit of replay is parsed as records or bytes per second', t => {
