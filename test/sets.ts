@@ -109,6 +109,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/kafkajs/handlers',
     'clients/kafkajs/replay/model',
     'clients/kafkajs/replay/replay',
+    'clients/kafkajs/replay/tiered',
     'clients/launch/',
     'clients/mirror/commands',
     'clients/mirror/console',
