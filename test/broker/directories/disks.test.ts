@@ -56,8 +56,10 @@ test('when a log directory fails at runtime or startup, only its partitions are 
 test('the broker stops if its last log directory or its metadata directory fails', async t => {
   for (const broken of [['/a', '/b'], ['/m']]) {
     const node = await nodeWithTopics(t)
-    for (const directory of broken) node.breakDisk(directory)
-    for (const topic of ['one', 'two']) await node.write(topic, 'new')
+    for (const directory of broken) {
+      node.breakDisk(directory)
+      for (const topic of ['one', 'two']) await node.write(topic, 'new')
+    }
     node.create('three').catch(() => {})
     await until(() => node.fatal !== null)
     t.match(node.fatal?.message, `${broken.at(-1)}/`)
