@@ -11,6 +11,7 @@ import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { benchClients } from './bench/node-clients/command.ts'
 import { profile } from './bench/profile.ts'
+import { benchQueues } from './bench/queues/command.ts'
 import { benchRented } from './bench/rented/command.ts'
 import { reportOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows/index.ts'
@@ -33,11 +34,7 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
 }
 
 if (process.argv[2] === 'clients') process.exit(await benchClients(process.argv.slice(3)))
-if (process.argv[2] === 'queues') {
-  // It observes all sockets of the process from its import on.
-  const { benchQueues } = await import('./bench/queues/command.ts')
-  process.exit(await benchQueues(process.argv.slice(3)))
-}
+if (process.argv[2] === 'queues') process.exit(await benchQueues(process.argv.slice(3)))
 if (process.argv[2] === 'half-broken') process.exit(await benchHalfBroken(process.argv.slice(3)))
 if (process.argv[2] === 'rented') process.exit(await benchRented(process.argv.slice(3)))
 

@@ -1,5 +1,4 @@
 // `npm run bench -- queues`: what a worker of `moldau/queue` gets from three nodes.
-import { ClusterAdmin, tearDown } from '../client/preparation.ts'
 import { chosen, failWith, numberOf, progress, valuesOf } from '../command.ts'
 import { short } from '../report.ts'
 import { moldauClusterOf } from '../subjects/cluster.ts'
@@ -51,14 +50,14 @@ export async function benchQueues(args: string[]): Promise<number> {
   const rows = chosen('row', ROWS, values.only)
   const rounds = numberOf(values, 'rounds', 1)
   if (process.platform !== 'linux') failWith('queues needs Linux')
-  const cluster = moldauClusterOf('moldau', SAME_FOR_BOTH)
+  // All rows have the same leader and the same coordinator, because a write costs less if these are one broker.
+  const cluster = moldauClusterOf('moldau', [...SAME_FOR_BOTH, 'share.coordinator.state.topic.num.partitions=1'])
   try {
     const nodes = await cluster.nodes!()
-    const admin = await ClusterAdmin.open(`${nodes.places[0]!.host}:${nodes.places[0]!.port}`)
     const runs: Run[] = []
     for (const row of rows) {
       progress(`${row.name}: preparation and warm-up`)
-      const run = new Run(nodes, row, (await admin.createTopic(1, {}, nodes.places.length)).name)
+      const run = new Run(nodes, row)
       await run.prepare()
       await run.round()
       runs.push(run)
@@ -67,7 +66,6 @@ export async function benchQueues(args: string[]): Promise<number> {
       progress(`round ${round}`)
       for (const run of runs) run.rounds.push(await run.round())
     }
-    await tearDown(admin, [], [])
     const head = ['row', 'compared with', 'jobs/s', 'ratio', 'brokers us', 'ratio', 'sent']
     const body = runs.map(each => cellsOf(each, runs))
     console.log(['', ...linesOf(head, body, values.markdown)].join('\n'))

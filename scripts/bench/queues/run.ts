@@ -1,6 +1,5 @@
 // The topic and the group of one row. A round writes a backlog, and measures a new worker from its first job to its last.
-import { subscribe } from 'node:diagnostics_channel'
-import type { Socket } from 'node:net'
+import { readFileSync } from 'node:fs'
 import stock, { type Message } from 'kafkajs'
 import { Kafka } from '../../../clients/kafkajs/index.ts'
 import { Latch } from '../../../clients/kafkajs/waiting.ts'
@@ -22,8 +21,8 @@ export interface Round {
   readonly sentPerByte: number
 }
 
-const sockets: Socket[] = []
-subscribe('net.client.socket', message => sockets.push((message as { socket: Socket }).socket))
+/** Includes a few kilobytes per round that do not come from sockets. */
+const bytesRead = (): number => Number(/rchar: (\d+)/.exec(readFileSync('/proc/self/io', 'latin1'))![1])
 
 function logBytesPerJob(): number {
   const records = Array.from({ length: JOBS_PER_SEND }, ordinaryJob).map(({ key, value }) => {
@@ -40,10 +39,10 @@ export class Run {
   readonly #topic: string
   readonly #config: stock.KafkaConfig & { brokers: string[] }
 
-  constructor(nodes: Nodes, row: Row, topic: string) {
+  constructor(nodes: Nodes, row: Row) {
     this.row = row
     this.#nodes = nodes
-    this.#topic = topic
+    this.#topic = row.name
     this.#config = {
       brokers: nodes.places.map(({ host, port }) => `${host}:${port}`),
       logLevel: stock.logLevel.NOTHING
@@ -51,6 +50,13 @@ export class Run {
   }
 
   async prepare(): Promise<void> {
+    const admin = new Kafka(this.#config).admin()
+    const replicas = (await admin.describeCluster()).brokers.map(each => each.nodeId).sort((a, b) => a - b)
+    await admin.createTopics({
+      topics: [{ topic: this.#topic, replicaAssignment: [{ partition: 0, replicas }] }],
+      waitForLeaders: false
+    })
+    await admin.disconnect()
     if (this.row.unfinished === undefined) return
     const { count, run, job } = this.row.unfinished
     await this.#write(count + count / run, JOBS_PER_LARGE_SEND, index =>
@@ -86,9 +92,9 @@ export class Run {
       stop()
       finished.open()
     }
-    sockets.length = 0
+    const readBefore = bytesRead()
     await (reader === 'consumer' ? this.#consume(handle, finished) : this.#runQueue(handle, finished))
-    const received = sockets.reduce((sum, each) => sum + each.bytesRead, 0)
+    const received = bytesRead() - readBefore
     return { ...meter.round(), sentPerByte: received / jobs / logBytesPerJob() }
   }
 
