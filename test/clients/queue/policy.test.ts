@@ -1,10 +1,14 @@
 // The options of queue() for retries, group settings and order, and adding jobs.
 import { test } from 'tap'
+import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
+import type { Job } from '../../../clients/index.ts'
 import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { alterSettings, ofGroup, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { END, listedOffsets } from '../../../clients/remote/topics.ts'
 import { startBroker } from '../../harness/brokers.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { HOUR_MS, POLICY_SCENARIOS } from './policy-scenarios.ts'
 import { QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
@@ -52,6 +56,33 @@ test('queue() applies its policy', async t => {
     const job = await stage.worker()()
     t.match(stage.warnings.join(), /offset 0: the job runs although it is not due/)
     await t.rejects(job.release({ delay: 5 }), /no option 'delay'/)
+  })
+})
+
+test('a failing job has a backoff by default, and its last attempts do not keep other jobs waiting', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a'])
+    void stage.queue().run(job => (job.deliveryCount < 4 ? job.release() : Promise.reject('down')))
+    await warned(stage, /failed in delivery 4/)
+    await stage.write(['b'])
+    await warned(stage, /offset 1: the handler failed/)
+    const query = { topic: 'orders', partition: 0, timestamp: END }
+    const [listed] = await listedOffsets(stage.remote, [query], { shareGroupId: 'orders' })
+    shows(t, listed?.sharePartitions[0]?.ranges[0], { firstOffset: 0, state: 'delayed', deliveryCount: 4 })
+  })
+  await Stage.use(broker.bootstrap, 'payments', async stage => {
+    await stage.fill(['a'])
+    // Without long timers, a pause in fetching would never end.
+    const clock: Clock = { ...systemClock, after: (ms, fn) => systemClock.after(ms < 10_000 ? ms : HOUR_MS, fn) }
+    const jobs = new Worker(['payments'], stage.options({ concurrency: 2, stopTimeoutMs: 0 }), clock).jobs()
+    const next = async () => (await jobs.next()).value as Job
+    for (let i = 0; i < 4; i++) await (await next()).release('down', { delayMs: 0 })
+    t.equal(titleOf(await next()), 'a#5')
+    await stage.write(['b'])
+    t.equal(titleOf(await next()), 'b#1')
+    await jobs.return()
   })
 })
 
