@@ -139,7 +139,15 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.instance }} is busy for more than 90 % of the time.
       - alert: MoldauGroupBehind
-        expr: max by (job, namespace, consumergroup, topic) (moldau_group_lag_seconds) > 600
+        # A delayed job keeps a queue's oldest record old. Such a queue is behind only if over 10 minutes of work wait.
+        expr: >-
+          max by (job, namespace, consumergroup, topic) (moldau_group_lag_seconds) > 600
+          unless max by (job, namespace, consumergroup, topic) (moldau_share_stalled_seconds{reason="paused"})
+          unless (
+            sum by (job, namespace, consumergroup, topic) (moldau_share_records{state="delayed"}) > 0
+            and sum by (job, namespace, consumergroup, topic) (moldau_share_records{state="waiting"})
+              <= sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="accepted"}[10m]))
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -167,6 +175,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Records of {{ $labels.topic }} have reached the delivery limit in group {{ $labels.consumergroup }}.
+      - alert: MoldauQueueDiscardsJobs
+        expr: time() - (max by (job, namespace, consumergroup, topic) (max_over_time(moldau_share_last_discard_timestamp_seconds[1h])) > 0) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.consumergroup }} has discarded a failed job of {{ $labels.topic }} in the last hour. Give it a dead-letter topic.
+      - alert: MoldauQueueStalled
+        expr: >-
+          max by (job, namespace, consumergroup, topic, reason)
+          (moldau_share_stalled_seconds{reason!~"paused|locks"} > 60 or moldau_share_stalled_seconds{reason="locks"} > 300)
+        labels: { severity: warning }
+        annotations:
+          summary: Jobs of {{ $labels.topic }} are not delivered to group {{ $labels.consumergroup }} ({{ $labels.reason }}). `moldau group describe` shows the fix.
+      - alert: MoldauQueuePaused
+        expr: max by (job, namespace, consumergroup) (moldau_share_stalled_seconds{reason="paused"}) > 3600
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.consumergroup }} has been paused for over an hour, and retention still deletes its jobs. Run `moldau group resume`.
       - alert: MoldauShareSessionsRefused
         expr: rate(moldau_share_sessions_refused_total[5m]) > 0
         for: 10m

@@ -43,6 +43,11 @@ const DELETED_UNREAD = 'moldau_group_trouble{consumergroup="g",trouble="deleted-
 const LAG = 'moldau_group_lag_seconds{consumergroup="billing",topic="orders"}'
 const DEAD_LETTER_FAILURES = 'moldau_share_dead_letter_failures_total{consumergroup="mail",topic="jobs"}'
 const EXHAUSTED = 'moldau_share_events_total{consumergroup="mail",topic="jobs",event="exhausted"}'
+const QUEUE = 'consumergroup="mail",topic="jobs"'
+const QUEUE_LAG = `moldau_group_lag_seconds{${QUEUE}}`
+const LAST_DISCARD = `moldau_share_last_discard_timestamp_seconds{${QUEUE}}`
+const stall = (reason: string): string => `moldau_share_stalled_seconds{${QUEUE},reason="${reason}"}`
+const jobs = (state: string): string => `moldau_share_records{${QUEUE},state="${state}"}`
 const EXPIRY = 'moldau_certificate_expiry_timestamp_seconds{listener="SSL"}'
 const CHANGE_REFUSED = 'moldau_security_change_refused{listener="SSL"}'
 const UNCLEAN = 'kafka_controller_controllerstats_uncleanleaderelections_total'
@@ -96,6 +101,9 @@ const HEALTHY: Series = {
   [LAG]: always(599),
   [DEAD_LETTER_FAILURES]: always(4),
   [EXHAUSTED]: always(4),
+  [LAST_DISCARD]: always(0),
+  [stall('locks')]: always(299),
+  [stall('state')]: always(59),
   [CHANGE_REFUSED]: always(0),
   [EXPIRY]: always(31 * DAY_SECONDS)
 }
@@ -165,6 +173,34 @@ const SCENES: readonly Scene[] = [
     fires: ['MoldauDeadLettersNotWritten']
   },
   { name: 'a job that failed', first: { [EXHAUSTED]: lastMinutes(5, 4, 5) }, fires: ['MoldauQueueRecordsFail'] },
+  {
+    name: 'a discard before the first scrape',
+    first: { [LAST_DISCARD]: `_x${MINUTES} ${MINUTES * 60 - 1}` },
+    fires: ['MoldauQueueDiscardsJobs']
+  },
+  {
+    name: 'a discard in an unloaded queue',
+    first: { [LAST_DISCARD]: '0 50 stale' },
+    fires: ['MoldauQueueDiscardsJobs']
+  },
+  { name: 'a queue without free locks', first: { [stall('locks')]: always(301) }, fires: ['MoldauQueueStalled'] },
+  { name: 'a queue without memory', first: { [stall('memory')]: always(61) }, fires: ['MoldauQueueStalled'] },
+  {
+    name: 'a short pause of a queue',
+    first: { [stall('paused')]: always(3599), [QUEUE_LAG]: always(3599) },
+    fires: []
+  },
+  { name: 'a long pause of a queue', first: { [stall('paused')]: always(3601) }, fires: ['MoldauQueuePaused'] },
+  {
+    name: 'a delayed job in a busy queue',
+    first: { [QUEUE_LAG]: always(601), [jobs('delayed')]: always(1), [jobs('waiting')]: always(100) },
+    fires: []
+  },
+  {
+    name: 'a delayed job in an overloaded queue',
+    first: { [QUEUE_LAG]: always(601), [jobs('delayed')]: always(1), [jobs('waiting')]: always(10_000) },
+    fires: ['MoldauGroupBehind']
+  },
   {
     name: 'refused share sessions',
     first: { moldau_share_sessions_refused_total: perSecond(0.1) },
