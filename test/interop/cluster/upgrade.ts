@@ -20,6 +20,7 @@ import { setLevel } from '../frame/cluster-requests.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
+import { checkQueueRollback } from './rollback-queue.ts'
 import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions } from './upgrade-transactions.ts'
 
 const PARTITIONS = 6
@@ -45,6 +46,7 @@ function upgradeFrom(release: Release, name: string): Suite {
       if (!existsSync(programOf(RELEASES[release]))) {
         return checks.skip('all', missingTool('releases', '--build compiles them in a clone with its history'))
       }
+      if (release === '0.4.0') await checkQueueRollback(scratch, checks)
       // On slow disks, upgraded followers ask for continued fetch sessions, which releases up to 0.3.0 do not know.
       const stage = await setUp(scratch, release, target.fast ? [] : LATE_SYNCS)
       try {

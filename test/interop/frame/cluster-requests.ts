@@ -13,7 +13,7 @@ const LIMIT_MS = 60_000
 const UPGRADE = 1
 const SAFE_DOWNGRADE = 2
 
-async function sendToFirst<A extends Api>(
+export async function sendToFirst<A extends Api>(
   bootstrap: string,
   api: A,
   version: number,

@@ -56,6 +56,8 @@ export class Scene {
   readonly name: string
   /** Exceptions of members, and partitions that had two owners. */
   readonly faults: string[] = []
+  /** What the share consumers are about to do with records that have a key, in the order of time. */
+  readonly decisions: { key: string; offset: number; isAccepted: boolean }[] = []
   readonly #child: ChildProcess
   readonly #members = new Map<string, Member>()
 
@@ -133,9 +135,10 @@ export class Scene {
     const [, name = '', event = ''] = /^EVENT (\S+) (.*)/.exec(line) ?? []
     const member = this.#members.get(name)
     if (!member) return
-    const [what, word = ''] = event.split(' ')
+    const [what, word = '', offset, type] = event.split(' ')
     member.events.push(event)
     if (what === 'read') member.values.push(word)
+    if (what === 'decided') this.decisions.push({ key: word, offset: Number(offset), isAccepted: type === 'ACCEPT' })
     if (what === 'failed') this.faults.push(line)
     if (what === 'revoked') member.owned.delete(word)
     if (what !== 'assigned') return

@@ -3,7 +3,7 @@
 import type { Suite } from '../frame/suite.ts'
 import { groupSettings, playAll } from './group-clients.ts'
 import { consumerPlays, longConsumerPlays } from './java-consumers.ts'
-import { delayPlays, longSharePlays, sharePlays } from './java-shares.ts'
+import { extensionPlays, longSharePlays, sharePlays } from './java-shares.ts'
 
 export const groupProtocols: Suite = {
   name: 'group-protocols',
@@ -12,7 +12,7 @@ export const groupProtocols: Suite = {
     playAll(target, checks, {
       ...consumerPlays,
       ...sharePlays,
-      ...(target.kind === 'moldau' ? delayPlays : {}),
+      ...(target.kind === 'moldau' ? extensionPlays : {}),
       ...(target.fast ? {} : { ...longConsumerPlays, ...longSharePlays })
     })
 }

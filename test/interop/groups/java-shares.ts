@@ -2,10 +2,19 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createTopics } from '../frame/cluster-requests.ts'
+import kafkajs from 'kafkajs'
+import { ResourceType } from '../../../protocol/constants.ts'
+import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
+import { createTopics, sendToFirst } from '../frame/cluster-requests.ts'
 import { read, send } from '../frame/kafkajs-client.ts'
 import { patientKafka } from '../frame/transaction-clients.ts'
 import { killEachBroker, PARTITIONS, type Plays, type Scene } from './group-clients.ts'
+
+/** With this limit, a key with three jobs is parked, and the state is stored in pages. */
+const ORDERED = ['moldau.share.order=key', 'moldau.share.partition.max.tracked.records=100']
+
+/** So many keys take turns in each partition of an ordered queue. */
+const KEYS = 3
 
 export const sharePlays: Plays = {
   'shares: more workers than partitions get each record once': workTogether,
@@ -14,7 +23,10 @@ export const sharePlays: Plays = {
 }
 
 /** These checks run only on moldau, because they need its own settings and its data directory. */
-export const delayPlays: Plays = { "shares: Kafka's tools read a state with a delay": dumpDelay }
+export const extensionPlays: Plays = {
+  "shares: Kafka's tools read a state with a delay, and one with pages": dumpState,
+  'shares: each key keeps its order while leaders are killed': keepOrder
+}
 
 export const longSharePlays: Plays = { 'shares: no record is lost while each broker is killed': surviveKills }
 
@@ -105,18 +117,22 @@ async function administer(scene: Scene): Promise<void> {
   assert.doesNotMatch(await call('kafka-share-groups', '--list'), new RegExp(name))
 }
 
-async function dumpDelay(scene: Scene): Promise<void> {
+async function dumpState(scene: Scene): Promise<void> {
   const { name, target, tools } = scene
-  await configure(scene, 'moldau.share.retry.backoff.ms=600000', 'moldau.share.retry.backoff.max.ms=600000')
+  await configure(scene, ...ORDERED, 'moldau.share.retry.backoff.ms=600000', 'moldau.share.retry.backoff.max.ms=600000')
   await enqueue(scene, 'release')
   await scene.allRead(scene.start('work'))
   const file = join(target.dataDirectory ?? '', '__share_group_state-0', `${'0'.repeat(20)}.log`)
   // The bytes encode the delivery state Available, the delivery count 1, and one tagged field (tag 1000, 8 bytes),
   // which holds the delay.
   await scene.until('the delay is stored', () => readFileSync(file).includes('00000101e80708', 0, 'hex'))
+  const backlog = Array(5).fill({ partition: 1, key: 'parked-key', value: 'release' })
+  await send(patientKafka(target.bootstrap), name, backlog)
+  await scene.until('the parked key is stored', () => readFileSync(file).includes('parked-key'))
   const batch = new RegExp(`"groupId":"${name}".*"firstOffset":0,"lastOffset":0,"deliveryState":0,"deliveryCount":1`)
   const dump = await tools.ok('kafka-dump-log', ['--share-group-state-decoder', '--files', file])
   assert.match(dump, batch)
+  assert.doesNotMatch(dump, /error|could not/i)
   const formatter = 'org.apache.kafka.tools.consumer.group.share.ShareGroupStateMessageFormatter'
   const range = `--partition 0 --offset earliest --max-messages ${dump.match(/^\| offset/gm)?.length}`
   assert.match(
@@ -130,4 +146,42 @@ async function surviveKills(scene: Scene): Promise<void> {
   const workers = [scene.start('work'), scene.start('work')]
   await scene.duplicatesOf(await scene.underLoad(() => killEachBroker(scene, workers)), workers)
   await drained(scene)
+}
+
+/** kafka-configs would exit only after the jobs are done. */
+async function setPaused({ target, name }: Scene, isPaused: boolean): Promise<void> {
+  const configs = [{ name: 'moldau.share.paused', configOperation: 0, value: String(isPaused) }]
+  const resources = [{ resourceType: ResourceType.GROUP, resourceName: name, configs }]
+  const { responses } = await sendToFirst(target.bootstrap, incrementalAlterConfigs, 1, { resources })
+  assert.equal(responses[0]?.errorCode, 0)
+}
+
+async function keepOrder(scene: Scene): Promise<void> {
+  const { name, target, decisions } = scene
+  await configure(scene, ...ORDERED, 'share.delivery.count.limit=10')
+  for (const settings of ['', '', 'share.acquire.mode=record_limit']) scene.start('work', settings)
+  const killed = target.fast ? target.nodes.slice(0, 1) : target.nodes
+  const jobsPerBatch = 60
+  for (const node of killed) {
+    // The pause keeps the jobs until all are written, so that the broker is killed in the middle of them.
+    await setPaused(scene, true)
+    for (let partition = 0; partition < PARTITIONS; partition++) {
+      const messages = Array.from({ length: jobsPerBatch }, (_, index) => {
+        return { partition, key: `${partition}-${index % KEYS}`, value: index % 7 === 0 ? 'retry' : 'accept' }
+      })
+      await send(patientKafka(target.bootstrap), name, messages, { compression: kafkajs.CompressionTypes.GZIP })
+    }
+    const before = decisions.length
+    await setPaused(scene, false)
+    await scene.until('the work has begun', () => decisions.length > before + jobsPerBatch)
+    await node.kill()
+    await node.start()
+  }
+  const accepted = () => new Set(decisions.filter(each => each.isAccepted).map(({ key, offset }) => `${key} ${offset}`))
+  await scene.until('all jobs are accepted', () => accepted().size >= killed.length * PARTITIONS * jobsPerBatch)
+  const done = new Set<string>()
+  for (const { key, offset, isAccepted } of decisions) {
+    assert.ok(offset < KEYS || done.has(`${key} ${offset - KEYS}`), `offset ${offset} of key ${key} came too early`)
+    if (isAccepted) done.add(`${key} ${offset}`)
+  }
 }

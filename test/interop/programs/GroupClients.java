@@ -109,12 +109,15 @@ public final class GroupClients extends Thread implements ConsumerRebalanceListe
       while (!isStopped) {
         var records = consumer.poll(POLL);
         for (var record : records) {
-          consumer.acknowledge(record, switch (record.value()) {
+          var type = switch (record.value()) {
             case "reject" -> AcknowledgeType.REJECT;
             case "release" -> AcknowledgeType.RELEASE;
             case "renew" -> renewed.add(record.offset()) ? AcknowledgeType.RENEW : AcknowledgeType.ACCEPT;
+            case "retry" -> record.deliveryCount().get() == 1 ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
             default -> AcknowledgeType.ACCEPT;
-          });
+          };
+          if (record.key() != null) report("decided " + record.key() + " " + record.offset() + " " + type.name());
+          consumer.acknowledge(record, type);
         }
         consumer.commitSync().values().forEach(error -> error.ifPresent(e -> report("unacknowledged " + e)));
         records.forEach(each -> report("read " + each.value() + " " + each.deliveryCount().get()));
