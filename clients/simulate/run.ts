@@ -94,7 +94,11 @@ class Run {
       history: this.#history,
       topics: new Set([TOPIC]),
       unwatched: {
-        has: topic => UNWATCHED.has(topic) || topic.startsWith(ARCHIVE_PREFIX) || topic.startsWith(MISTAKE_PREFIX)
+        has: topic =>
+          UNWATCHED.has(topic) ||
+          topic.startsWith(ARCHIVE_PREFIX) ||
+          topic.startsWith(MISTAKE_PREFIX) ||
+          this.#workload.queue?.removesFrom(topic) === true
       },
       copies
     })
@@ -288,6 +292,7 @@ class Run {
     for (let node = active.pop(); node !== undefined; node = active.pop()) {
       const watched = this.#watched[node.id - 1]!
       if (watched.isThere) this.#watch.look(watched)
+      if (node.services !== null) this.#workload.queue?.watch.look(node.id, node.services)
       this.#tiers?.look(node)
     }
     this.#tiers?.cuts.look()

@@ -1,26 +1,29 @@
-// The queue of one run: a producer and the workers of a share group. The seed chooses the delivery limit, whether there
-// are pauses and not-before times, and when the dead-letter topic and a further partition appear. At the end the queue
-// must become empty. Then its start offsets are reset, and the last records must be delivered again.
+// The queue of one run: producers and the workers of a share group. The seed chooses its plan, and when the dead-letter
+// topic and a further partition appear. At the end all jobs but those of a blocked key must be delivered, and after its
+// release the queue must become empty. Then its start offsets are reset, and the last records must be delivered again.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { Deliveries, type QueueClocks, type QueueRules } from '../checkers/groups/deliveries.ts'
+import { Deliveries, type QueueClocks } from '../checkers/groups/deliveries.ts'
+import type { Job } from '../checkers/groups/job-order.ts'
+import { QueueWatch } from '../checkers/groups/queue-watch.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
 import type { CommitListeners } from '../faults/at-commit.ts'
 import { CoordinatorLink } from '../models/coordinator-link.ts'
-import { addPartitions, createOwnTopic, deliver } from '../models/delivery.ts'
+import { addPartitions, createOwnTopic } from '../models/delivery.ts'
+import { JobWriter } from '../models/queue/job-writer.ts'
 import {
+  BLOCKED_KEY,
   backlogOf,
   configureQueue,
   createDeadLetterTopic,
-  drawJobs,
   JOBS_TOPIC,
-  jobKeyOf,
   QUEUE_GROUP,
   readDeadLetters,
   readJobs
 } from '../models/queue/jobs.ts'
+import { drawPlan, groupSettingsOf, OBEYS_HEADERS, type QueuePlan, TOPIC_SETTINGS } from '../models/queue/plan.ts'
 import type { WorkerParts } from '../models/queue/share-session.ts'
 import { Worker } from '../models/queue/worker.ts'
 import type { Courier } from '../world/courier.ts'
@@ -29,8 +32,9 @@ import type { Dice } from '../world/random.ts'
 const WORKERS = 4
 const MAX_PARTITIONS = 3
 const REPEATED_RECORDS = 5
+const PAUSED = 'moldau.share.paused'
 
-export interface QueueWorkloadOptions extends Pick<WorkerParts, 'leaderEpochOf'>, Pick<QueueClocks, 'skewSince'> {
+export interface QueueWorkloadOptions extends Pick<QueueClocks, 'skewSince'> {
   readonly dice: Dice
   /** The pauses of the producer are multiplied by this number. */
   readonly rest: number
@@ -49,12 +53,14 @@ interface Round {
 export class QueueWorkload {
   readonly counts = { deliveries: 0, deadLetters: 0 }
   readonly onCommit: CommitListeners = new Set()
+  readonly watch = new QueueWatch()
   readonly #o: QueueWorkloadOptions
   readonly #admin: Courier
   readonly #couriers: readonly Pick<WorkerParts, 'courier' | 'fetcher'>[]
-  readonly #rules: QueueRules
+  readonly #plan: QueuePlan
   #round: Round | null = null
   #partitionCount = MAX_PARTITIONS - 1
+  #obeysHeaders = true
   #isStopping = false
 
   constructor(options: QueueWorkloadOptions) {
@@ -64,36 +70,47 @@ export class QueueWorkload {
     this.#couriers = Array.from({ length: WORKERS }, (_, index) => {
       return { courier: newCourier(`worker-${index}`), fetcher: newCourier(`worker-${index}`) }
     })
-    this.#rules = {
-      lockMs: 3000,
-      deliveryLimit: dice.between(2, 5),
-      pauseMs: dice.pick([0, 400, 2500]),
-      maxPauseMs: 4000
-    }
+    this.#plan = drawPlan(dice)
+  }
+
+  /** True if compaction or retention makes the replicas of the topic differ. */
+  removesFrom(topic: string): boolean {
+    return topic === JOBS_TOPIC && this.#plan.cleanup !== 'none'
   }
 
   /** Resolves when the producer has stopped. The workers continue until `verify`. */
   async run(): Promise<void> {
-    const { dice, rest } = this.#o
+    const { dice, rest, newCourier, onFailed } = this.#o
     const admin = this.#admin
-    const hasDelays = !dice.isOneIn(3)
+    const plan = this.#plan
+    const writer = new JobWriter(admin, dice, plan)
     // Configures the queue before creating its topic, so that every broker that knows the topic also knows the
     // settings.
-    await configureQueue(admin, this.#rules, hasDelays)
-    await createOwnTopic(admin, JOBS_TOPIC, { 'segment.ms': '20000' }, this.#partitionCount)
+    await configureQueue(admin, groupSettingsOf(plan))
+    await createOwnTopic(admin, JOBS_TOPIC, TOPIC_SETTINGS[plan.cleanup], this.#partitionCount)
     this.#round = this.#startWorkers()
+    if (plan.hasDelays) await writer.blockKey()
+    const transactions =
+      plan.hasTransactions &&
+      writer.writeTransactions(newCourier('queue-transactions'), rest, () => this.#isStopping).catch(onFailed)
+    let isPaused = false
     const lettersFrom = dice.pick([0, 0, 30])
     const growthAt = dice.below(200)
     for (let batch = 0; !this.#isStopping; batch++) {
       if (batch === lettersFrom) await createDeadLetterTopic(admin)
       if (batch === growthAt) await addPartitions(admin, JOBS_TOPIC, ++this.#partitionCount)
-      await this.#produce(dice.below(this.#partitionCount), hasDelays)
+      if (dice.isOneIn(isPaused ? 5 : 60)) {
+        isPaused = !isPaused
+        await configureQueue(admin, { [PAUSED]: isPaused })
+      }
+      await writer.write(dice.below(this.#partitionCount))
       await pause(admin.room.clock, dice.below(500 * rest))
     }
+    await transactions
     await createDeadLetterTopic(admin)
     // Writes a last record to each partition, because the coordinator reports no lag for a partition until the
     // coordinator has stored the state of at least one record.
-    for (let partition = 0; partition < this.#partitionCount; partition++) await this.#produce(partition, false)
+    for (let partition = 0; partition < this.#partitionCount; partition++) await writer.write(partition, false)
   }
 
   stop(): void {
@@ -102,41 +119,61 @@ export class QueueWorkload {
 
   /** Called when the cluster has recovered from all faults and the producer has stopped. */
   async verify(): Promise<void> {
-    const values = await readJobs(this.#admin, this.#partitionCount)
-    await this.#finish(this.#round as Round, values)
-    const first = [...values].filter(([key], offset) => key === jobKeyOf(0, offset))
-    const startOffset = Math.max(0, first.length - REPEATED_RECORDS)
-    await demandSoon(this.#admin.room.clock, 'operations', () => this.#setBack(startOffset))
-    await this.#finish(this.#startWorkers(), new Map(first.slice(startOffset)))
+    await configureQueue(this.#admin, { [PAUSED]: false })
+    const round = this.#round as Round
+    let jobs: Job[] = []
+    for (let partition = 0; partition < this.#partitionCount; partition++) {
+      jobs = jobs.concat(await readJobs(this.#admin, partition, () => this.watch.removalsOf(partition).deletedEnd))
+    }
+    await this.#demandProgress(round.deliveries, () => this.#undelivered(round.deliveries, jobs))
+    this.#obeysHeaders = false
+    await configureQueue(this.#admin, { [OBEYS_HEADERS]: false })
+    await this.#finish(round, jobs)
+    const repeated = jobs.filter(({ partition }) => partition === 0).slice(-REPEATED_RECORDS)
+    await demandSoon(this.#admin.room.clock, 'operations', () => this.#setBack(repeated[0]!.offset))
+    await this.#finish(this.#startWorkers(), repeated)
   }
 
-  async #produce(partition: number, hasDelays: boolean): Promise<void> {
-    const jobs = drawJobs(this.#o.dice, this.#admin.room.clock.nowMs(), hasDelays)
-    await deliver(this.#admin, JOBS_TOPIC, jobs, () => false, partition)
+  async #undelivered(deliveries: Deliveries, jobs: readonly Job[]): Promise<string | null> {
+    const left = deliveries.undelivered(jobs, await readDeadLetters(this.#admin))
+    const due = left.find(({ recordKey }) => recordKey !== BLOCKED_KEY)
+    return due === undefined ? null : `${due.key} is due, but was never delivered`
+  }
+
+  /** The backlog of a key can take any time, so the time limit starts again whenever a further job is delivered. */
+  async #demandProgress(deliveries: Deliveries, lackOf: () => Promise<string | null>): Promise<void> {
+    const { clock } = this.#admin.room
+    while ((await lackOf()) !== null) {
+      const { jobCount } = deliveries
+      await pause(clock, 1000)
+      await demandSoon(clock, 'queue-delivers', () => (deliveries.jobCount > jobCount ? null : lackOf()))
+    }
   }
 
   #startWorkers(): Round {
-    const { dice, leaderEpochOf, skewSince, onFailed } = this.#o
-    const deliveries = new Deliveries(this.#rules, { nowMs: () => this.#admin.room.clock.nowMs(), skewSince })
+    const { dice, skewSince, onFailed } = this.#o
+    const clocks = { nowMs: () => this.#admin.room.clock.nowMs(), skewSince }
+    const deliveries = new Deliveries(this.#plan, clocks, partition => this.watch.removalsOf(partition))
     const shared = {
       deliveries,
-      leaderEpochOf,
+      watch: this.watch,
+      obeysHeaders: () => this.#obeysHeaders,
       onCommit: this.onCommit,
-      lockMs: this.#rules.lockMs,
+      lockMs: this.#plan.lockMs,
       isCalm: () => this.#isStopping
     }
     const workers = this.#couriers.map(each => new Worker({ ...shared, ...each, dice: dice.of(each.courier.clientId) }))
     return { deliveries, workers, running: Promise.all(workers.map(each => each.run().catch(onFailed))) }
   }
 
-  async #finish({ deliveries, workers, running }: Round, values: ReadonlyMap<string, string>): Promise<void> {
+  async #finish({ deliveries, workers, running }: Round, jobs: readonly Job[]): Promise<void> {
     const { clock } = this.#admin.room
     await demandSoon(clock, 'group-settles', () => this.#unassigned(workers))
-    await demandSoon(clock, 'queue-delivers', () => backlogOf(this.#admin, this.#partitionCount))
+    await this.#demandProgress(deliveries, () => backlogOf(this.#admin, this.#partitionCount))
     for (const each of workers) each.stop()
     await running
     const letters = await readDeadLetters(this.#admin)
-    deliveries.checkEnd(values, letters.slice(this.counts.deadLetters))
+    deliveries.checkEnd(jobs, letters.slice(this.counts.deadLetters))
     this.counts.deliveries += deliveries.count
     this.counts.deadLetters = letters.length
   }

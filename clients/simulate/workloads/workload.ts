@@ -32,7 +32,6 @@ import { Load } from '../models/load.ts'
 import { Member } from '../models/member.ts'
 import { moveTwice } from '../models/mover.ts'
 import { STATE_TOPIC } from '../models/processor.ts'
-import { JOBS_TOPIC } from '../models/queue/jobs.ts'
 import { type Nearest, Reader } from '../models/reader.ts'
 import { TIMED_TOPIC, TimedWriter } from '../models/timed-writer.ts'
 import { Writer } from '../models/writer.ts'
@@ -103,6 +102,8 @@ export class Workload {
   readonly members: Member[] = []
   /** Null in a run without transactional clients. */
   transactions: Transactions | null = null
+  /** Null in a run without a share group. */
+  queue: QueueWorkload | null = null
   readonly #reads = { followerReads: 0 }
   /** What the clients have counted. */
   readonly counts: Partial<Statistics>[] = [this.#reads]
@@ -322,11 +323,11 @@ export class Workload {
       dice: this.#dice.of('queue'),
       rest: this.#rest,
       newCourier: name => this.#courier(name),
-      leaderEpochOf: (partition, nodeId) => this.#leaderEpochOf(`${JOBS_TOPIC}-${partition}`, nodeId),
       skewSince: ms => (hasJumped(ms) ? Number.POSITIVE_INFINITY : 2 * SKEW_MS),
       onFailed
     })
-    this.counts.push(queue.counts)
+    this.queue = queue
+    this.counts.push(queue.counts, queue.watch.counts)
     this.commits.push(queue.onCommit)
     this.#runVerifier(queue, onFailed)
   }

@@ -39,6 +39,11 @@ export interface Statistics {
   /** Records delivered to the workers of the queue. */
   deliveries: number
   deadLetters: number
+  /** Changes of the form in which the state of a share partition is stored. */
+  switchesToPages: number
+  switchesToBatches: number
+  parkedJobs: number
+  unparkedJobs: number
   /** Acknowledged registrations. */
   schemas: number
   kafkajsSends: number
@@ -100,6 +105,10 @@ export function noStatistics(): Statistics {
     seeks: 0,
     deliveries: 0,
     deadLetters: 0,
+    switchesToPages: 0,
+    switchesToBatches: 0,
+    parkedJobs: 0,
+    unparkedJobs: 0,
     schemas: 0,
     kafkajsSends: 0,
     kafkajsFailedSends: 0,
@@ -196,6 +205,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.transactions} transactions: ${s.committedTransactions} committed, ${s.timedOutTransactions} timed out`,
     `${s.assignments} assignments, ${s.migrations} migrations and ${s.seeks} seeks in consumer and streams groups`,
     `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
+    `${s.parkedJobs} jobs parked and ${s.unparkedJobs} unparked, ${s.switchesToPages} switches to pages and ${s.switchesToBatches} back`,
     `${s.schemas} schemas registered`,
     `${s.kafkajsSends} sends of kafkajs resolved and ${s.kafkajsFailedSends} failed, through ${s.plannedChanges} planned changes`,
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,

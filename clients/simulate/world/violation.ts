@@ -30,8 +30,11 @@ export const INVARIANTS = {
   'queue-delivers': 'a record of a queue is delivered until it is accepted, rejected or out of attempts',
   'queue-finished': 'a record of a queue is not delivered after a confirmed accept or reject',
   'queue-lock': 'a record of a queue is not delivered while a member has its lock',
+  'queue-order':
+    'a record of an ordered queue is delivered only between the outcome of the previous one with its key and the next one',
   'queue-attempts': 'the delivery count of a record grows after each confirmed release, and never exceeds the limit',
-  'queue-delay': 'a record of a queue is not delivered during its retry pause or before its not-before time',
+  'queue-delay':
+    'a record of a queue is not delivered during its retry pause, before its not-before time or while the queue is paused',
   'dead-letters': 'the dead-letter topic gets all records that were rejected or are out of attempts, and no others',
   atomic: 'a transaction has the same result in all partitions and responses, and commits only if its producer asks',
   isolation: 'a consumer with read_committed gets all records of committed transactions, and no others',

@@ -78,12 +78,14 @@ test('the checker considers a group settled when its members have one epoch and 
   t.equal(unsettledIn([{ ...one, active: one.wanted }, idle]), 'two has nothing, and one has t-0,t-1')
 })
 
-const RULES = { lockMs: 1000, deliveryLimit: 3, pauseMs: 100, maxPauseMs: 150 }
-const JOB = { key: 'jobs-0@0', value: 'job' }
+const RULES = { lockMs: 1000, deliveryLimit: 3, pauseMs: 100, maxPauseMs: 150, isOrdered: true }
+const JOB = { key: 'jobs-0@0', partition: 0, offset: 0, recordKey: 'a', value: 'job' }
+const NEXT = { ...JOB, key: 'jobs-0@1', offset: 1 }
 
 class QueueStory {
   nowMs = 0
-  readonly deliveries = new Deliveries(RULES, { nowMs: () => this.nowMs, skewSince: () => 0 })
+  readonly removals = { deletedEnd: 0, compactedEnd: 0 }
+  readonly deliveries = new Deliveries(RULES, { nowMs: () => this.nowMs, skewSince: () => 0 }, () => this.removals)
 
   deliver(count: number, more: Partial<Delivery> = {}): Lock {
     const delivery = { ...JOB, worker: 'worker', count, sentMs: this.nowMs, leaderEpoch: 1, notBeforeMs: 0 }
@@ -100,8 +102,8 @@ class QueueStory {
 
   /** Runs the final check with one dead letter per argument. The argument is that letter's delivery count. */
   end(...counts: number[]): void {
-    const letters = counts.map(count => ({ ...JOB, count }))
-    this.deliveries.checkEnd(new Map([[JOB.key, JOB.value]]), letters)
+    const letters = counts.map(count => ({ ...JOB, count, writtenMs: 0 }))
+    this.deliveries.checkEnd([JOB], letters)
   }
 }
 
@@ -150,4 +152,31 @@ test('the final check requires that each record was accepted or has a justified 
   t.throws(() => after('release', 3).end(), /dead-letters/)
   t.throws(() => after('release').end(1), /dead-letters: .* was not rejected/)
   t.throws(() => after('accept', 3).end(3), /dead-letters: .* was accepted/)
+})
+
+test('the checker reports two locked jobs of a key, and a job after a later one', async t => {
+  const story = new QueueStory()
+  const lock = story.deliver(1)
+  story.deliver(1, { ...NEXT, recordKey: 'b' })
+  story.acknowledge(lock, 'renew').deliver(1, NEXT)
+  t.throws(() => story.deliveries.sessionLasted(lock), /queue-order: .* during the lock/)
+  story.nowMs++
+  t.throws(() => story.deliver(1, { leaderEpoch: 2 }), /queue-order: jobs-0@0 was delivered after jobs-0@1/)
+})
+
+test('a compacted job may return with a new leader, until a later one of its key is finished', async t => {
+  const story = new QueueStory()
+  story.removals.compactedEnd = 2
+  const next = story.deliver(1, NEXT)
+  story.nowMs++
+  t.doesNotThrow(() => story.deliver(1, { leaderEpoch: 2 }))
+  t.throws(() => story.acknowledge(next, 'accept').deliver(1, { leaderEpoch: 3 }), /queue-order/)
+})
+
+test('a key must wait for the dead letter of its job', async t => {
+  const story = after('reject')
+  story.acknowledge(story.deliver(1, NEXT), 'accept')
+  const end = (writtenMs: number): void => story.deliveries.checkEnd([JOB, NEXT], [{ ...JOB, count: 1, writtenMs }])
+  t.doesNotThrow(() => end(1))
+  t.throws(() => end(2), /queue-order: jobs-0@1 was delivered before the outcome of jobs-0@0/)
 })

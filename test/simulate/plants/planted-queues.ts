@@ -32,7 +32,7 @@ const BUGS: readonly Plant[] = [
     expected: ['queue-finished'],
     kinds: CRASHES,
     changes: one(
-      `${WINDOW}/stored.js`,
+      `${WINDOW}/restore.js`,
       'for (const batch of batches)',
       'for (const batch of batches.filter(each => statusOf(each, rules)))'
     )
@@ -41,7 +41,11 @@ const BUGS: readonly Plant[] = [
     name: 'queues: a new leader skips the records before the first stored batch',
     expected: ['queue-delivers', 'dead-letters'],
     kinds: CRASHES,
-    changes: one(`${WINDOW}/stored.js`, 'new Window(startOffset)', 'new Window(batches[0]?.firstOffset ?? startOffset)')
+    changes: one(
+      `${WINDOW}/restore.js`,
+      'new Window(startOffset,',
+      'new Window(batches[0]?.firstOffset ?? startOffset,'
+    )
   },
   {
     name: 'queues: a lock never expires',
@@ -57,7 +61,7 @@ const BUGS: readonly Plant[] = [
     name: 'queues: a new leader forgets the retry pause',
     expected: ['queue-delay'],
     kinds: CRASHES,
-    changes: one(`${WINDOW}/stored.js`, 'if (notBeforeMs > 0)', 'if (false)')
+    changes: one(`${WINDOW}/restore.js`, 'if (notBeforeMs > 0)', 'if (false)')
   },
   {
     name: 'queues: a delayed record is delivered with the record before it',
@@ -87,6 +91,38 @@ const BUGS: readonly Plant[] = [
       'Math.min(this.#states.oldestNeededOffset, log.highWatermark)',
       'log.highWatermark'
     )
+  },
+  {
+    name: 'queues: a key continues when its job is released',
+    expected: ['queue-order'],
+    changes: one(`${WINDOW}/window.js`, 'if (status === null)', "if (status === null || status.kind === 'delayed')")
+  },
+  {
+    name: 'queues: a key continues before the outcome of its job is stored',
+    expected: ['queue-order'],
+    changes: one(`${WINDOW}/window.js`, 'if (status === null)', 'if (status === null || status.to === null)')
+  },
+  {
+    name: 'queues: the backlog of a blocked key stops the other keys',
+    expected: ['queue-delivers'],
+    changes: one(`${WINDOW}/key-order.js`, 'return isOrdered && storesPages', 'return false && storesPages')
+  },
+  {
+    name: 'queues: a new leader forgets the parked keys',
+    expected: ['queue-delivers'],
+    kinds: CRASHES,
+    changes: one(`${WINDOW}/restore.js`, 'paged?.parkedKeys ?? []', '[]')
+  },
+  {
+    name: 'queues: a changed page is not stored',
+    expected: ['queue-finished', 'queue-attempts', 'queue-order'],
+    kinds: CRASHES,
+    changes: one(`${WINDOW}/pages.js`, 'Array.from(this.#changed,', 'Array.from([],')
+  },
+  {
+    name: 'queues: a paused queue delivers',
+    expected: ['queue-delay'],
+    changes: one(`${WINDOW}/acquire.js`, 'rules.isPaused ?', 'false ?')
   }
 ]
 

@@ -4,21 +4,22 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
-import { batchesOf } from '../../../../protocol/records/batch.ts'
-import { buildBatch } from '../../../../protocol/records/builder.ts'
+import { baseOffset, batchesOf, isControl, lastOffset, producerId } from '../../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import type { DeadLetter, QueueRules } from '../../checkers/groups/deliveries.ts'
+import type { DeadLetter, Verdict } from '../../checkers/groups/deliveries.ts'
+import type { Job } from '../../checkers/groups/job-order.ts'
 import type { Courier } from '../../world/courier.ts'
-import type { Dice } from '../../world/random.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { askUntil, createOwnTopic } from '../delivery.ts'
+import { DEAD_LETTER_TOPIC, type GroupSettings } from './plan.ts'
 
 export const JOBS_TOPIC = 'jobs'
 export const QUEUE_GROUP = 'queue'
 export const NOT_BEFORE = 'moldau.not.before'
-const DEAD_LETTER_TOPIC = 'dlq.jobs'
+/** The key whose first job is delayed until all other jobs are delivered. */
+export const BLOCKED_KEY = 'long'.repeat(20)
 const FETCH_VERSION = 12
 const RESPONSE_TIMEOUT_MS = 4000
 
@@ -36,20 +37,20 @@ export function jobKeyOf(partition: number, offset: Offset): string {
   return `${JOBS_TOPIC}-${partition}@${offset}`
 }
 
-/** True for a job that workers release at every delivery, so that it reaches the delivery limit. */
-export function alwaysFails(value: string): boolean {
-  return value.startsWith('failing')
+export function jobOf(partition: number, { offset, key, value }: LogRecord): Job {
+  return {
+    key: jobKeyOf(partition, offset),
+    partition,
+    offset,
+    recordKey: key?.toString() ?? null,
+    value: String(value)
+  }
 }
 
-export function drawJobs(dice: Dice, nowMs: number, hasDelays: boolean): Buffer {
-  const records = Array.from({ length: dice.between(1, 8) }, () => {
-    const value = Buffer.from(`${dice.isOneIn(20) ? 'failing' : 'job'} ${dice.next()}`)
-    const dueMs = nowMs + dice.between(-1000, 8000)
-    const due = dice.isOneIn(2) ? String(dueMs) : new Date(dueMs).toISOString()
-    const headers = hasDelays && dice.isOneIn(8) ? [{ key: NOT_BEFORE, value: Buffer.from(due) }] : []
-    return { timestamp: nowMs, key: null, value, headers }
-  })
-  return buildBatch({ records })
+/** Some jobs get the same verdict at every delivery: to reach the delivery limit, or to end a long backlog soon. */
+export function fixedVerdictOf(value: string): Verdict | null {
+  if (value === 'easy') return 'accept'
+  return value.startsWith('failing') ? 'release' : null
 }
 
 /** Returns 0 for a record without the header. */
@@ -65,18 +66,7 @@ export function recordsIn(bytes: Buffer | null): LogRecord[] {
   return bytes === null ? [] : [...batchesOf(bytes)].flatMap(at => [...decodeRecords(bytes, at)])
 }
 
-export async function configureQueue(courier: Courier, rules: QueueRules, hasDelays: boolean): Promise<void> {
-  const settings = {
-    'share.auto.offset.reset': 'earliest',
-    'share.record.lock.duration.ms': rules.lockMs,
-    'share.delivery.count.limit': rules.deliveryLimit,
-    'share.partition.max.record.locks': 100,
-    'errors.deadletterqueue.topic.name': DEAD_LETTER_TOPIC,
-    'errors.deadletterqueue.copy.record.enable': true,
-    'moldau.share.retry.backoff.ms': rules.pauseMs,
-    'moldau.share.retry.backoff.max.ms': rules.maxPauseMs,
-    'moldau.share.not.before.enable': hasDelays
-  }
+export async function configureQueue(courier: Courier, settings: GroupSettings): Promise<void> {
   const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: String(value) }))
   const resources = [{ resourceType: ResourceType.GROUP, resourceName: QUEUE_GROUP, configs }]
   await askUntil(
@@ -103,37 +93,46 @@ export async function backlogOf(courier: Courier, partitionCount: number): Promi
   return left === undefined ? null : `the queue is not empty: ${JSON.stringify(left)}`
 }
 
-/** Returns the values of all jobs by their keys. */
-export async function readJobs(courier: Courier, partitionCount: number): Promise<Map<string, string>> {
-  const values = new Map<string, string>()
-  for (let partition = 0; partition < partitionCount; partition++) {
-    for (const { offset, value } of await readAll(courier, JOBS_TOPIC, partition)) {
-      values.set(jobKeyOf(partition, offset), String(value))
-    }
-  }
-  return values
+/** Returns the committed jobs. `startOffset` can grow during the read. */
+export async function readJobs(courier: Courier, partition: number, startOffset: () => Offset): Promise<Job[]> {
+  return (await readAll(courier, JOBS_TOPIC, partition, startOffset)).map(record => jobOf(partition, record))
 }
 
 export async function readDeadLetters(courier: Courier): Promise<DeadLetter[]> {
   return (await readAll(courier, DEAD_LETTER_TOPIC, 0)).map(record => {
     const numberOf = (name: string): number => Number(headerOf(record, `__dlq.errors.${name}`))
-    const key = jobKeyOf(numberOf('partition'), numberOf('offset'))
-    return { key, value: String(record.value), count: numberOf('delivery.count') }
+    const job = jobOf(numberOf('partition'), { ...record, offset: numberOf('offset') })
+    return { ...job, count: numberOf('delivery.count'), writtenMs: record.timestamp }
   })
 }
 
-async function readAll(courier: Courier, topic: string, partition: number): Promise<LogRecord[]> {
+/** Waits for the end of open transactions. */
+async function readAll(
+  courier: Courier,
+  topic: string,
+  partition: number,
+  startOffset = () => 0
+): Promise<LogRecord[]> {
   const records: LogRecord[] = []
-  for (;;) {
+  for (let fetchOffset = 0; ; await pause(courier.room.clock, 50)) {
     await courier.refresh()
+    fetchOffset = Math.max(fetchOffset, startOffset())
     const { nodeId = -1, leaderEpoch = -1 } = courier.leaderOf(topic, partition) ?? {}
-    const from = { partition, currentLeaderEpoch: leaderEpoch, fetchOffset: records.length, partitionMaxBytes: 1 << 20 }
-    const request = { sessionEpoch: -1, topics: [{ topic, partitions: [from] }] }
+    const from = { partition, currentLeaderEpoch: leaderEpoch, fetchOffset, partitionMaxBytes: 1 << 20 }
+    const request = { sessionEpoch: -1, isolationLevel: 1, topics: [{ topic, partitions: [from] }] }
     const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
     const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
-    if (fetched?.errorCode === ErrorCode.NONE) {
-      for (const record of recordsIn(fetched.records)) records.push(record)
-      if (records.length >= fetched.highWatermark) return records
-    } else await pause(courier.room.clock, 200)
+    if (fetched?.errorCode !== ErrorCode.NONE) continue
+    const bytes = fetched.records ?? Buffer.alloc(0)
+    let aborted = fetched.abortedTransactions ?? []
+    for (const at of batchesOf(bytes)) {
+      const own = aborted.filter(
+        each => each.producerId === producerId(bytes, at) && each.firstOffset <= baseOffset(bytes, at)
+      )
+      if (isControl(bytes, at)) aborted = aborted.filter(each => !own.includes(each))
+      else if (own.length === 0) records.push(...decodeRecords(bytes, at))
+      fetchOffset = lastOffset(bytes, at) + 1
+    }
+    if (fetchOffset >= fetched.highWatermark) return records
   }
 }

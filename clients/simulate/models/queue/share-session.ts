@@ -7,16 +7,18 @@ import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import type { Deliveries, Lock, Verdict } from '../../checkers/groups/deliveries.ts'
+import type { Delays, Deliveries, Lock, Verdict } from '../../checkers/groups/deliveries.ts'
+import type { QueueWatch } from '../../checkers/groups/queue-watch.ts'
 import type { CommitListeners } from '../../faults/at-commit.ts'
 import type { Courier } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { demand } from '../../world/violation.ts'
 import {
-  alwaysFails,
+  fixedVerdictOf,
   headerOf,
   JOBS_TOPIC,
   jobKeyOf,
+  jobOf,
   NOT_BEFORE,
   notBeforeMsOf,
   QUEUE_GROUP,
@@ -27,7 +29,7 @@ const VERSION = 2
 const MAX_WAIT_MS = 800
 const RESPONSE_TIMEOUT_MS = 5000
 const CLOSE = -1
-const TYPES: Readonly<Record<Verdict, number>> = { accept: 1, release: 2, reject: 3, renew: 4 }
+const TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 }
 const OTHER_VERDICTS: readonly Verdict[] = ['release', 'release', 'reject', 'renew']
 /** The errors for acknowledging a record that the member has not locked. INVALID_REQUEST comes from a leader that has
  *  not read the record yet. */
@@ -45,12 +47,17 @@ interface Acknowledgement extends Job {
   readonly verdict: Verdict
 }
 
+/** An acquired offset whose record compaction has removed. */
+interface Gap extends Omit<Job, 'lock'> {
+  readonly verdict: 'gap'
+}
+
 interface RequestTopic {
   readonly topicId: string
   readonly partitions: { partitionIndex: number; acknowledgementBatches: Range[] }[]
 }
 
-interface Range {
+interface Range extends Delays {
   readonly firstOffset: Offset
   lastOffset: Offset
   acknowledgeTypes: number[]
@@ -64,8 +71,8 @@ export interface WorkerParts {
   readonly onCommit: CommitListeners
   readonly dice: Dice
   readonly lockMs: number
-  /** Returns the leader epoch if the node is the current leader of the partition, and otherwise null. */
-  readonly leaderEpochOf: (partition: number, nodeId: number) => LeaderEpoch | null
+  readonly watch: QueueWatch
+  readonly obeysHeaders: () => boolean
   /** True in the final phase, in which workers must stop delaying the queue. */
   readonly isCalm: () => boolean
 }
@@ -78,6 +85,7 @@ export class ShareSession {
   #partitions: readonly number[] = []
   /** Jobs from a fetch, or jobs whose locks were renewed. */
   #jobs: (Job | Acknowledgement)[] = []
+  #gaps: Gap[] = []
 
   constructor(parts: WorkerParts, nodeId: number, memberId: string) {
     this.#o = parts
@@ -94,7 +102,7 @@ export class ShareSession {
     if (this.#jobs.length > 0) await pause(clock, dice.below(isSlow ? 1.5 * lockMs : 100))
     const acknowledgements = this.#decide()
     const isSeparate = partitions.length === 0 || acknowledgements.some(isRenewal) || dice.isOneIn(2)
-    if (acknowledgements.length > 0 && isSeparate) await this.#acknowledge(acknowledgements)
+    if (acknowledgements.length + this.#gaps.length > 0 && isSeparate) await this.#acknowledge(acknowledgements)
     else if (partitions.length > 0) await this.#fetch(partitions, acknowledgements)
     else await pause(clock, 400)
   }
@@ -110,7 +118,7 @@ export class ShareSession {
     return this.#jobs.splice(0).flatMap(job => {
       if (!isCalm() && dice.isOneIn(40)) return []
       const drawn = dice.isOneIn(4) ? dice.pick(OTHER_VERDICTS) : 'accept'
-      const verdict = alwaysFails(job.lock.value) ? 'release' : drawn
+      const verdict = fixedVerdictOf(job.lock.value) ?? drawn
       if (verdict === 'renew' && this.#epoch === CLOSE) return []
       deliveries.acknowledging(job.lock, verdict)
       return { ...job, verdict }
@@ -122,7 +130,7 @@ export class ShareSession {
   }
 
   async #fetch(partitions: readonly number[], acknowledgements: readonly Acknowledgement[]): Promise<void> {
-    const { courier, fetcher, dice, leaderEpochOf } = this.#o
+    const { courier, fetcher, dice, watch } = this.#o
     const added = partitions.filter(each => !this.#partitions.includes(each))
     const forgotten = this.#partitions.filter(each => !partitions.includes(each))
     this.#partitions = partitions
@@ -140,7 +148,8 @@ export class ShareSession {
         forgotten.length === 0 ? [] : [{ topicId: courier.topicIdOf(JOBS_TOPIC), partitions: forgotten }]
     }
     const sentMs = fetcher.room.clock.nowMs()
-    const epochs = new Map(partitions.map(each => [each, leaderEpochOf(each, this.#nodeId)]))
+    const epochs = new Map(partitions.map(each => [each, watch.leaderEpochOf(each, this.#nodeId)]))
+    const pauseBefore = watch.pauseOf(this.#nodeId)
     const answer = await fetcher.ask(this.#nodeId, shareFetch, VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
     this.#epoch++
@@ -150,37 +159,50 @@ export class ShareSession {
       sentMs,
       new Map(results.map(each => [each.partitionIndex, each.acknowledgeErrorCode]))
     )
+    const wasPaused = pauseBefore !== undefined && pauseBefore === watch.pauseOf(this.#nodeId)
+    const isEmpty = results.every(each => each.acquiredRecords.length === 0)
+    demand(isEmpty || !wasPaused, 'queue-delay', () => `node ${this.#nodeId} has delivered from a paused queue`)
     for (const fetched of results) {
       const { partitionIndex, errorCode } = fetched
-      const epoch = leaderEpochOf(partitionIndex, this.#nodeId)
+      const epoch = watch.leaderEpochOf(partitionIndex, this.#nodeId)
       if (this.#isSuccess(errorCode)) this.#take(fetched, sentMs, epoch === epochs.get(partitionIndex) ? epoch : null)
       else courier.forgetLeader(JOBS_TOPIC, partitionIndex)
     }
   }
 
   async #acknowledge(acknowledgements: readonly Acknowledgement[]): Promise<void> {
-    const { fetcher } = this.#o
-    const topics = this.#topicsOf([], acknowledgements)
+    const { fetcher, dice } = this.#o
+    const delays = drawDelays(dice)
+    const topics = this.#topicsOf([], acknowledgements, delays)
     const request = { ...this.#identity, isRenewAck: acknowledgements.some(isRenewal), topics }
     const sentMs = fetcher.room.clock.nowMs()
     const answer = await fetcher.ask(this.#nodeId, shareAcknowledge, VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
     this.#epoch++
     const results = answer.response.responses.flatMap(topic => topic.partitions)
-    this.#settle(acknowledgements, sentMs, new Map(results.map(each => [each.partitionIndex, each.errorCode])))
+    this.#settle(acknowledgements, sentMs, new Map(results.map(each => [each.partitionIndex, each.errorCode])), delays)
   }
 
-  #topicsOf(added: readonly number[], acknowledgements: readonly Acknowledgement[]): RequestTopic[] {
+  #topicsOf(added: readonly number[], ofJobs: readonly Acknowledgement[], delays: Delays = {}): RequestTopic[] {
+    const acknowledgements = [...ofJobs, ...this.#gaps.splice(0)].sort((a, b) => a.offset - b.offset)
     const indexes = new Set([...added, ...acknowledgements.map(({ partition }) => partition)])
     const partitions = Array.from(indexes, partitionIndex => ({
       partitionIndex,
-      acknowledgementBatches: rangesOf(acknowledgements.filter(({ partition }) => partition === partitionIndex))
+      acknowledgementBatches: rangesOf(
+        acknowledgements.filter(({ partition }) => partition === partitionIndex),
+        delays
+      )
     }))
     return indexes.size === 0 ? [] : [{ topicId: this.#o.courier.topicIdOf(JOBS_TOPIC), partitions }]
   }
 
-  #settle(acknowledgements: readonly Acknowledgement[], sentMs: number, codes: ReadonlyMap<number, ErrorCode>): void {
-    const { deliveries, leaderEpochOf } = this.#o
+  #settle(
+    acknowledgements: readonly Acknowledgement[],
+    sentMs: number,
+    codes: ReadonlyMap<number, ErrorCode>,
+    delays: Delays = {}
+  ): void {
+    const { deliveries, watch } = this.#o
     for (const each of acknowledgements) {
       const { lock, verdict, partition } = each
       const errorCode = codes.get(partition)
@@ -194,7 +216,7 @@ export class ShareSession {
       if (verdict !== 'renew') deliveries.sessionLasted(lock)
       if (NOT_LOCKED.includes(errorCode)) deliveries.refused(lock, verdict)
       else if (this.#isSuccess(errorCode)) {
-        deliveries.confirmed(lock, verdict, sentMs, leaderEpochOf(partition, this.#nodeId))
+        deliveries.confirmed(lock, verdict, sentMs, watch.leaderEpochOf(partition, this.#nodeId), delays)
         if (verdict === 'renew') this.#jobs.push(each)
         else for (const listener of this.#o.onCommit) listener()
       }
@@ -202,17 +224,23 @@ export class ShareSession {
   }
 
   #take(fetched: Fetched, sentMs: number, leaderEpoch: LeaderEpoch | null): void {
-    const { deliveries, courier } = this.#o
+    const { deliveries, courier, watch, obeysHeaders } = this.#o
     const partition = fetched.partitionIndex
     const records = new Map(recordsIn(fetched.records).map(record => [record.offset, record]))
     for (const { firstOffset, lastOffset, deliveryCount: count } of fetched.acquiredRecords) {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const key = jobKeyOf(partition, offset)
         const record = records.get(offset)
-        // The response must contain the record of each acquired offset. Otherwise data would be lost: real clients
+        if (record === undefined && offset < watch.removalsOf(partition).compactedEnd) {
+          this.#gaps.push({ partition, offset, verdict: 'gap' })
+          continue
+        }
+        // The response must contain the record of each other offset. Otherwise data would be lost: real clients
         // acknowledge the offset as a gap, and the broker then drops the record.
         demand(record !== undefined, 'queue-delivers', () => `${key} is acquired, but not in the response`)
-        const content = { key, value: String(record.value), notBeforeMs: notBeforeMsOf(headerOf(record, NOT_BEFORE)) }
+        const notBeforeMs = obeysHeaders() ? notBeforeMsOf(headerOf(record, NOT_BEFORE)) : 0
+        const content = { ...jobOf(partition, record), notBeforeMs }
+        demand(content.value !== 'aborted', 'isolation', () => `${key} is delivered, but its transaction never commits`)
         const lock = deliveries.delivered({ ...content, worker: courier.clientId, count, sentMs, leaderEpoch })
         this.#jobs.push({ partition, offset, lock })
       }
@@ -234,20 +262,27 @@ export class ShareSession {
   }
 }
 
+function drawDelays(dice: Dice): Delays {
+  return {
+    ...(dice.isOneIn(3) && { delayMs: dice.pick([0, 300, 5000]) }),
+    ...(dice.isOneIn(2) && { defaultDelayMs: dice.pick([0, 1000, 3_600_000]) })
+  }
+}
+
 function isRenewal({ verdict }: Acknowledgement): boolean {
   return verdict === 'renew'
 }
 
 /** Joins adjacent offsets. If all offsets of a range have the same acknowledgement type, the range lists the type once.
  *  Otherwise it lists one type per offset. */
-function rangesOf(acknowledgements: readonly Acknowledgement[]): Range[] {
+function rangesOf(acknowledgements: readonly (Acknowledgement | Gap)[], delays: Delays): Range[] {
   const ranges: Range[] = []
   for (const { offset, verdict } of acknowledgements) {
     const last = ranges.at(-1)
     if (last?.lastOffset === offset - 1) {
       last.lastOffset = offset
       last.acknowledgeTypes.push(TYPES[verdict])
-    } else ranges.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [TYPES[verdict]] })
+    } else ranges.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [TYPES[verdict]], ...delays })
   }
   for (const { acknowledgeTypes } of ranges) if (new Set(acknowledgeTypes).size === 1) acknowledgeTypes.length = 1
   return ranges

@@ -1,0 +1,76 @@
+// Observes what the workers of the queue cannot see: who leads, which records may have left a log, and which brokers know
+// of a pause. Also counts how often the leaders use their mechanisms for large windows.
+import type { Services } from '../../../../broker/handlers/base/services.ts'
+import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
+import type { Window } from '../../../../broker/shares/window/window.ts'
+import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
+import { JOBS_TOPIC, QUEUE_GROUP } from '../../models/queue/jobs.ts'
+import type { Removals } from './deliveries.ts'
+
+interface SeenPartition extends Removals {
+  leaderEpoch: LeaderEpoch
+  leaderId: number
+}
+
+export class QueueWatch {
+  readonly counts = { switchesToPages: 0, switchesToBatches: 0, parkedJobs: 0, unparkedJobs: 0 }
+  readonly #partitions: SeenPartition[] = []
+  readonly #segments = new WeakSet<object>()
+  readonly #windows = new WeakMap<Window, { readonly hasPages: boolean; readonly parked: number }>()
+  readonly #pauses = new Map<number, symbol>()
+
+  /** Called after each event on the node. */
+  look(nodeId: number, { partitions, shares }: Services): void {
+    for (const each of partitions.all()) if (each.topicPartition.topic === JOBS_TOPIC) this.#seeReplica(nodeId, each)
+    for (const { stored } of shares.partitions.all()) if (stored.window !== null) this.#seeWindow(stored.window)
+    if (!shares.partitions.settingsOf(QUEUE_GROUP).isPaused) this.#pauses.delete(nodeId)
+    else if (!this.#pauses.has(nodeId)) this.#pauses.set(nodeId, Symbol('pause'))
+  }
+
+  /** Returns the leader epoch if the node is the current leader of the partition, and otherwise null. */
+  leaderEpochOf(partition: number, nodeId: number): LeaderEpoch | null {
+    const { leaderId, leaderEpoch } = this.#seen(partition)
+    return leaderId === nodeId ? leaderEpoch : null
+  }
+
+  /** Identifies the pause that the node is in, if any. */
+  pauseOf(nodeId: number): symbol | undefined {
+    return this.#pauses.get(nodeId)
+  }
+
+  removalsOf(partition: number): Removals {
+    return this.#seen(partition)
+  }
+
+  #seen(partition: number): SeenPartition {
+    this.#partitions[partition] ??= { leaderEpoch: -1, leaderId: -1, deletedEnd: 0, compactedEnd: 0 }
+    return this.#partitions[partition]
+  }
+
+  #seeReplica(leaderId: number, { topicPartition, isLeader, leaderEpoch, log }: Partition): void {
+    const seen = this.#seen(topicPartition.partition)
+    if (isLeader && leaderEpoch > seen.leaderEpoch) Object.assign(seen, { leaderEpoch, leaderId })
+    seen.deletedEnd = Math.max(seen.deletedEnd, log.logStartOffset)
+    if (log.config.compacts) seen.compactedEnd = Math.max(seen.compactedEnd, this.#rewrittenEnd(log))
+  }
+
+  /** A segment that was never seen as the active one may have been written by the cleaner. */
+  #rewrittenEnd(log: Partition['log']): Offset {
+    let end = 0
+    let followsNew = false
+    for (const segment of log.state.segments) {
+      if (followsNew) end = segment.baseOffset
+      followsNew = !this.#segments.has(segment)
+      if (followsNew) this.#segments.add(segment)
+    }
+    return end
+  }
+
+  #seeWindow(window: Window): void {
+    const now = { hasPages: window.pages.areStored, parked: window.order?.parked.records ?? 0 }
+    const before = this.#windows.get(window) ?? now
+    this.#windows.set(window, now)
+    if (now.hasPages !== before.hasPages) this.counts[now.hasPages ? 'switchesToPages' : 'switchesToBatches']++
+    this.counts[now.parked > before.parked ? 'parkedJobs' : 'unparkedJobs'] += Math.abs(now.parked - before.parked)
+  }
+}
