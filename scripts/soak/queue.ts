@@ -5,33 +5,43 @@ import { systemClock } from '../../broker/runtime/clock.ts'
 import { type Job, queue } from '../../clients/index.ts'
 import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
 import { pause } from '../../clients/pause.ts'
-import { Deliveries, type QueueRules } from '../../clients/simulate/checkers/groups/deliveries.ts'
+import { Deliveries } from '../../clients/simulate/checkers/groups/deliveries.ts'
 import { demandSoon } from '../../clients/simulate/checkers/groups/settled.ts'
-import { createOwnTopic, deliver } from '../../clients/simulate/models/delivery.ts'
+import { createOwnTopic } from '../../clients/simulate/models/delivery.ts'
+import { JobWriter } from '../../clients/simulate/models/queue/job-writer.ts'
 import {
-  alwaysFails,
   backlogOf,
   configureQueue,
   createDeadLetterTopic,
-  drawJobs,
+  fixedVerdictOf,
   JOBS_TOPIC,
-  jobKeyOf,
+  jobOf,
   NOT_BEFORE,
   notBeforeMsOf,
   QUEUE_GROUP,
   readDeadLetters,
-  readJobs,
-  recordsIn
+  readJobs
 } from '../../clients/simulate/models/queue/jobs.ts'
+import { groupSettingsOf, type QueuePlan } from '../../clients/simulate/models/queue/plan.ts'
 import type { Courier } from '../../clients/simulate/world/courier.ts'
 import type { Dice } from '../../clients/simulate/world/random.ts'
 import { demand } from '../../clients/simulate/world/violation.ts'
-import type { Offset } from '../../protocol/types.ts'
 import { courierOf } from './load.ts'
 
 const PARTITIONS = 4
 const WORKERS = 3
-const RULES: QueueRules = { lockMs: 5000, deliveryLimit: 4, pauseMs: 300, maxPauseMs: 1000 }
+const PLAN: QueuePlan = {
+  lockMs: 5000,
+  deliveryLimit: 4,
+  pauseMs: 300,
+  maxPauseMs: 1000,
+  isOrdered: false,
+  maxTracked: 5000,
+  cleanup: 'none',
+  hasDelays: true,
+  hasTransactions: false
+}
+const NO_REMOVALS = { deletedEnd: 0, compactedEnd: 0 }
 /** The tolerance for time checks. All processes share one wall clock, but brokers measure retry pauses with the
  *  monotonic clock. */
 const SKEW_MS = 20
@@ -41,7 +51,7 @@ export class SoakQueue {
   readonly #dice: Dice
   readonly #onFailed: (error: unknown) => void
   readonly #admin: Courier
-  readonly #deliveries = new Deliveries(RULES, { nowMs: Date.now, skewSince: () => SKEW_MS })
+  readonly #deliveries = new Deliveries(PLAN, { nowMs: Date.now, skewSince: () => SKEW_MS }, () => NO_REMOVALS)
   readonly #ending = new AbortController()
   /** The values of the acknowledged jobs by their keys. */
   readonly #produced = new Map<string, string>()
@@ -58,7 +68,7 @@ export class SoakQueue {
   }
 
   async start(): Promise<void> {
-    await configureQueue(this.#admin, RULES, true)
+    await configureQueue(this.#admin, groupSettingsOf(PLAN))
     await createDeadLetterTopic(this.#admin)
     await createOwnTopic(this.#admin, JOBS_TOPIC, {}, PARTITIONS)
     this.#producing = Array.from({ length: PARTITIONS }, (_, index) => this.#produce(index).catch(this.#onFailed))
@@ -72,12 +82,13 @@ export class SoakQueue {
     await demandSoon(systemClock, 'queue-delivers', () => backlogOf(this.#admin, PARTITIONS)).catch(this.#onFailed)
     this.#ending.abort()
     await Promise.all(this.#working)
-    const values = await readJobs(this.#admin, PARTITIONS)
+    const jobs = await readJobs(this.#admin, PARTITIONS, () => 0)
+    const values = new Map(jobs.map(({ key, value }) => [key, value]))
     const letters = await readDeadLetters(this.#admin)
     for (const [key, value] of this.#produced) {
       demand(values.get(key) === value, 'acked-is-readable', () => `${key} has ${values.get(key)}, not ${value}`)
     }
-    this.#deliveries.checkEnd(values, letters)
+    this.#deliveries.checkEnd(jobs, letters)
     const { accept, release, reject, unknown } = this.#counts
     return (
       `queue: ${values.size} jobs, ${this.#deliveries.count} deliveries (${accept} accepted, ${release} released, ` +
@@ -86,11 +97,9 @@ export class SoakQueue {
   }
 
   async #produce(partition: number): Promise<void> {
+    const writer = new JobWriter(this.#admin, this.#dice, PLAN)
     while (this.#isProducing) {
-      const jobs = drawJobs(this.#dice, Date.now(), true)
-      const base = (await deliver(this.#admin, JOBS_TOPIC, jobs, () => false, partition)) as Offset
-      for (const { offset, value } of recordsIn(jobs))
-        this.#produced.set(jobKeyOf(partition, base + offset), String(value))
+      for (const { key, value } of await writer.write(partition)) this.#produced.set(key, value)
       await pause(this.#dice.below(300))
     }
   }
@@ -131,17 +140,16 @@ export class SoakQueue {
     // cluster.
     const leaderEpoch = this.#layout.length === 1 ? 0 : null
     const lock = this.#deliveries.delivered({
-      key: jobKeyOf(job.partition, job.offset),
-      value: String(job.value),
+      ...jobOf(job.partition, job),
       notBeforeMs: notBeforeMsOf(job.headers.find(({ key }) => key === NOT_BEFORE)?.value?.toString()),
       count: job.deliveryCount,
       sentMs: Date.now(),
       worker,
       leaderEpoch
     })
-    await pause(dice.below(dice.isOneIn(300) ? 2 * RULES.lockMs : 20))
+    await pause(dice.below(dice.isOneIn(300) ? 2 * PLAN.lockMs : 20))
     const drawn = dice.isOneIn(5) ? dice.pick(['release', 'release', 'reject'] as const) : 'accept'
-    const verdict = alwaysFails(lock.value) ? 'release' : drawn
+    const verdict = fixedVerdictOf(lock.value) ?? drawn
     const sentMs = Date.now()
     this.#deliveries.acknowledging(lock, verdict)
     try {

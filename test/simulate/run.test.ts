@@ -56,6 +56,13 @@ test(
   }
 )
 
+test('an ordered queue parks keys and changes the form of its state under faults', longOnly, async t => {
+  const { violation, statistics } = await simulate({ ...WITH_ALL_FAULTS, seed: 3, ms: 10_000, clients: ['share'] })
+  t.equal(violation, null, violation?.message ?? 'no invariant is violated')
+  for (const name of ['parkedJobs', 'unparkedJobs', 'switchesToPages', 'switchesToBatches'] as const)
+    t.ok(statistics[name] > 0, name)
+})
+
 test(
   'no acknowledged record is lost after a long node outage, a disk failure and a total power failure',
   longOnly,

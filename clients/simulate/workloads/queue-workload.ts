@@ -121,10 +121,7 @@ export class QueueWorkload {
   async verify(): Promise<void> {
     await configureQueue(this.#admin, { [PAUSED]: false })
     const round = this.#round as Round
-    let jobs: Job[] = []
-    for (let partition = 0; partition < this.#partitionCount; partition++) {
-      jobs = jobs.concat(await readJobs(this.#admin, partition, () => this.watch.removalsOf(partition).deletedEnd))
-    }
+    const jobs = await readJobs(this.#admin, this.#partitionCount, each => this.watch.removalsOf(each).deletedEnd)
     await this.#demandProgress(round.deliveries, () => this.#undelivered(round.deliveries, jobs))
     this.#obeysHeaders = false
     await configureQueue(this.#admin, { [OBEYS_HEADERS]: false })

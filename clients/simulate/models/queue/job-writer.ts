@@ -1,11 +1,12 @@
 // The producers of the queue's jobs.
 import { buildBatch, type RecordDraft } from '../../../../protocol/records/builder.ts'
 import { pause } from '../../../../storage/files/pause.ts'
+import type { Job } from '../../checkers/groups/job-order.ts'
 import type { Courier } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { deliver } from '../delivery.ts'
 import { TransactionalProducer } from '../transactional-producer.ts'
-import { BLOCKED_KEY, JOBS_TOPIC, NOT_BEFORE } from './jobs.ts'
+import { BLOCKED_KEY, JOBS_TOPIC, jobOf, NOT_BEFORE, recordsIn } from './jobs.ts'
 import { LEAST_TRACKED, type QueuePlan } from './plan.ts'
 
 /** The other partitions can become empty, so that their state returns from pages to batches. */
@@ -31,12 +32,12 @@ export class JobWriter {
     this.#plan = plan
   }
 
-  write(partition: number, hasDelays = this.#plan.hasDelays): Promise<unknown> {
+  write(partition: number, hasDelays = this.#plan.hasDelays): Promise<Job[]> {
     return this.#send(partition, this.#drawJobs(hasDelays))
   }
 
   /** Writes a job that waits until the group ignores its header, and further jobs with its key. */
-  blockKey(): Promise<unknown> {
+  blockKey(): Promise<Job[]> {
     const { isOrdered, maxTracked } = this.#plan
     const timestamp = this.#courier.room.clock.nowMs()
     const job = { timestamp, key: Buffer.from(BLOCKED_KEY), value: Buffer.from('easy') }
@@ -65,9 +66,10 @@ export class JobWriter {
     courier.close()
   }
 
-  #send(partition: number, records: readonly RecordDraft[]): Promise<unknown> {
+  async #send(partition: number, records: readonly RecordDraft[]): Promise<Job[]> {
     const batch = buildBatch({ records, compression: this.#dice.pick(CODECS) })
-    return deliver(this.#courier, JOBS_TOPIC, batch, () => false, partition)
+    const base = await deliver(this.#courier, JOBS_TOPIC, batch, () => false, partition)
+    return recordsIn(batch).map(record => jobOf(partition, { ...record, offset: base! + record.offset }))
   }
 
   #drawJobs(hasDelays: boolean): RecordDraft[] {

@@ -8,7 +8,7 @@ import { baseOffset, batchesOf, isControl, lastOffset, producerId } from '../../
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import type { DeadLetter, Verdict } from '../../checkers/groups/deliveries.ts'
+import type { DeadLetter } from '../../checkers/groups/deliveries.ts'
 import type { Job } from '../../checkers/groups/job-order.ts'
 import type { Courier } from '../../world/courier.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
@@ -37,7 +37,7 @@ export function jobKeyOf(partition: number, offset: Offset): string {
   return `${JOBS_TOPIC}-${partition}@${offset}`
 }
 
-export function jobOf(partition: number, { offset, key, value }: LogRecord): Job {
+export function jobOf(partition: number, { offset, key, value }: Pick<LogRecord, 'offset' | 'key' | 'value'>): Job {
   return {
     key: jobKeyOf(partition, offset),
     partition,
@@ -48,7 +48,7 @@ export function jobOf(partition: number, { offset, key, value }: LogRecord): Job
 }
 
 /** Some jobs get the same verdict at every delivery: to reach the delivery limit, or to end a long backlog soon. */
-export function fixedVerdictOf(value: string): Verdict | null {
+export function fixedVerdictOf(value: string): 'accept' | 'release' | null {
   if (value === 'easy') return 'accept'
   return value.startsWith('failing') ? 'release' : null
 }
@@ -93,9 +93,18 @@ export async function backlogOf(courier: Courier, partitionCount: number): Promi
   return left === undefined ? null : `the queue is not empty: ${JSON.stringify(left)}`
 }
 
-/** Returns the committed jobs. `startOffset` can grow during the read. */
-export async function readJobs(courier: Courier, partition: number, startOffset: () => Offset): Promise<Job[]> {
-  return (await readAll(courier, JOBS_TOPIC, partition, startOffset)).map(record => jobOf(partition, record))
+/** Returns the committed jobs. A start offset can grow during the read. */
+export async function readJobs(
+  courier: Courier,
+  partitionCount: number,
+  startOffsetOf: (partition: number) => Offset
+): Promise<Job[]> {
+  const jobs: Job[] = []
+  for (let partition = 0; partition < partitionCount; partition++) {
+    const records = await readAll(courier, JOBS_TOPIC, partition, () => startOffsetOf(partition))
+    for (const record of records) jobs.push(jobOf(partition, record))
+  }
+  return jobs
 }
 
 export async function readDeadLetters(courier: Courier): Promise<DeadLetter[]> {
