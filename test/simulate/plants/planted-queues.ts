@@ -71,6 +71,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'queues: a dead letter is dropped if its write fails',
     expected: ['dead-letters'],
+    kinds: ['kill', 'disk-full'],
     changes: one('broker/shares/dead-letters.js', 'if (failure !== null)', 'if (false)')
   },
   {

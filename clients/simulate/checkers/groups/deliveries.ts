@@ -126,6 +126,11 @@ export class Deliveries {
     return lock
   }
 
+  /** With order: the delivered jobs whose outcomes must have been stored before this one was delivered. */
+  predecessorsOf(job: Job): Job[] {
+    return this.#order.deliveredWith(job).filter(({ offset }) => offset < job.offset && offset >= this.#removedEnd(job))
+  }
+
   /** Called before an acknowledgement is sent. */
   acknowledging(lock: Lock, verdict: Verdict): void {
     const record = this.#historyOf(lock)

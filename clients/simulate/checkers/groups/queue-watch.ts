@@ -6,10 +6,13 @@ import type { Window } from '../../../../broker/shares/window/window.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import { JOBS_TOPIC, QUEUE_GROUP } from '../../models/queue/jobs.ts'
 import type { Removals } from './deliveries.ts'
+import type { Job } from './job-order.ts'
 
 interface SeenPartition extends Removals {
   leaderEpoch: LeaderEpoch
   leaderId: number
+  /** The current leader's. */
+  window: Window | null
 }
 
 export class QueueWatch {
@@ -22,7 +25,11 @@ export class QueueWatch {
   /** Called after each event on the node. */
   look(nodeId: number, { partitions, shares }: Services): void {
     for (const each of partitions.all()) if (each.topicPartition.topic === JOBS_TOPIC) this.#seeReplica(nodeId, each)
-    for (const { stored } of shares.partitions.all()) if (stored.window !== null) this.#seeWindow(stored.window)
+    for (const { partition, stored } of shares.partitions.all()) {
+      const seen = this.#seen(partition.topicPartition.partition)
+      if (seen.leaderId === nodeId) seen.window = stored.window
+      if (stored.window !== null) this.#seeWindow(stored.window)
+    }
     if (!shares.partitions.settingsOf(QUEUE_GROUP).isPaused) this.#pauses.delete(nodeId)
     else if (!this.#pauses.has(nodeId)) this.#pauses.set(nodeId, Symbol('pause'))
   }
@@ -31,6 +38,15 @@ export class QueueWatch {
   leaderEpochOf(partition: number, nodeId: number): LeaderEpoch | null {
     const { leaderId, leaderEpoch } = this.#seen(partition)
     return leaderId === nodeId ? leaderEpoch : null
+  }
+
+  /** Whether the current leader still waits for the coordinator to store a change of the job. */
+  isBeingStored({ partition, offset }: Job): boolean {
+    const range = this.#seen(partition).window?.ranges.find(
+      summary => summary.changing > 0,
+      ({ first, last, status }) => status.kind === 'changing' && first <= offset && offset <= last
+    )
+    return range !== undefined
   }
 
   /** Identifies the pause that the node is in, if any. */
@@ -43,13 +59,13 @@ export class QueueWatch {
   }
 
   #seen(partition: number): SeenPartition {
-    this.#partitions[partition] ??= { leaderEpoch: -1, leaderId: -1, deletedEnd: 0, compactedEnd: 0 }
+    this.#partitions[partition] ??= { leaderEpoch: -1, leaderId: -1, window: null, deletedEnd: 0, compactedEnd: 0 }
     return this.#partitions[partition]
   }
 
   #seeReplica(leaderId: number, { topicPartition, isLeader, leaderEpoch, log }: Partition): void {
     const seen = this.#seen(topicPartition.partition)
-    if (isLeader && leaderEpoch > seen.leaderEpoch) Object.assign(seen, { leaderEpoch, leaderId })
+    if (isLeader && leaderEpoch > seen.leaderEpoch) Object.assign(seen, { leaderEpoch, leaderId, window: null })
     seen.deletedEnd = Math.max(seen.deletedEnd, log.logStartOffset)
     if (log.config.compacts) seen.compactedEnd = Math.max(seen.compactedEnd, this.#rewrittenEnd(log))
   }

@@ -242,6 +242,12 @@ export class ShareSession {
         const content = { ...jobOf(partition, record), notBeforeMs }
         demand(content.value !== 'aborted', 'isolation', () => `${key} is delivered, but its transaction never commits`)
         const lock = deliveries.delivered({ ...content, worker: courier.clientId, count, sentMs, leaderEpoch })
+        const unstored = deliveries.predecessorsOf(lock).find(each => watch.isBeingStored(each))
+        demand(
+          unstored === undefined,
+          'queue-order',
+          () => `${key} came before the outcome of ${unstored?.key} was stored`
+        )
         this.#jobs.push({ partition, offset, lock })
       }
     }
