@@ -53,7 +53,7 @@ interface Round {
 export class QueueWorkload {
   readonly counts = { deliveries: 0, deadLetters: 0 }
   readonly onCommit: CommitListeners = new Set()
-  readonly watch = new QueueWatch()
+  readonly watch = new QueueWatch(JOBS_TOPIC, QUEUE_GROUP)
   readonly #o: QueueWorkloadOptions
   readonly #admin: Courier
   readonly #couriers: readonly Pick<WorkerParts, 'courier' | 'fetcher'>[]

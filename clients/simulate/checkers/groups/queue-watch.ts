@@ -4,7 +4,6 @@ import type { Services } from '../../../../broker/handlers/base/services.ts'
 import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
 import type { Window } from '../../../../broker/shares/window/window.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
-import { JOBS_TOPIC, QUEUE_GROUP } from '../../models/queue/jobs.ts'
 import type { Removals } from './deliveries.ts'
 import type { Job } from './job-order.ts'
 
@@ -21,16 +20,23 @@ export class QueueWatch {
   readonly #segments = new WeakSet<object>()
   readonly #windows = new WeakMap<Window, { readonly hasPages: boolean; readonly parked: number }>()
   readonly #pauses = new Map<number, symbol>()
+  readonly #topic: string
+  readonly #groupId: string
+
+  constructor(topic: string, groupId: string) {
+    this.#topic = topic
+    this.#groupId = groupId
+  }
 
   /** Called after each event on the node. */
   look(nodeId: number, { partitions, shares }: Services): void {
-    for (const each of partitions.all()) if (each.topicPartition.topic === JOBS_TOPIC) this.#seeReplica(nodeId, each)
+    for (const each of partitions.all()) if (each.topicPartition.topic === this.#topic) this.#seeReplica(nodeId, each)
     for (const { partition, stored } of shares.partitions.all()) {
       const seen = this.#seen(partition.topicPartition.partition)
       if (seen.leaderId === nodeId) seen.window = stored.window
       if (stored.window !== null) this.#seeWindow(stored.window)
     }
-    if (!shares.partitions.settingsOf(QUEUE_GROUP).isPaused) this.#pauses.delete(nodeId)
+    if (!shares.partitions.settingsOf(this.#groupId).isPaused) this.#pauses.delete(nodeId)
     else if (!this.#pauses.has(nodeId)) this.#pauses.set(nodeId, Symbol('pause'))
   }
 
