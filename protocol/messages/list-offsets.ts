@@ -54,7 +54,8 @@ const sharePartitions = array({
   blocked: i64.tag(1000, 6),
   /** Up to 20 keys with such records: first those whose own first record is not with a worker, then by backlog. */
   blockedKeys: array({
-    key: bytes,
+    /** Null without Read on the topic. */
+    key: bytes.orNull(),
     /** `key` is only the beginning of a long key. */
     isTruncated: bool,
     backlog: i64,

@@ -8,7 +8,7 @@ import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, READ_COMMITTED } from 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
-import type { RequestOf } from '../../../protocol/schema.ts'
+import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
 import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
@@ -23,6 +23,7 @@ import type { Services } from '../base/services.ts'
 type Needs = Pick<Services, 'config' | 'metadata' | 'partitions' | 'shares' | 'tiering' | 'clock'>
 
 type Request = RequestOf<typeof listOffsets>
+type TopicResult = NonNullable<ResponseDraft<typeof listOffsets>['topics']>[number]
 type Asked = Request['topics'][number]['partitions'][number]
 
 const LATEST_TIERED = -5
@@ -49,7 +50,8 @@ export const onListOffsets = handler({
   elementsMax: ALL_THAT_FIT,
   rights: {
     topic: on('TOPIC', 'DESCRIBE'),
-    group: on('GROUP', 'DESCRIBE', 'to see the state of a share group')
+    group: on('GROUP', 'DESCRIBE', 'to see the state of a share group'),
+    keys: on('TOPIC', 'READ', 'to see the blocked keys of a share group')
   },
   guard: async (request, check) => {
     const ofGroup = request.shareGroupId === '' ? ErrorCode.NONE : check.refusal('group', request.shareGroupId)
@@ -59,7 +61,8 @@ export const onListOffsets = handler({
       ({ name, partitions }, errorCode) => ({ name, partitions: partitionErrors(partitions, errorCode) })
     )
     const { topics } = await check.responseTo({ ...request, topics: allowed })
-    return { topics: merged(topics) }
+    if (request.shareGroupId === '') return { topics: merged(topics) }
+    return { topics: merged(topics?.map(each => (check.has('keys', each.name) ? each : withoutKeys(each)))) }
   },
   handle: async (request, { apiVersion }, services: Needs) => {
     const seen = new Map<string, number>()
@@ -86,6 +89,18 @@ export const onListOffsets = handler({
     return { topics }
   }
 })
+
+/** Keys are record data, which Describe does not permit to see. */
+function withoutKeys(topic: TopicResult): TopicResult {
+  const partitions = (topic.partitions ?? []).map(partition => ({
+    ...partition,
+    sharePartitions: (partition.sharePartitions ?? []).map(view => ({
+      ...view,
+      blockedKeys: (view.blockedKeys ?? []).map(each => ({ ...each, key: null, isTruncated: false }))
+    }))
+  }))
+  return { ...topic, partitions }
+}
 
 function distinct(partitions: readonly Asked[]): Asked[] {
   return [...new Map(partitions.map(each => [each.partitionIndex, each])).values()]
