@@ -7,7 +7,7 @@ import { type OwnFeature, ownFeatureText } from '../../protocol/messages/describ
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from './image.ts'
 import { MIRROR_RESOURCE } from './mirror-state.ts'
-import { kafkaNodeRefusal, runsKafka } from './programs.ts'
+import { kafkaNodeRefusal, nodeWithout, ORDERS_QUEUES, runsKafka } from './programs.ts'
 import { type MetadataRecord, recordAt } from './records.ts'
 import { isRestoring, STORE_RESOURCE } from './store-state.ts'
 
@@ -16,6 +16,7 @@ const KINDS: Readonly<Record<number, string>> = {
   [ResourceType.TOPIC]: 'topic',
   [ResourceType.GROUP]: 'group'
 }
+const QUEUE_CONTROLS = { 'moldau.share.order': 'key', 'moldau.share.paused': 'true' }
 const TIERED = "is tiered, and Kafka cannot read moldau's store; copy the topic, or turn its tiering off"
 const SHARED_MACHINE =
   "has several brokers on one machine, where Kafka's controller would put replicas of the same partition; drain and unregister the additional brokers"
@@ -55,6 +56,18 @@ export function ownSettingRefusal(
     return refusal && `${key}${isTiering ? '=true with an object store' : ''}: ${refusal}`
   }
   return null
+}
+
+/** An older leader would ignore the order or the pause of a share group, and deliver its records. */
+export function queueSettingRefusal(
+  image: MetadataImage,
+  changes: ReadonlyMap<string, string | null>,
+  voters: readonly BrokerId[]
+): string | null {
+  const enabled = Object.entries(QUEUE_CONTROLS).find(([key, on]) => changes.get(key)?.trim().toLowerCase() === on)
+  if (enabled === undefined) return null
+  const old = nodeWithout(ORDERS_QUEUES, image, voters)
+  return old && `${enabled.join('=')}: ${old} runs an older release; upgrade it, or unregister it if it is gone`
 }
 
 /** Why this node cannot begin to run Kafka, or null. One that runs it already is never refused: cutting it off would

@@ -6,7 +6,7 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { configResourceKey } from '../../metadata/delta.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { ownSettingRefusal } from '../../metadata/own-features.ts'
+import { ownSettingRefusal, queueSettingRefusal } from '../../metadata/own-features.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { CLUSTER_ID } from '../activation.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, type Rules, recordFor, refused } from '../decision.ts'
@@ -104,6 +104,7 @@ function changeOne(
     minIsrRefusal(image, resourceType, resourceName, changes) ??
     clusterIdRefusal(resourceType, changes) ??
     ownSettingRefusal(image, resourceType, changes, rules.voters) ??
+    (resourceType === ResourceType.GROUP ? queueSettingRefusal(image, changes, rules.voters) : null) ??
     (resourceType === ResourceType.BROKER ? tieredBrokerRefusal(image, resourceName, all) : null) ??
     (resourceType === ResourceType.TOPIC
       ? (schemaChecksRefusal(image, changes) ??
