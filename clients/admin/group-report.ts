@@ -2,14 +2,17 @@
 import type { GroupInfo } from '../remote/group-types.ts'
 import { knownGroup } from '../remote/groups.ts'
 import type { Remote } from '../remote/remote.ts'
+import type { Finding } from './checks/finding.ts'
+import { queueFindings } from './checks/queue-findings.ts'
 import { type DeadLetterStatus, deadLetterStatus } from './dead-letters.ts'
 import { type DescribedPartition, describedPartitions } from './group-positions.ts'
 import { verdictOf } from './group-troubles/verdicts.ts'
 import type { NamedTrouble } from './group-troubles/wording.ts'
-import { type QueueStatus, queueStatus } from './queue-status.ts'
+import { type ConfiguredQueue, configuredQueue } from './queue-settings.ts'
 import { type Rebalance, rebalancesOf } from './rebalances.ts'
 
-export interface QueueReport extends QueueStatus {
+export interface QueueReport extends ConfiguredQueue {
+  readonly findings: Finding[]
   readonly deadLetters: DeadLetterStatus | null
 }
 
@@ -29,8 +32,8 @@ export async function groupReport(remote: Remote, group: string): Promise<GroupR
   const report = { ...described, partitions, rebalances: rebalancesOf(history), troubles }
   if (info.type !== 'share') return { ...report, queue: null }
   const [status, deadLetters] = await Promise.all([
-    queueStatus(remote, group, partitions),
+    configuredQueue(remote, group, partitions),
     deadLetterStatus(remote, group)
   ])
-  return { ...report, queue: { ...status, deadLetters } }
+  return { ...report, queue: { ...status, deadLetters, findings: queueFindings(group, status, Date.now(), 'all') } }
 }

@@ -1,4 +1,5 @@
 // The state of a queue, as reported by the leaders of its partitions. Only moldau brokers report this state.
+import { isUtf8 } from 'node:buffer'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -19,6 +20,30 @@ export interface QueuePartition extends TopicPartition {
   readonly returned: number
   /** Records that were rejected or have reached the delivery limit. */
   readonly failed: number
+  /** Records that wait for an earlier record of their key. */
+  readonly blocked: number
+  readonly stall: QueueStall | null
+  /** The records that have failed without a dead letter since the last offset reset, and the latest of them. */
+  readonly discarded: { readonly count: number; readonly offset: Offset; readonly timeMs: TimestampMs } | null
+}
+
+/** Why a leader withholds records. */
+interface QueueStall {
+  readonly reason: string
+  readonly forMs: number
+  /** The first record that contributes to the stall. */
+  readonly offset: Offset | null
+}
+
+/** A key of an ordered queue, and the record for which its backlog waits. */
+export interface BlockedKey extends TopicPartition {
+  /** The result of `keyText`. Null without Read on the topic. */
+  readonly key: string | null
+  readonly backlog: number
+  readonly offset: Offset
+  readonly state: string
+  readonly deliveries: number
+  readonly dueMs: TimestampMs | null
 }
 
 /** Consecutive unfinished records that are in the same state. */
@@ -37,6 +62,8 @@ export interface QueueStatus {
   readonly partitions: QueuePartition[]
   /** The records that workers have held longest come first. Omits records that wait for their first delivery. */
   readonly ranges: QueueRange[]
+  /** Up to 20 keys of each partition. The most deliveries come first, then the longest backlogs. */
+  readonly blockedKeys: BlockedKey[]
 }
 
 type LeaderView = ListedOffset['sharePartitions'][number] & TopicPartition
@@ -55,7 +82,8 @@ export async function queueStatus(
     .filter(each => each.errorCode === ErrorCode.NONE)
     .sort(byTopicAndPartition)
   const ranges = views.flatMap(rangesOf).sort((a, b) => (b.inWorkMs ?? -1) - (a.inWorkMs ?? -1))
-  return { partitions: views.map(countsOf), ranges }
+  const blockedKeys = views.flatMap(blockedKeysOf).sort((a, b) => b.deliveries - a.deliveries || b.backlog - a.backlog)
+  return { partitions: views.map(countsOf), ranges, blockedKeys }
 }
 
 function countsOf(view: LeaderView): QueuePartition {
@@ -70,7 +98,13 @@ function countsOf(view: LeaderView): QueuePartition {
     countedSinceMs: view.countedSinceMs,
     accepted: view.accepted,
     returned: view.released + view.expired,
-    failed: view.rejected + view.exhausted
+    failed: view.rejected + view.exhausted,
+    blocked: view.blocked,
+    stall:
+      view.stall === ''
+        ? null
+        : { reason: view.stall, forMs: view.stalledMs, offset: view.stallOffset < 0 ? null : view.stallOffset },
+    discarded: view.discards[0] ?? null
   }
 }
 
@@ -88,4 +122,27 @@ function rangesOf({ topic, partition, ranges }: LeaderView): readonly QueueRange
       inWorkMs: each.state === 'acquired' ? each.heldMs : null,
       dueMs: each.state === 'delayed' ? each.notBeforeMs : null
     }))
+}
+
+function blockedKeysOf({ topic, partition, blockedKeys }: LeaderView): readonly BlockedKey[] {
+  return blockedKeys.map(each => ({
+    topic,
+    partition,
+    key: each.key && keyText(each.key, each.isTruncated),
+    backlog: each.backlog,
+    offset: each.offset,
+    state: STATE_NAMES[each.state] ?? each.state,
+    deliveries: each.deliveryCount,
+    dueMs: each.state === 'delayed' ? each.notBeforeMs : null
+  }))
+}
+
+/** A key as quoted text with invisible characters escaped, or as hex if it is not UTF-8. */
+export function keyText(key: Buffer, isTruncated: boolean): string {
+  // Truncation can leave up to three bytes of a character.
+  const text = (isTruncated ? [0, 1, 2, 3] : [0]).map(cut => key.subarray(0, key.length - cut)).find(isUtf8)
+  const rest = isTruncated ? '...' : ''
+  if (text === undefined) return `0x${key.toString('hex')}${rest}`
+  const quoted = JSON.stringify(text.toString())
+  return quoted.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, each => `\\u{${each.codePointAt(0)!.toString(16)}}`) + rest
 }

@@ -1,5 +1,4 @@
-// Finds queues whose dead letters pile up or cannot be written. In the second case, failed records stay in the queue
-// until the cause is removed.
+// Finds queues that do not deliver or that lose jobs, and queues whose dead letters pile up or cannot be written.
 import { SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import { groupNames } from '../../remote/groups.ts'
@@ -9,8 +8,10 @@ import { offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
 import { deadLetterTopicOf, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
 import { plural } from '../quantities.ts'
-import { queueStatus } from '../queue-status.ts'
+import { configuredQueue } from '../queue-settings.ts'
+import type { QueueStatus } from '../queue-status.ts'
 import type { Finding } from './finding.ts'
+import { queueFindings } from './queue-findings.ts'
 
 /** Dead letters are reported only if one of them is younger than this, because some are never meant to be redriven. */
 const RECENT_MS = 86_400_000
@@ -23,13 +24,17 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   const groups = (await groupNames(remote, 'share')).filter(group => !isProgressGroup({ group, type: 'share' }))
   const findings: Finding[] = []
   for (const group of groups.toSorted()) {
-    findings.push(...(await unwritten(remote, group)), ...(await unlessDenied(piledUp(remote, group, topics), [])))
+    const queue = await configuredQueue(remote, group, await unlessDenied(shareOffsets(remote, group), []))
+    findings.push(
+      ...unwritten(group, queue),
+      ...queueFindings(group, queue, Date.now(), 'lasting'),
+      ...(await unlessDenied(piledUp(remote, group, topics), []))
+    )
   }
   return findings
 }
 
-async function unwritten(remote: Remote, group: string): Promise<readonly Finding[]> {
-  const { partitions } = await queueStatus(remote, group, await unlessDenied(shareOffsets(remote, group), []))
+function unwritten(group: string, { partitions }: QueueStatus): readonly Finding[] {
   const fault = partitions.find(each => each.deadLetterFault !== null)?.deadLetterFault
   if (fault === undefined) return []
   return [

@@ -1,7 +1,8 @@
 // moldau group configure: settings of one group, with short options for the settings of a queue.
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { DEAD_LETTER_TOPIC } from '../../admin/dead-letters.ts'
 import { configureGroup } from '../../admin/group-changes.ts'
+import { ORDER } from '../../admin/queue-settings.ts'
 import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
 import { printLine } from '../base/print.ts'
 import { collectSettings, type TypedSetting } from '../base/settings-text.ts'
@@ -10,7 +11,8 @@ const SETTING_OF_FLAG = {
   deliveries: 'share.delivery.count.limit',
   retryPause: 'moldau.share.retry.backoff.ms',
   maxRetryPause: 'moldau.share.retry.backoff.max.ms',
-  notBefore: 'moldau.share.not.before.enable'
+  notBefore: 'moldau.share.not.before.enable',
+  order: ORDER
 } as const
 
 type SettingFlag = keyof typeof SETTING_OF_FLAG
@@ -34,7 +36,11 @@ export function defineConfigure(command: Command): void {
     .option('--deliveries <N>', 'the maximum number of delivery attempts for a record')
     .option('--retry-pause <TIME>', 'the first retry delay, such as 5s; doubles with each retry; 0 for none')
     .option('--max-retry-pause <TIME>', 'the maximum retry delay')
-    .option('--not-before', 'delay each record until the time in its moldau.not.before header')
+    .option('--not-before', 'delay each record until the time in its moldau.not.before header (the default)')
+    .option('--no-not-before', 'ignore that header, and deliver such records at once')
+    .addOption(
+      new Option('--order <ORDER>', "key: deliver each key's records one at a time, in order").choices(['key', 'none'])
+    )
     .addHelpText('after', HELP)
     .action(configure)
 }

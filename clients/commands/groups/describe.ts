@@ -4,7 +4,7 @@ import { andMore } from '../../../protocol/listing.ts'
 import { type DeadLetterStatus, isProgressGroup } from '../../admin/dead-letters.ts'
 import { type GroupReport, groupReport, type QueueReport } from '../../admin/group-report.ts'
 import { ageText, plural } from '../../admin/quantities.ts'
-import type { QueueRange } from '../../admin/queue-status.ts'
+import type { BlockedKey, QueueRange } from '../../admin/queue-status.ts'
 import type { GroupMember } from '../../remote/group-types.ts'
 import { keyOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
@@ -22,7 +22,7 @@ interface Flags extends ConnectionFlags, OutputFlags {
   readonly rebalances?: boolean
 }
 
-const RANGES_SHOWN = 20
+const ROWS_SHOWN = 20
 
 export function defineDescribe(command: Command): void {
   withOutput(withConnection(command))
@@ -41,7 +41,9 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
   for (const [index, report] of reports.entries()) {
     if (index > 0) printLine('')
     printGroup(report)
-    if (report.troubles.length > 0) printLine('')
+    const findings = report.queue?.findings ?? []
+    if (report.troubles.length + findings.length > 0) printLine('')
+    for (const finding of findings) printFinding(finding)
     for (const { text, advice } of report.troubles) printFinding({ level: 'warning', text, advice })
     if (flags.rebalances) printRebalances(report)
   }
@@ -61,7 +63,9 @@ function printGroup(report: GroupReport): void {
     type === 'classic' ? '' : `${type} group`,
     state,
     plural(members.length, 'member'),
-    queue ? '' : protocol
+    queue ? '' : protocol,
+    queue?.isOrdered ? 'ordered by key' : '',
+    queue?.isPaused ? 'paused' : ''
   ]
   printLine(printable(`${group}: ${facts.filter(each => each !== '').join(', ')}`))
   if (queue === null) printPositions(report)
@@ -90,8 +94,9 @@ function printPositions({ members, partitions }: GroupReport): void {
 
 function printQueue({ group, type, members, partitions }: GroupReport, queue: QueueReport): void {
   const counts = new Map(queue.partitions.map(each => [keyOf(each), each]))
+  const showsBlocked = queue.isOrdered || queue.partitions.some(each => each.blocked > 0)
   const cells = partitions.map(each => {
-    const { waiting, delayed, inWork, accepted, returned, failed } = counts.get(keyOf(each)) ?? {}
+    const { waiting, delayed, inWork, accepted, returned, failed, blocked } = counts.get(keyOf(each)) ?? {}
     return [
       each.topic,
       each.partition,
@@ -102,7 +107,8 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
       inWork,
       accepted,
       returned,
-      failed
+      failed,
+      ...(showsBlocked ? [blocked] : [])
     ]
   })
   const headings = [
@@ -115,7 +121,8 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
     'IN WORK',
     'ACCEPTED',
     'RETURNED',
-    'FAILED'
+    'FAILED',
+    ...(showsBlocked ? ['BLOCKED'] : [])
   ]
   if (cells.length > 0) printTable(headings, cells)
   if (isProgressGroup({ group, type })) printLine("This group only stores the progress of 'moldau group redrive'.")
@@ -123,7 +130,10 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
   for (const refusal of new Set(queue.partitions.map(each => each.deadLetterFault))) {
     if (refusal !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${refusal}`)
   }
+  const discarded = queue.partitions.reduce((sum, each) => sum + (each.discarded?.count ?? 0), 0)
+  if (discarded > 0) printLine(`discarded: ${plural(discarded, 'failed job')} without a dead letter`)
   if (queue.ranges.length > 0) printRanges(queue.ranges, members)
+  if (queue.blockedKeys.length > 0) printBlockedKeys(queue.blockedKeys)
 }
 
 function deadLettersText(group: string, { topic, pending }: DeadLetterStatus): string {
@@ -139,17 +149,35 @@ function printRanges(ranges: readonly QueueRange[], members: readonly GroupMembe
   const names = new Map(
     members.map(each => [each.memberId, `${nameOf(each)} at ${each.clientHost.replace(/^\//, '')}`])
   )
-  const cells = ranges.slice(0, RANGES_SHOWN).map(range => {
+  const cells = ranges.slice(0, ROWS_SHOWN).map(range => {
     const { topic, partition, firstOffset, lastOffset, deliveries, memberId } = range
     const offsets = firstOffset === lastOffset ? String(firstOffset) : `${firstOffset}-${lastOffset}`
     return [topic, partition, offsets, deliveries, stateText(range), names.get(memberId ?? '') ?? memberId]
   })
   printLine('')
   printTable(['TOPIC', 'PARTITION', 'OFFSETS', 'DELIVERIES', 'STATE', 'MEMBER'], cells)
-  if (ranges.length > RANGES_SHOWN) printLine(`${andMore(ranges.length - RANGES_SHOWN)} (-o json lists all)`)
+  if (ranges.length > ROWS_SHOWN) printLine(`${andMore(ranges.length - ROWS_SHOWN)} (-o json lists all)`)
 }
 
-function stateText({ state, inWorkMs, dueMs }: QueueRange): string {
+function printBlockedKeys(keys: readonly BlockedKey[]): void {
+  const cells = keys.slice(0, ROWS_SHOWN).map(each => {
+    const { topic, partition, key, backlog, offset, deliveries } = each
+    return [
+      topic,
+      partition,
+      key ?? '(needs Read)',
+      backlog,
+      offset,
+      deliveries,
+      stateText({ ...each, inWorkMs: null })
+    ]
+  })
+  printLine('')
+  printTable(['TOPIC', 'PARTITION', 'KEY', 'BLOCKED', 'BY OFFSET', 'DELIVERIES', 'STATE'], cells)
+  if (keys.length > ROWS_SHOWN) printLine(`${andMore(keys.length - ROWS_SHOWN)} (-o json lists them)`)
+}
+
+function stateText({ state, inWorkMs, dueMs }: Pick<QueueRange, 'state' | 'inWorkMs' | 'dueMs'>): string {
   if (inWorkMs !== null) return `${state} for ${ageText(inWorkMs)}`
   return dueMs === null ? state : `${state}, due in ${ageText(dueMs - Date.now())}`
 }

@@ -21,6 +21,7 @@ import { printable, printJson, printLine, printTable } from '../base/print.ts'
 import { defineConfigure } from './configure.ts'
 import { defineDeleteOffsets } from './delete-offsets.ts'
 import { defineDescribe } from './describe.ts'
+import { definePause, defineResume } from './pause.ts'
 import { defineRedrive } from './redrive.ts'
 import { defineSeek } from './seek.ts'
 
@@ -40,6 +41,8 @@ export function define(command: Command): void {
   defineSeek(command.command('seek'))
   defineDeleteOffsets(command.command('delete-offsets'))
   defineConfigure(command.command('configure'))
+  definePause(command.command('pause'))
+  defineResume(command.command('resume'))
   defineRedrive(command.command('redrive'))
 }
 

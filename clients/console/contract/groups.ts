@@ -1,6 +1,6 @@
 // What the routes under /api/groups accept and return.
 import { type Static, Type } from 'typebox'
-import { count, nullable, Setting, SettingChanges, timestamp } from './contract.ts'
+import { count, Finding, nullable, Setting, SettingChanges, timestamp } from './contract.ts'
 
 /** One redrive request handles at most this many dead letters, so that it finishes before HTTP timeouts. */
 export const REDRIVE_MAX = 10_000
@@ -19,7 +19,22 @@ const Queue = Type.Object(
         countedSinceMs: timestamp('When the leader began to count accepted, returned and failed records'),
         accepted: count(),
         returned: count('Deliveries that were released or whose lock expired'),
-        failed: count('Records that were rejected or have reached the delivery limit')
+        failed: count('Records that were rejected or have reached the delivery limit'),
+        blocked: count('Records that wait for an earlier record of their key'),
+        stall: nullable(
+          Type.Object({
+            reason: Type.String({ description: 'paused, locks, tracked-records, memory, unreadable or state' }),
+            forMs: count(),
+            offset: nullable(count('The first record that contributes to the stall'))
+          })
+        ),
+        discarded: nullable(
+          Type.Object({
+            count: count('Records that have failed without a dead letter since the last offset reset'),
+            offset: count('The latest of them'),
+            timeMs: timestamp('When it was discarded')
+          })
+        )
       })
     ),
     ranges: Type.Array(
@@ -36,6 +51,23 @@ const Queue = Type.Object(
       }),
       { description: 'Unfinished records, except those that wait for their first delivery' }
     ),
+    blockedKeys: Type.Array(
+      Type.Object({
+        topic: Type.String(),
+        partition: count(),
+        key: nullable(Type.String({ description: 'Quoted and escaped text, or hex. Null without Read on the topic' })),
+        backlog: count(),
+        offset: count('The record for which the backlog waits'),
+        state: Type.String(),
+        deliveries: count(),
+        dueMs: nullable(timestamp('When that record is due, if it is delayed'))
+      }),
+      { description: 'Up to 20 keys of each partition' }
+    ),
+    isPaused: Type.Boolean(),
+    isOrdered: Type.Boolean(),
+    compactedTopics: Type.Array(Type.String(), { description: 'Only for an ordered queue' }),
+    findings: Type.Array(Finding),
     deadLetters: nullable(
       Type.Object(
         {

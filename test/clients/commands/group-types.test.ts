@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { groupFindings } from '../../../clients/admin/checks/groups.ts'
 import { checkQueues } from '../../../clients/admin/checks/queues.ts'
 import { deleteEach } from '../../../clients/admin/topics.ts'
+import { alterSettings, ofTopic } from '../../../clients/remote/configs.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
@@ -44,6 +45,7 @@ test('moldau group describe, seek and list work on running consumer groups and s
     if (type === 'streams') t.match(described, 'STANDBY TASKS\nmoldau one 0_0 -')
     t.match(await output(broker, `seek ${type} --to 1`), 'its running member continues there')
   }
+  t.match(await output(broker, 'pause consumer'), 'consumer is a consumer group; only queues')
   t.match(await output(broker, 'list'), /consumer \w+ consumer \d 2\nstreams \w+ streams \d 2\n/)
 })
 
@@ -78,6 +80,33 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
     const finding = await until(async () => (await checkQueues(stage.remote))[0], 'the fault')
     t.match(finding.text, /the dead letters of group orders cannot be written: .*dlq.orders/)
     t.equal(await output(broker, 'delete orders'), 'deleted orders\n')
+  })
+})
+
+test('moldau group orders, pauses and resumes a queue, and shows blocked keys and discards', async t => {
+  const { broker } = await brokerWith(t, {}, { settings: QUEUE_SETTINGS })
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['\x1b', '\x1b', '\x1b'])
+    t.equal(
+      await output(broker, 'configure orders --order key --no-not-before'),
+      'set moldau.share.not.before.enable=false\nset moldau.share.order=key\n'
+    )
+    const next = stage.worker()
+    const job = await next()
+    t.strictSame(await checkQueues(stage.remote), [])
+    t.match(await output(broker, 'pause orders'), 'paused orders')
+    const described = await output(broker, 'describe orders')
+    t.match(described, /ordered by key, paused\n.* BLOCKED\norders .* 2\n/)
+    t.match(described, 'orders 0 "key \\u001b" 2 0 1 in work')
+    await job.reject()
+    await alterSettings(stage.remote, ofTopic('orders'), [{ name: 'cleanup.policy', value: 'compact' }], [])
+    shows(t, await checkQueues(stage.remote), [
+      { text: /paused.* 2 jobs held back/ },
+      { text: /discarded 1 failed job .* offset 0 of orders:0/ },
+      { text: /compacted topic orders/ }
+    ])
+    t.equal(await output(broker, 'resume orders'), 'resumed orders\n')
+    t.equal((await next()).offset, 1)
   })
 })
 

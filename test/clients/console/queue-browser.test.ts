@@ -43,3 +43,27 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     shows(t, await next(), { offset: 1, text: job.text })
   })
 })
+
+test('the queue page shows blocked keys and discards, and can pause and resume', LONG_IN_CHROMIUM, async t => {
+  const { address, bootstrap } = await startProcess(
+    t,
+    Object.entries(QUEUE_SETTINGS).map(each => each.join('='))
+  )
+  await Stage.use(bootstrap, 'orders', async stage => {
+    await stage.fill(['<b>', '<b>', '<b>'])
+    const next = stage.worker({ order: 'key' })
+    await (await next()).reject()
+    await next()
+    const page = await openPage(t, `${address}/#/groups/orders`)
+    await page.getByRole('row', { name: /"key <b>" .* in work/ }).waitFor()
+    await page.getByText('has discarded 1 failed job').waitFor()
+    await page.getByRole('button', { name: 'Pause', exact: true }).click()
+    await page.getByRole('button', { name: 'Pause delivery' }).click()
+    const notice = page.getByText(/paused.*, with 1 job held back/)
+    await notice.waitFor()
+    await isAccessible(t, page, 'a paused queue')
+    await page.getByRole('button', { name: 'Resume', exact: true }).click()
+    await page.getByRole('button', { name: 'Resume delivery' }).click()
+    await notice.waitFor({ state: 'detached' })
+  })
+})

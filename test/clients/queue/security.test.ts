@@ -70,4 +70,16 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await t.resolves(rejectOne(undefined, { attempts: 5, deadLetters: true }), 'matching settings are not written')
   await t.resolves(open({}).add('b', { delayMs: 60_000 }))
   await t.rejects(open({ group: 'other' }).add('b', { delayMs: 60_000 }), /DESCRIBE_CONFIGS on the group/)
+
+  const eve = await addUser('eve')
+  await addAcls(allow('eve', 'DESCRIBE', 'TOPIC', 'orders'))
+  await addAcls(allow('eve', 'DESCRIBE', 'GROUP', 'billing'))
+  await ask(ADMIN, 'PATCH /api/groups/billing', { settings: { 'moldau.share.order': 'key' } })
+  for (const value of ['c', 'd']) await open({}).add(value, { key: 'secret' })
+  for await (const job of open({})) {
+    await until(async () => (await view(bob)).queue?.blockedKeys.find(each => each.key === '"secret"'), 'the key')
+    shows(t, (await view(eve)).queue?.blockedKeys, [{ key: null, backlog: 1 }], 'keys need Read')
+    await job.accept()
+    break
+  }
 })

@@ -31,7 +31,7 @@ function findingOf({ group, type, members, lag, behindMs }: GroupLag, trend: num
   const text = trend === null ? behind : `${behind}, and does not catch up`
   const advice =
     type === 'share'
-      ? 'open the page of the group, and add workers unless the oldest records are "delayed" or "in work"'
+      ? 'open the page of the group, and add workers only if many records are "waiting" and it is neither paused nor stalled'
       : 'add members up to the number of partitions, or look for what slows down its consumers'
   return [{ level: 'warning', text, advice }]
 }

@@ -14,15 +14,15 @@ import { goTo, linkTo } from '../state/router.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { State, Trend, typeText } from './groups.tsx'
-import { QueueFacts, QueuePartitions, QueueRecords } from './queue.tsx'
-import { RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
+import { BlockedKeys, QueueFacts, QueuePartitions, QueueRecords } from './queue.tsx'
+import { PauseDialog, RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
 import { SeekDialog } from './seek.tsx'
 
 const REFRESH_MS = 3000
 /** The rights on further topics of a group are not asked for, to keep the URL short. */
 const TOPICS_ASKED = 20
 
-type Action = 'seek' | 'delete' | 'retries' | 'redrive'
+type Action = 'seek' | 'delete' | 'retries' | 'redrive' | 'pause'
 
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
   const { data, error, reload } = useData<Group>(pathOf('group', group), REFRESH_MS)
@@ -58,6 +58,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       )}
       {data !== null && dialog === 'retries' && <RetriesDialog data={data} bootstrap={bootstrap} onClose={close} />}
       {data !== null && dialog === 'redrive' && <RedriveDialog data={data} bootstrap={bootstrap} onClose={close} />}
+      {data !== null && dialog === 'pause' && <PauseDialog data={data} bootstrap={bootstrap} onClose={close} />}
       {dialog === 'seek' && (
         <SeekDialog group={group} isQueue={data?.type === 'share'} bootstrap={bootstrap} onClose={close} />
       )}
@@ -85,6 +86,9 @@ function Actions({ data, may, open }: { data: Group; may: May; open: (action: Ac
   return (
     <>
       {mayRedrive && <button onClick={() => open('redrive')}>Send dead letters back</button>}
+      {queue && may.group(group, 'ALTER_CONFIGS') && (
+        <button onClick={() => open('pause')}>{queue.isPaused ? 'Resume' : 'Pause'}</button>
+      )}
       {queue && may.group(group, 'ALTER_CONFIGS') && <button onClick={() => open('retries')}>Retries</button>}
       {mayRead && may.group(group, 'READ') && <button onClick={() => open('seek')}>Move its position</button>}
       {members.length === 0 && may.group(group, 'DELETE') && (
@@ -100,7 +104,7 @@ function Details({ data }: { data: Group }) {
   const { lagSeries, queue } = data
   return (
     <>
-      <Troubles troubles={data.troubles} />
+      <Troubles troubles={data.troubles} queue={queue} />
       {queue !== null && <QueueFacts queue={queue} />}
       <dl class="facts">
         <div>
@@ -150,6 +154,7 @@ function Details({ data }: { data: Group }) {
         <h2>Partitions</h2>
         {queue === null ? <Partitions data={data} /> : <QueuePartitions queue={queue} />}
       </section>
+      {queue !== null && <BlockedKeys queue={queue} />}
       {queue !== null && <QueueRecords queue={queue} members={data.members} />}
       <section>
         <h2>Members</h2>
@@ -163,10 +168,14 @@ function Details({ data }: { data: Group }) {
   )
 }
 
-function Troubles({ troubles }: Pick<Group, 'troubles'>) {
-  if (troubles.length === 0) return null
+function Troubles({ troubles, queue }: Pick<Group, 'troubles' | 'queue'>) {
+  const findings = queue?.findings ?? []
+  if (troubles.length + findings.length === 0) return null
   return (
     <section aria-label="What needs attention" class="findings">
+      {findings.map(each => (
+        <FindingNotice finding={each} />
+      ))}
       {troubles.map(({ text, advice }) => (
         <FindingNotice finding={{ level: 'warning', text, advice }} />
       ))}

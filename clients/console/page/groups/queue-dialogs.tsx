@@ -1,5 +1,4 @@
-// The two dialogs of a queue. One configures what happens to failed records. The other sends dead letters back after a
-// preview.
+// The dialogs of a queue: configure what happens to failed records, pause or resume, and send dead letters back.
 
 import { useEffect, useState } from 'preact/hooks'
 import type { Group, GroupChange, RedriveResult } from '../../contract/groups.ts'
@@ -20,6 +19,7 @@ type Example = RedriveResult['examples'][number]
 
 const DELIVERIES = 'share.delivery.count.limit'
 const PAUSE = 'moldau.share.retry.backoff.ms'
+const PAUSED = 'moldau.share.paused'
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const FAILED_RECORDS = { keep: 'Keep them as dead letters', skip: 'Skip them' }
 
@@ -77,6 +77,32 @@ export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }:
         value={failed}
         set={setFailed}
       />
+    </ActionDialog>
+  )
+}
+
+export function PauseDialog({ data: { group, queue }, bootstrap, onClose }: Props) {
+  // A refresh of the page must not reverse what the open dialog does.
+  const [resumes] = useState(queue?.isPaused === true)
+  const verb = resumes ? 'Resume' : 'Pause'
+  const save = async (): Promise<void> => {
+    await request('PATCH', pathOf('group', group), { settings: { [PAUSED]: resumes ? null : 'true' } })
+    onClose()
+  }
+  const command = commandLine(bootstrap, ['group', verb.toLowerCase(), group])
+  return (
+    <ActionDialog
+      title={`${verb} ${group}`}
+      verb={`${verb} delivery`}
+      command={command}
+      action={save}
+      onClose={onClose}
+    >
+      <p>
+        {resumes
+          ? 'The workers receive jobs again.'
+          : 'The workers finish the jobs that they hold, and receive no more. Producers and retention continue.'}
+      </p>
     </ActionDialog>
   )
 }

@@ -5,6 +5,7 @@ import { linkTo } from '../state/router.ts'
 import { count, duration, time } from '../text/format.ts'
 
 type Counts = Queue['partitions'][number]
+type BlockedKey = Queue['blockedKeys'][number]
 type Range = Queue['ranges'][number]
 
 const SHOWN = 200
@@ -14,6 +15,7 @@ const COUNT_COLUMNS: readonly Column<Counts>[] = [
   { name: 'Partition', isNumber: true, cell: each => each.partition },
   { name: 'Waiting', isNumber: true, cell: each => count(each.waiting) },
   { name: 'Delayed', isNumber: true, isMinor: true, cell: each => count(each.delayed) },
+  { name: 'Blocked', isNumber: true, isMinor: true, cell: each => count(each.blocked) },
   { name: 'In work', isNumber: true, cell: each => count(each.inWork) },
   { name: 'Accepted', isNumber: true, isMinor: true, cell: each => count(each.accepted) },
   { name: 'Returned', isNumber: true, isMinor: true, cell: each => count(each.returned) },
@@ -21,9 +23,24 @@ const COUNT_COLUMNS: readonly Column<Counts>[] = [
   { name: 'Counted since', isMinor: true, cell: each => (each.countedSinceMs > 0 ? time(each.countedSinceMs) : '–') }
 ]
 
-export function QueueFacts({ queue: { partitions, deadLetters } }: { queue: Queue }) {
-  const total = (name: 'waiting' | 'delayed' | 'inWork'): string =>
+const KEY_COLUMNS: readonly Column<BlockedKey>[] = [
+  { name: 'Key', cell: each => (each.key === null ? 'needs Read on the topic' : <code>{each.key}</code>) },
+  { name: 'Topic', isMinor: true, cell: each => each.topic },
+  { name: 'Partition', isNumber: true, isMinor: true, cell: each => each.partition },
+  { name: 'Blocked', isNumber: true, cell: each => count(each.backlog) },
+  {
+    name: 'By offset',
+    isNumber: true,
+    cell: each => offsetsLink({ ...each, firstOffset: each.offset, lastOffset: each.offset })
+  },
+  { name: 'Deliveries', isNumber: true, isMinor: true, cell: each => each.deliveries },
+  { name: 'State', cell: each => stateText({ ...each, inWorkMs: null }) }
+]
+
+export function QueueFacts({ queue: { partitions, deadLetters, isOrdered } }: { queue: Queue }) {
+  const total = (name: 'waiting' | 'delayed' | 'inWork' | 'blocked'): string =>
     count(partitions.reduce((sum, each) => sum + each[name], 0))
+  const discarded = partitions.reduce((sum, each) => sum + (each.discarded?.count ?? 0), 0)
   const faults = [...new Set(partitions.flatMap(each => each.deadLetterFault ?? []))]
   return (
     <>
@@ -43,6 +60,20 @@ export function QueueFacts({ queue: { partitions, deadLetters } }: { queue: Queu
           <dt>In work</dt>
           <dd>{total('inWork')}</dd>
         </div>
+        {isOrdered && (
+          <div>
+            <dt>Blocked</dt>
+            <dd>
+              {total('blocked')} <small>ordered by key</small>
+            </dd>
+          </div>
+        )}
+        {discarded > 0 && (
+          <div>
+            <dt>Discarded</dt>
+            <dd>{count(discarded)}</dd>
+          </div>
+        )}
         <div>
           <dt>Dead letters</dt>
           <dd>
@@ -91,6 +122,17 @@ export function QueuePartitions({ queue: { partitions } }: { queue: Queue }) {
   )
 }
 
+export function BlockedKeys({ queue: { blockedKeys } }: { queue: Queue }) {
+  if (blockedKeys.length === 0) return null
+  const keyOf = (each: BlockedKey): string => `${each.topic} ${each.partition} ${each.offset}`
+  return (
+    <section>
+      <h2>Blocked keys</h2>
+      <Table label="Blocked keys" columns={KEY_COLUMNS} rows={blockedKeys.slice(0, SHOWN)} keyOf={keyOf} />
+    </section>
+  )
+}
+
 export function QueueRecords({ queue: { ranges }, members }: { queue: Queue; members: Group['members'] }) {
   const names = new Map(members.map(each => [each.memberId, `${each.clientId} ${each.memberId} at ${each.host}`]))
   const columns: readonly Column<Range>[] = [
@@ -114,7 +156,12 @@ export function QueueRecords({ queue: { ranges }, members }: { queue: Queue; mem
   )
 }
 
-function offsetsLink({ topic, partition, firstOffset, lastOffset }: Range) {
+function offsetsLink({
+  topic,
+  partition,
+  firstOffset,
+  lastOffset
+}: Pick<Range, 'topic' | 'partition' | 'firstOffset' | 'lastOffset'>) {
   const link = linkTo(['topics', topic], { view: 'offset', from: String(firstOffset), partition: String(partition) })
   return (
     <a href={link}>
@@ -124,7 +171,7 @@ function offsetsLink({ topic, partition, firstOffset, lastOffset }: Range) {
   )
 }
 
-function stateText({ state, inWorkMs, dueMs }: Range): string {
+function stateText({ state, inWorkMs, dueMs }: Pick<Range, 'state' | 'inWorkMs' | 'dueMs'>): string {
   if (inWorkMs !== null) return `${state} for ${duration(inWorkMs)}`
   return dueMs === null ? state : `${state} until ${time(dueMs)}`
 }

@@ -1,0 +1,69 @@
+// The order and the pause of a queue, which are settings of its share group.
+import { MoldauError } from '../../protocol/failure.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import { alterSettings, ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
+import { unlessDenied } from '../remote/denied.ts'
+import { knownGroup } from '../remote/groups.ts'
+import type { Remote } from '../remote/remote.ts'
+import { type QueueStatus, queueStatus } from './queue-status.ts'
+
+export const ORDER = 'moldau.share.order'
+const PAUSED = 'moldau.share.paused'
+
+export interface ConfiguredQueue extends QueueStatus {
+  readonly isPaused: boolean
+  readonly isOrdered: boolean
+  /** Only for an ordered queue. */
+  readonly compactedTopics: string[]
+}
+
+/** Without DescribeConfigs, the pause and the order are inferred from what the leaders report. */
+export async function configuredQueue(
+  remote: Remote,
+  group: string,
+  partitions: readonly TopicPartition[]
+): Promise<ConfiguredQueue> {
+  const [status, [settings]] = await Promise.all([
+    queueStatus(remote, group, partitions),
+    unlessDenied(settingsOf(remote, [ofGroup(group)]), [])
+  ])
+  const has = (name: string, value: string) =>
+    settings?.some(each => each.name === name && each.value?.trim().toLowerCase() === value)
+  const isPaused = has(PAUSED, 'true') ?? status.partitions.some(each => each.stall?.reason === 'paused')
+  const isOrdered = has(ORDER, 'key') ?? status.partitions.some(each => each.blocked > 0)
+  const compactedTopics = isOrdered ? await compactedAmong(remote, status.partitions) : []
+  return { ...status, isPaused, isOrdered, compactedTopics }
+}
+
+async function compactedAmong(remote: Remote, partitions: readonly TopicPartition[]): Promise<string[]> {
+  const compacted: string[] = []
+  for (const topic of new Set(partitions.map(each => each.topic))) {
+    const [settings] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
+    if (settings?.[0]?.value?.includes('compact')) compacted.push(topic)
+  }
+  return compacted
+}
+
+export async function setPaused(remote: Remote, group: string, isPaused: boolean): Promise<void> {
+  const resource = ofGroup(group)
+  const [settings] = await unlessDenied(settingsOf(remote, [resource]), [])
+  const current = settings?.find(each => each.name === PAUSED)
+  // The setting can exist without the group, and must be removable then.
+  if (isPaused || !current?.isSetHere) await checkIsQueue(remote, group)
+  if (settings !== undefined && current === undefined) {
+    const message = 'pausing a queue needs moldau 0.5 or later on every broker; stop its workers instead'
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', message)
+  }
+  // Resuming removes the setting, because any setting of moldau's own prevents a move to Apache Kafka.
+  if (isPaused) await alterSettings(remote, resource, [{ name: PAUSED, value: 'true' }], [])
+  else await alterSettings(remote, resource, [], [PAUSED])
+}
+
+async function checkIsQueue(remote: Remote, group: string): Promise<void> {
+  const { type } = await knownGroup(remote, group)
+  if (type === 'share') return
+  throw new MoldauError(
+    'ERR_USAGE',
+    `${group} is a ${type} group; only queues (share groups) can be paused and resumed`
+  )
+}
