@@ -27,7 +27,8 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
   const store = temporaryDirectory()
   const { world, worker } = await queueOf(
     t,
-    {},
+    // Only a stalled queue has the metric of stalls.
+    { 'moldau.share.paused': 'true' },
     'listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
     `moldau.remote.store=file:${store}`,
     ...settings.filter(each => each.startsWith('ssl.'))
@@ -68,7 +69,7 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     t.ok(used.length > 0, title)
     for (const name of used) t.ok(names.has(name), `${title}: ${name}`)
   }
-  const rules = [...alerts.matchAll(/^ +expr: (.+)$/gm)].map(match => match[1]!)
+  const rules = [...alerts.matchAll(/^ +expr: (.+(?:\n {10}.+)*)$/gm)].map(match => match[1]!)
   t.equal(rules.length, alerts.match(/- alert: /g)?.length)
   for (const rule of rules) {
     t.ok(namesIn(rule).length > 0, rule)
