@@ -123,7 +123,8 @@ async function writeDown(log: LogState): Promise<Offset> {
   if (topicId !== null) await log.options.syncTopicId?.(files, log, topicId)
   // This call ends with a sync of the directory, which also covers the index files and the snapshot.
   await files.writeFileAtomically(path.join(log.directory, EPOCHS_FILE), epochs, isUrgent)
-  await log.snapshots.prune(new Set([...log.segments].map(segment => segment.baseOffset)))
+  // Recovery begins at the old recovery point until the caller has stored the new one.
+  await log.snapshots.prune(new Set([log.recoveryPoint, ...[...log.segments].map(segment => segment.baseOffset)]))
   for (const segment of segments) if (segment.file.fd < 0) segment.unloadIndexes()
   return end
 }

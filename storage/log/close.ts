@@ -1,12 +1,13 @@
 // Closes a log, with or without a final checkpoint. The log cannot be used afterwards.
 import path from 'node:path'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { isOutOfSpace } from '../files/files.ts'
 import { CHECKPOINT_SPACE_BYTES, checkpoint, checkpointsIdle, isWrittenDown } from './checkpoint.ts'
 import { encodeProducers } from './producers/producer-snapshots.ts'
 import { trim } from './segment-life.ts'
-import { fileName } from './segments/file-names.ts'
+import { LeaderEpochs } from './segments/epochs.ts'
+import { EPOCHS_FILE, fileName, pathIn } from './segments/file-names.ts'
 import { CHECKSUMS_FILE } from './state/checksums.ts'
 import { type ClosedLog, readTail } from './state/closed-log.ts'
 import type { LogState } from './state/state.ts'
@@ -32,8 +33,8 @@ export async function shutDown(log: LogState): Promise<ClosedLog | null> {
   if (!log.isOffline && !isWrittenDown(log)) {
     await log.writer.made()
     trim(log, log.segments.active)
-    await log.writer.syncSegments()
-    if (hasOnlyGrown(log)) closed = await writeUnsyncedIfRoom(log)
+    await log.writer.syncForShutdown()
+    if (hasOnlyGrown(log) && !mayListRemovedEpoch(log)) closed = await writeUnsyncedIfRoom(log)
     else if (!isWrittenDown(log)) await checkpoint(log)
   }
   await discard(log)
@@ -46,6 +47,20 @@ function hasOnlyGrown({ segments, recoveryPoint, logEndOffset }: LogState): bool
   const { active } = segments
   if (recoveryPoint < active.baseOffset || recoveryPoint === logEndOffset) return false
   return [...segments].every(segment => segment === active || segment.areIndexesDurable)
+}
+
+/** Whether the epochs file may end with an epoch that a truncation has removed. Kafka's recovery would keep that entry,
+ *  because it only adds later epochs (LogSegment.recover). */
+function mayListRemovedEpoch({ options, directory, epochs, recoveryPoint }: LogState): boolean {
+  try {
+    const bytes = options.files.readFileSync(pathIn(directory, EPOCHS_FILE))
+    const last = bytes === null ? undefined : LeaderEpochs.parse(bytes.toString('latin1')).latest
+    if (last === undefined || last.startOffset < recoveryPoint) return false
+    return last.startOffset > recoveryPoint || last.epoch > (epochs.epochForOffset(recoveryPoint) ?? -1)
+  } catch (error) {
+    ignoreFailure(error)
+    return true
+  }
 }
 
 async function writeUnsyncedIfRoom(log: LogState): Promise<ClosedLog | null> {

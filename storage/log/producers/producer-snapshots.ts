@@ -199,10 +199,10 @@ export class ProducerSnapshots {
     await this.#delete(known => known < offset)
   }
 
-  /** Deletes snapshots that recovery does not need: all except those at a segment's base offset and the newest two. */
-  async prune(segmentBases: ReadonlySet<Offset>): Promise<void> {
+  /** Deletes snapshots that recovery does not need: all except those at the offsets `kept` and the newest two. */
+  async prune(kept: ReadonlySet<Offset>): Promise<void> {
     const newest = new Set(this.#offsets.slice(-2))
-    await this.#delete(known => !segmentBases.has(known) && !newest.has(known))
+    await this.#delete(known => !kept.has(known) && !newest.has(known))
   }
 
   async delete(offset: Offset): Promise<void> {

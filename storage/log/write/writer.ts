@@ -296,13 +296,18 @@ export class LogWriter {
   /** Resolves when everything appended so far is synced in the segments, and the journal has no entry for it. After
    *  that, the segments may be truncated, compacted or deleted. The result is the durable end offset. */
   flush(): Promise<Offset> {
-    const synced = this.syncSegments()
+    const synced = this.#syncSegments()
     const feed = this.#feed
     return feed === null ? synced : synced.then(end => feed.release(end).then(() => end))
   }
 
-  /** Like `flush`, but the entries stay in the journal. */
-  syncSegments(): Promise<Offset> {
+  /** Like `flush`, but the entries stay in the journal. It is about to be deleted, so later appends do not use it. */
+  syncForShutdown(): Promise<Offset> {
+    this.#isJournalPaused = true
+    return this.#syncSegments()
+  }
+
+  #syncSegments(): Promise<Offset> {
     this.write()
     if (this.#failure) return Promise.reject(offline(this.#failure))
     // Data stays queued while the directory is missing or no descriptor is free. That data needs a sync too.

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { formatOffsets, formatPartitionMetadata } from '../../../storage/catalog/directory/checkpoints.ts'
+import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { byForm } from '../../form.ts'
 import { alarmsOf, Machine, put, valuesOf } from '../journal/fixture.ts'
@@ -156,4 +157,66 @@ test('the record of a shutdown is ignored once another program has used the dire
   machine.files.replace('/data/recovery-point-offset-checkpoint', Buffer.from(formatOffsets([])))
   t.strictSame(await answers(machine, await startWith(machine, 2)), expected)
   t.equal(machine.catalog.cleanShutdown, null)
+})
+
+test('a record that becomes durable during a shutdown survives the deletion of the journal', async t => {
+  for (let steps = 0, isClosed = false; !isClosed; steps++) {
+    const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+    // After the truncation of an epoch, the shutdown runs a checkpoint. That leaves time for a commit of the journal.
+    await appendEpochs(machine, [log], 9)
+    await machine.agenda.settled(checkpoint(log.state))
+    await machine.agenda.settled(log.truncateTo(1))
+    await machine.append([log], 'second')
+    const closing = machine.catalog.close({ brokerEpoch: 7 })
+    await machine.agenda.run(steps)
+    isClosed = log.isOffline
+    if (!isClosed) await machine.append([log], 'late')
+    await machine.agenda.settled(closing)
+    const { durableEndOffset } = log
+    t.ok((await machine.valuesAfter('drop')).length >= durableEndOffset)
+  }
+})
+
+test('the first checkpoint after a start keeps the snapshot at the recorded recovery point', async t => {
+  const { machine } = await running()
+  await stop(machine)
+  const log = (await startWith(machine, 2))[1]!
+  const { recoveryPoint } = log
+  await appendEpochs(machine, [log], 4)
+  await machine.agenda.settled(checkpoint(log.state))
+  t.ok(log.state.snapshots.offsets.includes(recoveryPoint))
+})
+
+test('a shutdown leaves no truncated epoch in the file, because Kafka would keep it', async t => {
+  for (const cut of [4, 6]) {
+    const machine = new Machine()
+    const [log] = (await startWith(machine, 1)) as [Log]
+    await appendEpochs(machine, [log], 1, 3)
+    await machine.agenda.settled(checkpoint(log.state))
+    await machine.agenda.settled(log.truncateTo(cut))
+    await appendEpochs(machine, [log], 2, 4)
+    await stop(machine)
+    t.equal(String(machine.files.readFileSync('/data/t-0/leader-epoch-checkpoint')), log.state.epochs.format())
+  }
+})
+
+test('Kafka may have enlarged the indexes, and ended before it wrote a checkpoint file', async t => {
+  const { machine } = await running()
+  await machine.agenda.settled(machine.catalog.parts.housekeeping.checkpoint())
+  const logs = [...machine.catalog.all()].sort((one, other) => one.name.localeCompare(other.name))
+  await appendEpochs(machine, logs.slice(1), 4)
+  const expected = await answers(machine, logs)
+  await stop(machine)
+  for (const file of machine.files.filesUnder('/data').filter(each => /\.(time)?index$/.test(each))) {
+    machine.files.replace(file, Buffer.concat([machine.files.readFileSync(file)!, Buffer.alloc(240)]))
+  }
+  t.strictSame(await answers(machine, await startWith(machine, 2)), expected)
+})
+
+test('the journal does not restore a first batch that was truncated', async t => {
+  const machine = new Machine()
+  const logs = await startWith(machine, 2)
+  await machine.append(logs, 'first')
+  await machine.agenda.settled(logs[0]!.truncateTo(0))
+  t.strictSame(await machine.valuesAfter('drop'), [])
 })
