@@ -159,6 +159,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
   },
   { name: 'kafkajs-tests', about: "kafkajs's own tests", tools: ['clients'], release: ['kafkajs-own-tests'] },
   { name: 'installers', about: 'pnpm, yarn, Bun and Deno', tools: [], release: ['installers'] },
+  { name: 'power-cuts', about: 'a broker on a file system that loses power', tools: [], release: ['power-cuts'] },
   {
     name: 'container',
     about: 'the image and the compose files',

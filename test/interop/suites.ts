@@ -52,6 +52,7 @@ import { mirrorUpgrade } from './mirror/upgrade.ts'
 import { mixed } from './move/mixed/mixed.ts'
 import { move } from './move/move.ts'
 import { moveIn } from './move/move-in.ts'
+import { powerCuts } from './power-cuts/power-cuts.ts'
 import { avroJava } from './schemas/avro-java.ts'
 import { schemas } from './schemas/clients.ts'
 import { protoc } from './schemas/protoc.ts'
@@ -105,6 +106,7 @@ export const SUITES: readonly Suite[] = [
   move,
   moveIn,
   mixed,
+  powerCuts,
   upgrade,
   upgradeFromThird,
   upgradeFromSecond,

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { LATE_SYNCS } from '../harness/processes.ts'
 import { seededRandom } from '../harness/random.ts'
-import { Disks, whyNoDisks } from '../interop/move/mixed/disks.ts'
+import { Disks, whyNoDisks } from '../interop/frame/disks.ts'
 import { killRounds } from './kill-rounds.ts'
 
 const { values } = parseArgs({

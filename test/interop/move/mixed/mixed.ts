@@ -2,10 +2,10 @@
 // record may be lost or doubled. `--check NAME` runs one variant.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { whyNoDisks } from '../../frame/disks.ts'
 import type { Suite } from '../../frame/suite.ts'
 import { noTools } from '../../java/tools.ts'
 import { MixedCluster, type Setup, seconds } from './cluster.ts'
-import { whyNoDisks } from './disks.ts'
 import { byRoles, combinedRequests, cutLinks, inAndBack, kills, newBrokers, powerLosses, type Scene } from './scenes.ts'
 
 interface Variant extends Setup {

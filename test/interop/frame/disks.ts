@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
-import { run, which } from '../../../../scripts/kafka/process.ts'
-import { missingTool } from '../../../missing-tools.ts'
+import { run, which } from '../../../scripts/kafka/process.ts'
+import { missingTool } from '../../missing-tools.ts'
 
 const DISK_BYTES = 2 ** 31
 /** Node.js has no ioctl. The numbers are EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH. */

@@ -1,0 +1,110 @@
+// The file system of a single broker loses power. No other replica can make up for a missing fsync.
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { Disks, whyNoDisks } from '../frame/disks.ts'
+import type { Node, Suite } from '../frame/suite.ts'
+import { startBroker } from '../frame/target.ts'
+import { Ledger } from './ledger.ts'
+
+const ROUNDS = 4
+const LIMIT_MS = 180_000
+
+interface Stage {
+  readonly node: Node
+  readonly ledger: Ledger
+  /** Gets records in every round. */
+  readonly oldTopic: string
+  /** From 0 to 1: how far the interrupted work should get. */
+  readonly progress: number
+  cutPower(): Promise<void>
+}
+
+async function write({ ledger, oldTopic }: Stage): Promise<void> {
+  for (const topic of [await ledger.addTopic(), oldTopic]) {
+    await ledger.append(topic)
+    await ledger.transact(topic, 'abort')
+    await ledger.transact(topic, 'commit')
+  }
+}
+
+async function writeAndLeaveOpen(stage: Stage): Promise<void> {
+  await write(stage)
+  await stage.ledger.transact(stage.oldTopic, 'leave open')
+}
+
+async function durationOf(work: () => Promise<void>): Promise<number> {
+  const beganMs = performance.now()
+  await work()
+  return performance.now() - beganMs
+}
+
+const SCENES: Record<string, (stage: Stage) => Promise<void>> = {
+  async 'while topics are created and first written'(stage) {
+    const writeMs = await durationOf(() => write(stage))
+    const writeUntilCut = async (): Promise<never> => {
+      for (;;) await write(stage)
+    }
+    const writing = writeUntilCut()
+    await Promise.race([writing, delay(stage.progress * writeMs)])
+    await stage.cutPower()
+    await Promise.allSettled([writing])
+  },
+  async 'after the first records of a topic'({ ledger, cutPower }) {
+    await ledger.append(await ledger.addTopic())
+    await cutPower()
+  },
+  async 'during a graceful shutdown'(stage) {
+    await write(stage)
+    const stopMs = await durationOf(() => stage.node.stop())
+    await stage.node.start()
+    await writeAndLeaveOpen(stage)
+    await Promise.all([stage.node.stop(), delay(stage.progress * stopMs).then(stage.cutPower)])
+  },
+  async 'after a graceful shutdown'(stage) {
+    await writeAndLeaveOpen(stage)
+    await stage.node.stop()
+    await stage.cutPower()
+  },
+  async 'after the start that follows a graceful shutdown'(stage) {
+    await writeAndLeaveOpen(stage)
+    await stage.node.stop()
+    await stage.node.start()
+    if (stage.progress >= 0.5) await stage.ledger.append(stage.oldTopic)
+    await stage.cutPower()
+  }
+}
+
+async function play(scene: (stage: Stage) => Promise<void>, folder: string, disks: Disks): Promise<void> {
+  const disk = join(folder, 'data')
+  await disks.create(disk)
+  const broker = await startBroker({ kind: 'moldau' }, folder, {})
+  try {
+    const node = broker.nodes[0]!
+    const cutPower = () => disks.cutPower(disk, () => node.kill())
+    const ledger = new Ledger(broker.bootstrap)
+    await ledger.open()
+    const oldTopic = await ledger.addTopic()
+    for (let round = 0; round < ROUNDS; round++) {
+      await scene({ node, ledger, oldTopic, progress: round / ROUNDS, cutPower })
+      await node.start()
+      await ledger.verify()
+    }
+  } finally {
+    await broker.kill()
+  }
+}
+
+export const powerCuts: Suite = {
+  name: 'power-cuts',
+  settings: {},
+  async run({ kind, scratch }, checks) {
+    if (kind !== 'moldau') return checks.notApplicable('all', 'Kafka acknowledges records before their fsync')
+    const obstacle = whyNoDisks()
+    if (obstacle !== null) return checks.skip('all', obstacle)
+    const disks = new Disks()
+    for (const [index, [name, scene]] of Object.entries(SCENES).entries()) {
+      await checks.check(name, () => play(scene, join(scratch, String(index)), disks), { limitMs: LIMIT_MS })
+      disks.close()
+    }
+  }
+}
