@@ -1,5 +1,6 @@
 // Loads the share partitions of groups with dead letters when this broker becomes their leader. Otherwise a dead letter
-// that the previous leader has not written would wait for the next fetch, and the workers may be gone.
+// that the previous leader has not written would wait for the next fetch, and the workers may be gone. Those of
+// paused groups are loaded too, so that the pause has its metric.
 import { INTERNAL_TOPICS, ResourceType, SHARE_GROUP_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
@@ -23,6 +24,8 @@ export class PendingDeadLetters {
   readonly #parts: ShareParts
   readonly #shares: SharePartitions
   readonly #checked = new WeakMap<Partition, Checked>()
+  /** The groups that were paused at the latest search. */
+  #paused = new Set<string>()
   #timer: Timer | null = null
   #isSearching = false
   #isWanted = false
@@ -55,9 +58,13 @@ export class PendingDeadLetters {
     const groupIds = [...this.#parts.metadata.image.configResources()]
       .filter(({ resourceType }) => resourceType === ResourceType.GROUP)
       .map(({ resourceName }) => resourceName)
-      .filter(groupId => this.#shares.settingsOf(groupId).hasDeadLetters)
+      .filter(groupId => this.#shares.settingsOf(groupId).hasDeadLetters || this.#shares.settingsOf(groupId).isPaused)
+    const pausedBefore = this.#paused
+    this.#paused = new Set(groupIds.filter(groupId => this.#shares.settingsOf(groupId).isPaused))
     const led = groupIds.length === 0 ? [] : this.#led()
     for (const groupId of groupIds) {
+      const isNewlyPaused = this.#paused.has(groupId) && !pausedBefore.has(groupId)
+      if (isNewlyPaused) for (const each of led) this.#checkedOf(each).groupIds.delete(groupId)
       const unchecked = led.filter(each => !this.#checkedOf(each).groupIds.has(groupId))
       for (let from = 0; from < unchecked.length && !this.#isClosed; from += ASKED_MAX) {
         await Promise.all(unchecked.slice(from, from + ASKED_MAX).map(each => this.#check(groupId, each)))
@@ -104,7 +111,7 @@ export class PendingDeadLetters {
     const key = { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition }
     const { errorCode, startOffset } = await this.#parts.persister.summary(key)
     if (errorCode !== ErrorCode.NONE || !partition.isLeader) return false
-    if (startOffset < 0 || startOffset >= partition.logEndOffset) return true
+    if (startOffset < 0 || (startOffset >= partition.logEndOffset && !this.#paused.has(groupId))) return true
     const share = this.#shares.open(groupId, partition)
     return !('errorCode' in share) && (await share.stored.verify()) === DONE
   }

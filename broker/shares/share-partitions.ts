@@ -168,7 +168,7 @@ export class SharePartitions {
     this.#timer ??= this.#parts.dataClock.after(CHECK_INTERVAL_MS, () => {
       this.#timer = null
       const hasRoom = this.#parts.limits['share-partitions'].fits(SHARE_PARTITION_BYTES, SHARE_OF_NEW)
-      for (const each of this.all()) check(each, hasRoom ? IDLE_CHECKS_MAX : 1)
+      for (const each of this.all()) check(each, hasRoom)
       if (this.#groups.size > 0) this.#scheduleCheck()
     })
   }
@@ -179,7 +179,10 @@ export class SharePartitions {
  * stored state. The comparison is needed because the group coordinator does not tell partition leaders when offsets are
  * reset or deleted.
  */
-function check(share: SharePartition, idleChecksMax: number): void {
+function check(share: SharePartition, hasRoom: boolean): void {
+  const idleChecksMax = hasRoom ? IDLE_CHECKS_MAX : 1
+  // The metric of a pause exists only while the share partition is loaded.
+  if (hasRoom && share.stall?.reason === 'paused') share.idleChecks = 0
   const { acquired = 0, changing = 0, archiving = 0 } = share.stored.window?.summary ?? {}
   const isInUse = share.fetches.size + acquired + changing + archiving > 0
   if (++share.idleChecks > idleChecksMax && !isInUse) share.stored.close(NOT_LEADER)

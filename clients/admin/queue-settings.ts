@@ -1,14 +1,14 @@
-// The order and the pause of a queue, which are settings of its share group.
+// The settings of a queue's share group: its order and its pause, and what each broker knows of them.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
-import { alterSettings, ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
+import { alterSettings, ofGroup, ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { knownGroup } from '../remote/groups.ts'
-import type { Remote } from '../remote/remote.ts'
+import type { Remote, Requests } from '../remote/remote.ts'
 import { type QueueStatus, queueStatus } from './queue-status.ts'
 
 export const ORDER = 'moldau.share.order'
-const PAUSED = 'moldau.share.paused'
+export const PAUSED = 'moldau.share.paused'
 
 export interface ConfiguredQueue extends QueueStatus {
   readonly isPaused: boolean
@@ -66,4 +66,30 @@ async function checkIsQueue(remote: Remote, group: string): Promise<void> {
     'ERR_USAGE',
     `${group} is a ${type} group; only queues (share groups) can be paused and resumed`
   )
+}
+
+/** The settings of a group, as one broker knows them. */
+export interface BrokerView {
+  readonly nodeId: number
+  readonly settings: ReadonlyMap<string, RemoteSetting>
+}
+
+export function brokerViews(remote: Remote, group: string, names: readonly string[]): Promise<readonly BrokerView[]> {
+  return remote.persist(async () => {
+    const { brokers } = await remote.metadata([])
+    if (brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', 'the cluster lists no running broker')
+    return await Promise.all(brokers.map(({ nodeId }) => viewOf(remote, nodeId, group, names)))
+  })
+}
+
+async function viewOf(remote: Remote, nodeId: number, group: string, names: readonly string[]): Promise<BrokerView> {
+  const broker: Requests = {
+    any: (api, request) => remote.to(nodeId, api, request),
+    to: remote.to.bind(remote),
+    metadata: remote.metadata.bind(remote),
+    // The caller retries with a new list of brokers, because this one may have stopped.
+    persist: operation => operation()
+  }
+  const [settings = []] = await settingsOf(broker, [ofGroup(group)], names)
+  return { nodeId, settings: new Map(settings.map(each => [each.name, each])) }
 }

@@ -86,6 +86,16 @@ export async function queueStatus(
   return { partitions: views.map(countsOf), ranges, blockedKeys }
 }
 
+/** Whether the partition has jobs that are not due yet, and none that waits for a worker or for a retry. */
+export function isOnSchedule({ partitions, ranges }: QueueStatus, { topic, partition }: TopicPartition): boolean {
+  const isHere = (each: TopicPartition): boolean => each.topic === topic && each.partition === partition
+  const counts = partitions.find(isHere)
+  if (counts === undefined || counts.delayed === 0 || counts.waiting > 0) return false
+  // The backlog of a key whose job is running shows as blocked.
+  if (counts.blocked > 0 && counts.inWork > 0) return false
+  return !ranges.some(each => isHere(each) && each.state !== 'in work' && each.deliveries > 0)
+}
+
 function countsOf(view: LeaderView): QueuePartition {
   return {
     topic: view.topic,

@@ -3,8 +3,8 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { DEAD_LETTER_TOPIC } from '../admin/dead-letters.ts'
 import { configureGroup } from '../admin/group-changes.ts'
-import { ofGroup, type RemoteSetting, settingsOf } from '../remote/configs.ts'
-import { type Remote, type Requests, ResponseError } from '../remote/remote.ts'
+import { type BrokerView, brokerViews } from '../admin/queue-settings.ts'
+import { type Remote, ResponseError } from '../remote/remote.ts'
 import type { QueueOptions } from './options.ts'
 
 export const SETTING_OF_OPTION = {
@@ -15,14 +15,11 @@ export const SETTING_OF_OPTION = {
   order: 'moldau.share.order'
 } as const
 
+/** moldau shows these settings without DescribeConfigs to a worker that asks for all of them and no others. */
+const WORKER_SETTINGS = Object.values(SETTING_OF_OPTION)
+
 type PolicyOption = keyof typeof SETTING_OF_OPTION
 type Warn = (warning: Error) => void
-
-/** The settings of a group, as one broker knows them. */
-export interface BrokerView {
-  readonly nodeId: number
-  readonly settings: ReadonlyMap<string, RemoteSetting>
-}
 
 const NEEDED_BROKER: Readonly<Record<PolicyOption, string>> = {
   attempts: 'moldau or a later Apache Kafka',
@@ -35,7 +32,7 @@ const NEEDED_BROKER: Readonly<Record<PolicyOption, string>> = {
 export async function applyPolicy(remote: Remote, options: QueueOptions, warn: Warn): Promise<void> {
   const given = (Object.keys(SETTING_OF_OPTION) as PolicyOption[]).filter(each => options[each] !== undefined)
   if (given.length === 0) return
-  const views = await namingOptions(given, brokerViews(remote, options.group))
+  const views = await namingOptions(given, brokerViews(remote, options.group, WORKER_SETTINGS))
   const changed = given.filter(option => views.some(view => !matches(view, option, options)))
   if (changed.length === 0) return
   for (const option of changed) checkSupport(views, option)
@@ -46,7 +43,9 @@ export async function applyPolicy(remote: Remote, options: QueueOptions, warn: W
     const message = `the option ${option}: ${options[option]} has replaced ${before.name}=${before.value}`
     warn(new MoldauError('ERR_CONFIG', `group ${options.group}: ${message} for all workers`))
   }
-  await untilApplied(remote, options.group, view => changed.every(option => matches(view, option, options)))
+  await untilApplied(remote, options.group, WORKER_SETTINGS, view =>
+    changed.every(option => matches(view, option, options))
+  )
 }
 
 function matches({ settings }: BrokerView, option: PolicyOption, options: QueueOptions): boolean {
@@ -87,29 +86,14 @@ export async function namingOptions<T>(names: readonly string[], work: Promise<T
   }
 }
 
-export function brokerViews(remote: Remote, group: string): Promise<readonly BrokerView[]> {
+export function untilApplied(
+  remote: Remote,
+  group: string,
+  names: readonly string[],
+  isApplied: (view: BrokerView) => boolean
+): Promise<void> {
   return remote.persist(async () => {
-    const { brokers } = await remote.metadata([])
-    if (brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', 'the cluster lists no running broker')
-    return await Promise.all(brokers.map(({ nodeId }) => viewOf(remote, nodeId, group)))
-  })
-}
-
-async function viewOf(remote: Remote, nodeId: number, group: string): Promise<BrokerView> {
-  const broker: Requests = {
-    any: (api, request) => remote.to(nodeId, api, request),
-    to: remote.to.bind(remote),
-    metadata: remote.metadata.bind(remote),
-    // The caller retries with a new list of brokers, because this one may have stopped.
-    persist: operation => operation()
-  }
-  const [settings = []] = await settingsOf(broker, [ofGroup(group)])
-  return { nodeId, settings: new Map(settings.map(each => [each.name, each])) }
-}
-
-export function untilApplied(remote: Remote, group: string, isApplied: (view: BrokerView) => boolean): Promise<void> {
-  return remote.persist(async () => {
-    const behind = (await brokerViews(remote, group)).find(view => !isApplied(view))
+    const behind = (await brokerViews(remote, group, names)).find(view => !isApplied(view))
     if (behind === undefined) return
     const message = `broker ${behind.nodeId} does not have the new settings of group ${group}`
     throw new MoldauError('ERR_TIMEOUT', `${message}; a worker with other options may have replaced them`)

@@ -99,7 +99,7 @@ async function startBySetting(remote: Remote, { group, from }: QueueOptions): Pr
     if (setting === undefined || setting.isSetHere) return false
     await alterSettings(remote, ofGroup(group), [{ name: RESET, value }], [])
   }
-  await untilApplied(remote, group, view => view.settings.get(RESET)?.value === value)
+  await untilApplied(remote, group, [RESET], view => view.settings.get(RESET)?.value === value)
   return true
 }
 

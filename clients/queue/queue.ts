@@ -2,9 +2,9 @@
 // the entry of the package stays small.
 
 import type { OutgoingRecord } from '../remote/writer.ts'
+import type { JobWriter } from './adding/job-writer.ts'
+import { recordOf, recordsOf } from './adding/new-job.ts'
 import type { Job, Queue } from './job.ts'
-import type { JobWriter } from './job-writer.ts'
-import { recordOf, recordsOf } from './new-job.ts'
 import { checkArguments, type QueueOptions, usageError } from './options.ts'
 import type { Worker } from './worker.ts'
 
@@ -29,7 +29,7 @@ export function queue(topics: string | readonly string[], options: QueueOptions)
     return load()
   }
   const write = async (records: readonly OutgoingRecord[]): Promise<void> => {
-    writer ??= import('./job-writer.ts').then(({ JobWriter }) => new JobWriter(options))
+    writer ??= import('./adding/job-writer.ts').then(({ JobWriter }) => new JobWriter(options))
     await (await writer).add(records)
   }
   return {

@@ -4,25 +4,21 @@ import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broke
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
-import { retryDelay } from './backoff.ts'
 import type { Job } from './job.ts'
+import { JobRunner } from './job-runner.ts'
 import { discardWarning, earlyWarning } from './job-warnings.ts'
 import { LastingFailures } from './lasting-failures.ts'
-import { type Delivery, errorText } from './lock.ts'
+import type { Delivery } from './lock.ts'
 import { Membership } from './membership.ts'
 import { type QueueOptions, usageError } from './options.ts'
 import { connectionOf, prepareGroup } from './preparation.ts'
 import { rulesReader } from './rules.ts'
 import { Sessions } from './sessions.ts'
-import { runTraced } from './tracing.ts'
 
 const STOP_TIMEOUT_MS = 10_000
 /** How long a stopping worker waits for the responses to its last acknowledgements. The same timeout applies to leaving
  *  the group. */
 const LAST_REQUESTS_MS = 3000
-/** How long a job of an ordered queue waits for an earlier handler of its key that has lost its lock or timed out.
- *  Without a limit, a handler that never returns would stop its key forever. */
-const STALE_HANDLER_MS = 30_000
 /** The maximum time for which an isolated job pauses fetching, so that a long job does not leave the worker's other
  *  capacity unused. */
 const ISOLATION_MS = 10_000
@@ -31,6 +27,7 @@ export class Worker {
   readonly #topics: readonly string[]
   readonly #o: QueueOptions
   readonly #clock: Clock
+  readonly #runner: JobRunner
   readonly #failures = new LastingFailures()
   /** Aborted when the worker has finished stopping, to close the coordinator and metadata connections. */
   readonly #closed = new AbortController()
@@ -43,8 +40,6 @@ export class Worker {
   /** The number of jobs that may have crashed earlier workers. The worker does not fetch while there are any, because
    *  a crash would also use up deliveries of the other records. */
   #isolated = 0
-  /** In an ordered queue, the latest job of each key whose handler has not returned. */
-  readonly #runningByKey = new Map<string, Job>()
   #hasReportedPostponing = false
   #wantsJob = false
   #isStopping = false
@@ -57,13 +52,19 @@ export class Worker {
     this.#topics = topics
     this.#o = options
     this.#clock = clock
+    this.#runner = new JobRunner(options, {
+      clock,
+      warn: warning => this.#warn(warning),
+      until: (condition, limitMs) => this.#until(condition, limitMs),
+      changed: () => this.#changed()
+    })
   }
 
   async *jobs(): AsyncGenerator<Job, void, undefined> {
     const isSequential = this.#o.concurrency === undefined
     for await (const delivery of this.#deliveries(isSequential)) {
       const { job, lock } = delivery
-      this.#countUntil(this.#withTimeout(delivery, lock.ended).then(() => lock.ended))
+      this.#countUntil(this.#runner.withTimeout(delivery, lock.ended).then(() => lock.ended))
       yield job
       // Throws if a sequential loop has not settled its job. Waiting for the job would block forever, and releasing it
       // automatically would use up the deliveries of every record.
@@ -75,77 +76,13 @@ export class Worker {
   }
 
   async run(handler: (job: Job) => unknown): Promise<void> {
-    for await (const delivery of this.#deliveries(false)) this.#countUntil(this.#handle(delivery, handler))
+    for await (const delivery of this.#deliveries(false)) this.#countUntil(this.#runner.run(delivery, handler))
   }
 
   stop(): Promise<void> {
     this.#isStopping = true
     this.#changed()
     return this.#lifetime
-  }
-
-  async #handle(delivery: Delivery, handler: (job: Job) => unknown): Promise<void> {
-    const { job, lock } = delivery
-    const key =
-      lock.rules.isOrdered && job.key !== null ? `${job.topic}:${job.partition}:${job.key.toString('latin1')}` : null
-    if (key !== null && this.#runningByKey.has(key)) await this.#awaitEarlierHandler(key, delivery)
-    if (lock.isOpen) {
-      if (key !== null) this.#runningByKey.set(key, job)
-      const returned = this.#call(delivery, handler).then(() => {
-        if (key === null || this.#runningByKey.get(key) !== job) return
-        this.#runningByKey.delete(key)
-        this.#changed()
-      })
-      await this.#withTimeout(delivery, returned)
-    }
-    const lost = await lock.ended
-    if (lost !== null) this.#warn(lost)
-  }
-
-  async #awaitEarlierHandler(key: string, { lock }: Delivery): Promise<void> {
-    const isOver = (): boolean => !this.#runningByKey.has(key) || !lock.isOpen
-    await this.#until(isOver, STALE_HANDLER_MS)
-    if (isOver()) return
-    const message = `the job starts although an earlier handler of its key is still running after ${STALE_HANDLER_MS} ms`
-    this.#warn(new MoldauError('ERR_TIMEOUT', `${lock.title}: ${message}`))
-  }
-
-  async #call(delivery: Delivery, handler: (job: Job) => unknown): Promise<void> {
-    const { job, lock } = delivery
-    try {
-      await runTraced(handler, job, this.#o.group)
-      lock.settle('accept')
-    } catch (cause) {
-      this.#retry(delivery, cause)
-      const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${errorText(cause)}`
-      // A lost lock or a timeout has its own warning, and is usually why the handler has failed.
-      if (!job.signal.aborted) this.#warn(new Error(message, { cause }))
-    }
-  }
-
-  #retry({ job, lock }: Delivery, cause: unknown): void {
-    lock.settle('release', cause, retryDelay(this.#o.backoff, job.deliveryCount, Math.random()))
-  }
-
-  /** Resolves when `work` has ended or the job has timed out. */
-  #withTimeout(delivery: Delivery, work: Promise<unknown>): Promise<unknown> {
-    const { jobTimeoutMs } = this.#o
-    if (jobTimeoutMs === undefined) return work
-    return new Promise<void>(resolve => {
-      const timer = this.#clock.after(jobTimeoutMs, () => {
-        const { job, lock } = delivery
-        const reason = `the job timed out after ${jobTimeoutMs} ms`
-        const error = new MoldauError('ERR_TIMEOUT', `${lock.title}: ${reason} in delivery ${job.deliveryCount}`)
-        this.#retry(delivery, reason)
-        lock.abort(error)
-        this.#warn(error)
-        resolve()
-      })
-      void work.then(() => {
-        timer.cancel()
-        resolve()
-      })
-    })
   }
 
   #countUntil(finished: Promise<unknown>): void {

@@ -37,7 +37,7 @@ export function delayByHeader(window: Window, record: DelayedRecord, rules: Rule
     const status = delayed(Math.min(shared.status.notBeforeMs, notBeforeMs), shared.status.bytes + bytes)
     window.set(shared.first, shared.last, status)
     window.set(offset, offset, status)
-  } else if (window.ranges.count < rules.maxTracked || window.order !== null) {
+  } else if (window.trackedRanges < rules.maxTracked || window.order !== null) {
     // With order, the scan of the keys has applied the limit.
     window.set(offset, offset, delayed(notBeforeMs, bytes))
   } else {

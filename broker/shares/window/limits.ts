@@ -12,7 +12,7 @@ export interface Stall {
 /** Whether the window has no room to track the record at this offset. */
 export function isFull(window: Window, { maxTracked }: Rules, offset: Offset): boolean {
   if ((window.order?.listedRecords ?? 0) >= maxTracked) return true
-  return offset >= window.endOffset && (window.lacksMemory || window.ranges.count >= maxTracked)
+  return offset >= window.endOffset && (window.lacksMemory || window.trackedRanges >= maxTracked)
 }
 
 /** Records at or after this offset must wait for their first delivery. Each delivered record may need its own range. */

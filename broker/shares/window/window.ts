@@ -41,6 +41,11 @@ export class Window {
     return this.#ranges
   }
 
+  /** The number of ranges without the open-ended one. */
+  get trackedRanges(): number {
+    return this.#ranges.count - 1
+  }
+
   /** All earlier records are finished. */
   get startOffset(): Offset {
     return Math.min(this.#ranges.first, this.order?.parked.firstOffset ?? NEVER)

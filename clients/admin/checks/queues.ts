@@ -8,10 +8,10 @@ import { offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
 import { deadLetterTopicOf, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
 import { plural } from '../quantities.ts'
-import { configuredQueue } from '../queue-settings.ts'
+import { brokerViews, configuredQueue, ORDER, PAUSED } from '../queue-settings.ts'
 import type { QueueStatus } from '../queue-status.ts'
 import type { Finding } from './finding.ts'
-import { queueFindings } from './queue-findings.ts'
+import { ignoredSettings, queueFindings } from './queue-findings.ts'
 
 /** Dead letters are reported only if one of them is younger than this, because some are never meant to be redriven. */
 const RECENT_MS = 86_400_000
@@ -26,6 +26,7 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   for (const group of groups.toSorted()) {
     const queue = await configuredQueue(remote, group, await unlessDenied(shareOffsets(remote, group), []))
     findings.push(
+      ...ignoredSettings(group, await unlessDenied(brokerViews(remote, group, [ORDER, PAUSED]), [])),
       ...unwritten(group, queue),
       ...queueFindings(group, queue, Date.now(), 'lasting'),
       ...(await unlessDenied(piledUp(remote, group, topics), []))

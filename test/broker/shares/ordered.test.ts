@@ -93,6 +93,25 @@ test('a paused queue takes acknowledgements, and delivers when it is resumed', a
   t.equal(await next, '0-0#2')
 })
 
+test('a paused partition without workers is loaded, and stays loaded', async t => {
+  const { world, worker, add, set, shares } = await queueOf(t)
+  const one = await worker('one')
+  await add(1)
+  await one.take()
+  await one.acknowledge(0, 0, RELEASE)
+  const stallsAfter = async (minutes: number) => {
+    for (let minute = 0; minute < minutes; minute++) world.clock.advance(60_000)
+    return Array.from(shares.partitions.all(), each => each.stall?.reason)
+  }
+  t.strictSame(await stallsAfter(11), [])
+  await set('moldau.share.paused', 'true')
+  await eventually(
+    () => stallsAfter(1),
+    each => each.includes('paused')
+  )
+  t.strictSame(await stallsAfter(12), ['paused'])
+})
+
 test('at the memory limit, a large window keeps its locks and takes no further records', async t => {
   const { one, put, view, shares } = await orderedQueueOf(t)
   const limit = shares.parts.limits['share-partitions']

@@ -147,10 +147,17 @@ test('with scattered delayed records, the offset ranges stay bounded and every r
   for (let offset = 0; offset < 2999; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
   for (let hour = 0; hour <= 2; hour++) {
     for (let ranges = model.acquire(2000); ranges.length > 0; ranges = model.acquire(2000)) model.settle(ranges, ACCEPT)
-    t.ok(model.window.ranges.count <= 1001)
+    t.ok(model.window.trackedRanges <= 1001)
     model.advance(HOUR)
   }
   t.equal(model.window.totals.accepted, 3000)
+})
+
+test('delivery continues until the limit on tracked records is reached', async t => {
+  const model = new Model(300, { obeysNotBefore: true, maxTracked: 100 }, 1)
+  for (let offset = 0; offset < 300; offset += 2) model.notBefore.set(offset, HOUR)
+  for (let ranges = model.acquire(1); ranges.length > 0; ranges = model.acquire(1)) model.settle(ranges, ACCEPT)
+  t.equal(model.window.summary.delayed, 100)
 })
 
 test('with retry pauses, both the number of locked records and the number of paused records are limited', async t => {

@@ -1,8 +1,10 @@
 // The options of queue() for retries, group settings and order, and adding jobs.
 import { test } from 'tap'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
+import { Lags } from '../../../clients/console/api/cluster/lags.ts'
 import type { Job } from '../../../clients/index.ts'
 import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
+import { recordOf } from '../../../clients/queue/adding/new-job.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { alterSettings, ofGroup, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
@@ -51,12 +53,35 @@ test('queue() applies its policy', async t => {
     broker.faults.fail('Produce', 'NOT_LEADER_OR_FOLLOWER')
     await jobs.addAll([{ value: 'later', delayMs: HOUR_MS }, { value: 'now' }])
     t.strictSame(await stage.take(1), ['now#1'])
+    const behindMs = async () => {
+      const lags = new Lags()
+      await lags.measure(stage.remote)
+      return lags.groups.find(each => each.group === 'delays')?.behindMs
+    }
+    t.equal(await behindMs(), null, 'the console does not count a delayed job as late')
+    const nextWeek = { delayMs: 7 * 24 * HOUR_MS }
+    await Promise.all([t.rejects(jobs.add('a', nextWeek), /keeps records for only 7d/), jobs.add('b')])
+    t.type(await behindMs(), 'number')
+    await alterSettings(stage.remote, ofTopic('delays'), [{ name: 'retention.ms', value: '-1' }], [])
+    await jobs.add('a', nextWeek)
     await stage.set('moldau.share.not.before.enable', 'false')
     await t.rejects(stage.queue().add('a', { at: Date.now() + HOUR_MS }), /its delay would be ignored/)
     const job = await stage.worker()()
     t.match(stage.warnings.join(), /offset 0: the job runs although it is not due/)
     await t.rejects(job.release({ delay: 5 }), /no option 'delay'/)
   })
+})
+
+test('a new job gets the headers of the active trace, unless the caller sets them', async t => {
+  const api = Symbol.for('opentelemetry.js.api.1')
+  const inject = (context: string, headers: object, setter: typeof Reflect) =>
+    setter.set(headers, 'traceparent', context)
+  Reflect.set(globalThis, api, { context: { active: () => 'active' }, propagation: { inject } })
+  t.teardown(() => Reflect.deleteProperty(globalThis, api))
+  const sent = (headers = {}) =>
+    recordOf('a', { headers }, ['jobs'], 0).headers?.map(each => `${each.key}=${each.value}`)
+  t.strictSame(sent(), ['traceparent=active'])
+  t.strictSame(sent({ TraceParent: 'own' }), ['TraceParent=own'])
 })
 
 test('a failing job has a backoff by default, and its last attempts do not keep other jobs waiting', async t => {

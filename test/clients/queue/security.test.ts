@@ -39,9 +39,10 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await ask(ADMIN, 'POST /api/groups/billing/seek', { to: 'start', topics: ['orders'] })
   await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it fetches')
   await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
-  await rejectOne()
-  await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*DESCRIBE_CONFIGS on the group/)
+  await rejectOne(undefined, { attempts: 5, deadLetters: 'dlq.billing', isolation: 'read_uncommitted' })
+  await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*ALTER_CONFIGS on the group/)
   await t.rejects(open({}).add('b'), /lacks the permission WRITE/)
+  await t.rejects(open({}).add('b', { delayMs: 60_000 }), /DESCRIBE_CONFIGS on the group/)
 
   const view = async (caller: typeof bob): Promise<Group> =>
     JSON.parse((await ask(caller, 'GET /api/groups/billing')).text)
@@ -69,7 +70,8 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await t.rejects(rejectOne(undefined, { attempts: 3 }), /cannot apply 'attempts'.*ALTER_CONFIGS on the group/)
   await t.resolves(rejectOne(undefined, { attempts: 5, deadLetters: true }), 'matching settings are not written')
   await t.resolves(open({}).add('b', { delayMs: 60_000 }))
-  await t.rejects(open({ group: 'other' }).add('b', { delayMs: 60_000 }), /DESCRIBE_CONFIGS on the group/)
+  await t.resolves(open({ group: 'other' }).add('b', { delayMs: 60_000 }), 'a producer needs no right on the group')
+  await t.rejects(rejectOne(undefined, { group: 'other', attempts: 5 }), /DESCRIBE_CONFIGS on the group/)
 
   const eve = await addUser('eve')
   await addAcls(allow('eve', 'DESCRIBE', 'TOPIC', 'orders'))

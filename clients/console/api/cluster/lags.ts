@@ -3,6 +3,8 @@
 import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
 import { endsOf, timesAt } from '../../../admin/group-positions.ts'
 import { type ExaminedGroup, examinedGroups } from '../../../admin/group-troubles/verdicts.ts'
+import { isOnSchedule, queueStatus } from '../../../admin/queue-status.ts'
+import { unlessDenied } from '../../../remote/denied.ts'
 import { lagOf } from '../../../remote/groups.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { keyOf, topicsOf } from '../../../remote/topics.ts'
@@ -59,7 +61,13 @@ export class Lags {
         })
       )
       .filter(each => each.lag > 0)
-    await this.#findTimes(remote, behind)
+    const queues = listed.filter(each => each.type === 'share')
+    const scheduled = await Promise.all(queues.map(({ group }) => scheduledAmong(remote, group, behind)))
+    const onSchedule = new Set(scheduled.flat())
+    await this.#findTimes(
+      remote,
+      behind.filter(each => !onSchedule.has(each))
+    )
     const lacksEnds = listed.some(({ committed }) => committed.some(each => !ends.has(keyOf(each))))
     const leaderless = lacksEnds ? await leaderlessPartitions(remote) : undefined
     this.add(listed, ends, Date.now(), leaderless)
@@ -159,6 +167,13 @@ function isSteady(points: readonly LagPoint[]): boolean {
   // A group that reads slowly through a large lag is catching up, however small the difference is.
   const shrinks = gap(late, early, 'lag') > noise || steps.every(each => each < 0)
   return !grows && !shrinks
+}
+
+/** The age of a job that was added with a delay does not show that its queue is behind. */
+async function scheduledAmong(remote: Remote, group: string, behind: readonly Behind[]): Promise<Behind[]> {
+  const own = behind.filter(each => each.group === group)
+  const status = own.length === 0 ? null : await unlessDenied(queueStatus(remote, group, own), null)
+  return status === null ? [] : own.filter(each => isOnSchedule(status, each))
 }
 
 async function leaderlessPartitions(remote: Remote): Promise<ReadonlySet<string>> {

@@ -1,15 +1,13 @@
 // Adds jobs to a queue, in the order of the calls. The calls that arrive while a write is in flight share the next one.
 // The connections stay open for further calls, but do not keep the process alive.
 import type { Socket } from 'node:net'
-import type { Network } from '../../broker/net/network.ts'
-import { keepingAlive } from '../../broker/runtime/clock.ts'
-import { MoldauError } from '../../protocol/failure.ts'
-import { notBeforeOf } from '../../protocol/not-before.ts'
-import { Remote } from '../remote/remote.ts'
-import { type OutgoingRecord, RecordWriter } from '../remote/writer.ts'
-import type { QueueOptions } from './options.ts'
-import { brokerViews, namingOptions, SETTING_OF_OPTION } from './policy.ts'
-import { connectionOf } from './preparation.ts'
+import type { Network } from '../../../broker/net/network.ts'
+import { keepingAlive } from '../../../broker/runtime/clock.ts'
+import { Remote } from '../../remote/remote.ts'
+import { type OutgoingRecord, RecordWriter } from '../../remote/writer.ts'
+import type { QueueOptions } from '../options.ts'
+import { connectionOf } from '../preparation.ts'
+import { DelayCheck } from './delay-check.ts'
 
 interface Call {
   readonly records: readonly OutgoingRecord[]
@@ -22,12 +20,11 @@ interface Producer {
   readonly remote: Remote
   readonly writer: RecordWriter
   readonly openedMs: number
-  delaysCheckedMs: number
+  readonly delays: DelayCheck
 }
 
 /** A producer is replaced at this age, so that it finds added partitions. The default of Java's metadata.max.age.ms. */
 const PRODUCER_AGE_MS = 300_000
-const DELAYS_CHECK_MS = 10_000
 
 export class JobWriter {
   readonly #o: QueueOptions
@@ -82,19 +79,9 @@ export class JobWriter {
   }
 
   async #refuseUnkeptDelays(producer: Producer): Promise<void> {
-    if (performance.now() - producer.delaysCheckedMs < DELAYS_CHECK_MS) return
-    const nowMs = Date.now()
-    const delayed = new Set(
-      this.#writing.filter(call => call.records.some(each => notBeforeOf(each.headers ?? []) > nowMs))
-    )
-    if (delayed.size === 0) return
-    try {
-      await checkDelays(producer.remote, this.#o)
-      producer.delaysCheckedMs = performance.now()
-    } catch (error) {
-      for (const call of delayed) call.reject(error)
-      this.#writing = this.#writing.filter(call => !delayed.has(call))
-    }
+    const refusals = await producer.delays.refusals(this.#writing)
+    for (const [call, error] of refusals) call.reject(error)
+    this.#writing = this.#writing.filter(call => !refusals.has(call))
   }
 
   async #connect(): Promise<Producer> {
@@ -110,7 +97,7 @@ export class JobWriter {
         },
         onTooLarge: error => this.#writing[error.origin as number]?.reject(error)
       })
-      return { remote, writer, openedMs: performance.now(), delaysCheckedMs: Number.NEGATIVE_INFINITY }
+      return { remote, writer, openedMs: performance.now(), delays: new DelayCheck(remote, this.#o) }
     } catch (error) {
       remote.close()
       throw error
@@ -120,17 +107,6 @@ export class JobWriter {
   #disconnect(): void {
     this.#producer?.remote.close()
     this.#producer = null
-  }
-}
-
-async function checkDelays(remote: Remote, { group, delays }: QueueOptions): Promise<void> {
-  const refusal = 'queue: the job was not added, because its delay would be ignored'
-  if (delays === false) throw new MoldauError('ERR_USAGE', `${refusal}: the option 'delays' is false`)
-  for (const { nodeId, settings } of await namingOptions(['delayMs', 'at'], brokerViews(remote, group))) {
-    const value = settings.get(SETTING_OF_OPTION.delays)?.value
-    if (!value) throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${refusal}: broker ${nodeId} does not run moldau`)
-    if (value.toLowerCase() === 'true') continue
-    throw new MoldauError('ERR_CONFIG', `${refusal}; run 'moldau group configure ${group} --not-before'`)
   }
 }
 

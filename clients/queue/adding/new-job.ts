@@ -1,8 +1,9 @@
 // Checks the arguments of add() and addAll(), and converts them to records.
 import { types } from 'node:util'
-import { NOT_BEFORE_HEADER } from '../../protocol/not-before.ts'
-import type { OutgoingRecord } from '../remote/writer.ts'
-import { checkOptions, DURATION, isObject, type Rule, usageError } from './options.ts'
+import { NOT_BEFORE_HEADER } from '../../../protocol/not-before.ts'
+import type { OutgoingRecord } from '../../remote/writer.ts'
+import { checkOptions, DURATION, isObject, type Rule, usageError } from '../options.ts'
+import { withTraceHeaders } from './trace-headers.ts'
 
 export interface AddOptions {
   /** Jobs with the same key go to the same partition. An ordered queue runs them one after another. */
@@ -65,7 +66,10 @@ export function recordOf(
     throw usageError(`the option 'topic' must name one of the queue's topics: ${topics.join(', ')}`)
   }
   if (delayMs !== undefined && at !== undefined) throw usageError("give either 'delayMs' or 'at', not both")
-  const headers = Object.entries(options.headers ?? {}).map(([name, data]) => ({ key: name, value: bytesOf(data) }))
+  const headers = Object.entries(withTraceHeaders(options.headers ?? {})).map(([name, data]) => ({
+    key: name,
+    value: bytesOf(data)
+  }))
   const dueMs = Math.ceil(Number(at ?? nowMs + (delayMs ?? 0)))
   if (dueMs > nowMs) headers.push({ key: NOT_BEFORE_HEADER, value: bytesOf(String(dueMs)) })
   return { topic, key: key === null ? null : bytesOf(key), value: bytesOf(value), headers }
