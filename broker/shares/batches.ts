@@ -1,20 +1,24 @@
 // Offers the batches of one read to an acquisition, and selects the batches that the response has to contain. Markers,
 // empty batches and, with read_committed, aborted batches are finished without a delivery.
 import {
+  BATCH_HEADER_BYTES,
   baseOffset,
+  compressionOf,
+  hasRightCrc,
   isControl,
   isTransactional,
   lastOffset,
   recordCount,
   sizeInBytes
 } from '../../protocol/records/batch.ts'
+import { isBadBatch, RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { type AbortedTransaction, AbortFinder, type ReadResult } from '../../storage/log/log.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
-import { cutBatch } from './cut-batch.ts'
+import { cutBatch, isSmallPart } from './cut-batch.ts'
 import type { ShareLogger } from './parts.ts'
-import type { Acquisition, OfferedBatch } from './window/acquire.ts'
-import { notBeforeHeaders } from './window/not-before.ts'
+import type { Acquisition } from './window/acquire.ts'
+import { type DueTimes, dueTimesIn } from './window/not-before.ts'
 
 /**
  * The maximum number of decompressed bytes that are scanned for headers or keys at a time. The limit ensures that
@@ -32,6 +36,13 @@ export interface Selection {
   bytes: number
   /** The offset after the last selected batch. */
   endOffset: Offset
+  /** The decompressed size of the batches that were searched or cut. */
+  examinedBytes: number
+}
+
+interface SelectOptions {
+  readonly readsHeaders: boolean
+  readonly cuts: 'all' | 'small parts' | 'none'
 }
 
 export class BatchSelector {
@@ -40,10 +51,11 @@ export class BatchSelector {
   #bytesPerOffset = 0
   #bytesPerBatch = 0
   #examinedBytes = 0
-  /**
-   * Caches the not-before times of the latest batch, because members with record_limit acquire one batch in many parts.
-   */
-  #latest: Pick<OfferedBatch, 'first' | 'notBefore'> | null = null
+  // Members with record_limit or order acquire one batch in many parts.
+  /** The base offset of the latest batch without a not-before header. */
+  #undelayed: Offset = -1
+  /** The latest compressed batch. The reference is weak, because no limit counts this memory. */
+  #decompressed: { readonly header: Buffer; readonly payload: WeakRef<Buffer> } | null = null
 
   constructor(logger: ShareLogger) {
     this.#logger = logger
@@ -61,9 +73,9 @@ export class BatchSelector {
     pieces: readonly Buffer[],
     acquisition: Acquisition,
     aborted: AbortFinder | null,
-    { readsHeaders, cutsBatches }: { readsHeaders: boolean; cutsBatches: boolean }
+    { readsHeaders, cuts }: SelectOptions
   ): Selection {
-    const selection: Selection = { records: [], bytes: 0, endOffset: 0 }
+    const selection: Selection = { records: [], bytes: 0, endOffset: 0, examinedBytes: 0 }
     const read = { offsets: 0, batches: 0, bytes: 0 }
     const add = (records: Buffer): void => {
       selection.records.push(records)
@@ -83,9 +95,10 @@ export class BatchSelector {
           read.bytes += bytes
           read.batches++
         }
-        if (!isAcquired || cutsBatches) {
+        const part = isAcquired && cuts !== 'none' ? this.#cut(piece.subarray(at, at + bytes), acquisition, cuts) : null
+        if (!isAcquired || part !== null) {
           if (at > selectedFrom) add(piece.subarray(selectedFrom, at))
-          if (isAcquired) add(cutBatch(piece.subarray(at, at + bytes), acquisition.rangesFrom(first)))
+          if (part !== null) add(part)
           selectedFrom = at + bytes
         }
         at += bytes
@@ -94,7 +107,14 @@ export class BatchSelector {
     }
     this.#bytesPerOffset = read.bytes / Math.max(1, read.offsets)
     this.#bytesPerBatch = read.bytes / Math.max(1, read.batches)
+    selection.examinedBytes = this.#examinedBytes
     return selection
+  }
+
+  #cut(whole: Buffer, acquisition: Acquisition, cuts: SelectOptions['cuts']): Buffer | null {
+    const acquired = acquisition.rangesFrom(baseOffset(whole, 0))
+    if (cuts !== 'all' && !isSmallPart(whole, acquired)) return null
+    return cutBatch(whole, acquired, () => this.#cursorOf(whole, 0))
   }
 
   #offer(
@@ -115,14 +135,29 @@ export class BatchSelector {
     return acquisition.offer({ first, last, bytes: sizeInBytes(piece, at), notBefore })
   }
 
-  #notBefore(piece: Buffer, at: number, first: Offset): OfferedBatch['notBefore'] {
-    if (this.#latest?.first !== first) {
-      const { times, malformedOffset, examinedBytes } = notBeforeHeaders(piece, at)
-      if (malformedOffset !== null) this.#logger.warn({ offset: malformedOffset }, 'not-before-header-malformed')
-      this.#examinedBytes += examinedBytes
-      this.#latest = { first, notBefore: times.size === 0 ? null : times }
+  #notBefore(piece: Buffer, at: number, first: Offset): DueTimes | null {
+    if (this.#undelayed === first) return null
+    try {
+      const warn = (offset: Offset): void => this.#logger.warn({ offset }, 'not-before-header-malformed')
+      const times = dueTimesIn(this.#cursorOf(piece, at), first, warn)
+      if (times === null) this.#undelayed = first
+      return times
+    } catch (error) {
+      if (!isBadBatch(error)) throw error
+      return null
     }
-    return this.#latest.notBefore
+  }
+
+  #cursorOf(piece: Buffer, at: number): RecordCursor {
+    // Compaction can replace a batch with another one at the same offset.
+    const header = piece.subarray(at, at + BATCH_HEADER_BYTES)
+    const payload = this.#decompressed?.header.equals(header) ? this.#decompressed.payload.deref() : undefined
+    const cursor = new RecordCursor(piece, at, payload && { payload })
+    // A repaired batch has the same header as the corrupt one.
+    if (payload === undefined && compressionOf(piece, at) !== 'none' && hasRightCrc(piece, at))
+      this.#decompressed = { header: Buffer.from(header), payload: new WeakRef(cursor.payload) }
+    this.#examinedBytes += cursor.payload.length
+    return cursor
   }
 }
 

@@ -292,7 +292,7 @@ export class SharePartition implements Waiting {
     if (window === null) return
     const settings = this.#o.settings()
     const { time } = this
-    expire(window, settings, time)
+    expire(window, settings, time, this.readableEnd)
     this.#followLogStart(window)
     if (needsPages(window, settings)) window.ranges.pack()
     this.#o.measure()
@@ -309,7 +309,7 @@ export class SharePartition implements Waiting {
     const stall = stallOf(window, settings, this.readableEnd) ?? this.#fault(window)
     const sinceMs = this.#stall?.reason === stall?.reason ? this.#stall?.sinceMs : undefined
     this.#stall = stall && { ...stall, sinceMs: sinceMs ?? time.monotonicMs }
-    this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time)))
+    this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time, this.readableEnd)))
   }
 
   #fault(window: Window): Stall | null {
@@ -362,7 +362,8 @@ export class SharePartition implements Waiting {
     const aborted = settings.isReadCommitted ? abortFinderOf(this.partition, from, read) : null
     const isScattered = from < window.endOffset
     const acquisition = new Acquisition(window, from, demand, settings, this.time)
-    const options = { readsHeaders: settings.obeysNotBefore, cutsBatches: window.order !== null }
+    const unorderedCuts = isScattered ? 'small parts' : 'none'
+    const options = { readsHeaders: settings.obeysNotBefore, cuts: window.order ? 'all' : unorderedCuts } as const
     const selection = this.#selector.select(read.records, acquisition, aborted, options)
     const { ranges, count, isIsolated } = acquisition
     return count === 0 ? null : { ...selection, ranges, count, isIsolated, isScattered }

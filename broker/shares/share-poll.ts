@@ -25,7 +25,9 @@ const PREPARATION_MS = 1000
  */
 const ABSENCE_MS = 1000
 /** The number of further reads with which one fetch collects scattered records. */
-const FURTHER_READS_MAX = 16
+const FURTHER_READS_MAX = 64
+/** Bounds the time of these reads if the batches are large. */
+const FURTHER_BYTES_MAX = 64 * 1024 * 1024
 
 export type Fetched = Map<Target, Delivery | Outcome>
 
@@ -46,6 +48,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   #recordsLeft: number
   #bytesLeft: number
   #furtherReads = 0
+  #examinedBytes = 0
   #deadline: Deadline | null = null
   #hasRecords = false
   /** True before `begin`, and during a read from the disk. */
@@ -225,7 +228,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     this.#recordsLeft = isIsolated || this.#bytesLeft <= 0 ? 0 : this.#recordsLeft - count
     const { targets } = this.#plan.session
     if (targets.size > 1 && targets.delete(target.key)) targets.set(target.key, target)
-    return result.isScattered && this.#furtherReads++ < FURTHER_READS_MAX
+    this.#examinedBytes += result.examinedBytes
+    return result.isScattered && this.#examinedBytes < FURTHER_BYTES_MAX && this.#furtherReads++ < FURTHER_READS_MAX
   }
 
   #answerOrWait(isPreparing: boolean): void {

@@ -35,6 +35,8 @@ export class RefusedRecord extends MoldauError {
 
 export interface WriterOptions {
   readonly compression?: Codec
+  /** Makes batches smaller than the default. */
+  readonly batchBytes?: number
   /** Called when records are acknowledged, with the total number of records acknowledged so far. */
   readonly onAcknowledged?: (total: number, topic: string, origins: readonly (number | null)[]) => void
   /** If present, a record that is too large is reported here and left out, and the other records are written. */
@@ -188,7 +190,7 @@ export class RecordWriter {
       const { records, bytes } = queue
       queue.records = []
       queue.bytes = 0
-      for (const part of partsOf(records)) {
+      for (const part of partsOf(records, this.#o.batchBytes)) {
         if (this.#failure !== null) return
         await this.#append(queue, part)
       }
@@ -291,12 +293,15 @@ function sizeOfHeaders(headers: NonNullable<RecordDraft['headers']>): number {
 
 /** Divides the records into batches of limited size. Many records may have been queued while the previous batch was in
  *  flight. */
-function* partsOf(records: readonly QueuedRecord[]): Generator<readonly QueuedRecord[], void, undefined> {
+function* partsOf(
+  records: readonly QueuedRecord[],
+  batchBytes = BATCH_BYTES
+): Generator<readonly QueuedRecord[], void, undefined> {
   let from = 0
   let bytes = 0
   for (const [index, { key, value, headers = [] }] of records.entries()) {
     const size = RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0) + sizeOfHeaders(headers)
-    if (index > from && bytes + size > BATCH_BYTES) {
+    if (index > from && bytes + size > batchBytes) {
       yield records.slice(from, index)
       from = index
       bytes = 0

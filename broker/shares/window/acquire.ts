@@ -2,6 +2,7 @@
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import { delayByHeader } from './delays.ts'
 import { firstDeliveryEnd } from './limits.ts'
+import type { DueTimes } from './not-before.ts'
 import { type Acquired, NEVER, type Rules, type Time, UNDELIVERED, type Waiting } from './status.ts'
 import type { Window } from './window.ts'
 
@@ -22,7 +23,7 @@ export interface OfferedBatch {
   readonly last: Offset
   readonly bytes: number
   /** The times in the not-before headers, by offset. */
-  readonly notBefore: ReadonlyMap<Offset, TimestampMs> | null
+  readonly notBefore: DueTimes | null
 }
 
 export interface AcquiredRange {
@@ -104,12 +105,17 @@ export class Acquisition {
 
   /** Whether a record that has not been examined, up to and including `last`, may be available. */
   mayAcquireUpTo(last: Offset): boolean {
-    for (let offset = this.#offset; offset <= last; ) {
-      const range = this.#window.ranges.from(offset)
-      if (range.status.kind === 'waiting') return range.first <= last
-      offset = range.last + 1
-    }
-    return false
+    return this.#nextAvailable(this.#offset) <= last
+  }
+
+  /** Leaves packed chunks without available records unopened. The last range is always available. */
+  #nextAvailable(from: Offset): Offset {
+    const range = this.#window.ranges.find(
+      each => Math.min(each.firstUndelivered, each.firstToRedeliver) !== NEVER,
+      each => each.status.kind === 'waiting',
+      from
+    )
+    return Math.max(from, range!.first)
   }
 
   /** Skips the offsets up to and including `last`. The caller has found no record to deliver at these offsets. */
@@ -130,7 +136,7 @@ export class Acquisition {
       else if (range.first > this.#offset) this.#offset = range.first
       else if (range.status === UNDELIVERED) this.#deliverFirstTime(batch, last)
       else if (range.status.kind === 'waiting') this.#redeliver(range.status, last)
-      else this.#offset = last + 1
+      else this.#offset = Math.min(this.#nextAvailable(last + 1), batch.last + 1, scanEnd)
     }
     for (const lock of this.#locks.values()) lock.deliverySize = this.count
     return this.count > before
@@ -200,7 +206,7 @@ export class Acquisition {
 }
 
 /** The number of consecutive due records from `first` on, up to `max`. */
-function countDue(notBefore: ReadonlyMap<Offset, TimestampMs>, first: Offset, max: number, nowMs: TimestampMs): number {
+function countDue(notBefore: DueTimes, first: Offset, max: number, nowMs: TimestampMs): number {
   let count = 0
   while (count < max && (notBefore.get(first + count) ?? 0) <= nowMs) count++
   return count

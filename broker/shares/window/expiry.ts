@@ -6,25 +6,39 @@ import type { Window } from './window.ts'
 
 /** Delays are checked against the wall clock at least this often, because the wall clock can jump. */
 const DELAY_CHECK_MS = 5000
+/** With this many delayed records, delays end only at multiples of the step. The due records of a batch then share one
+ *  read, which leaves time for the records behind them. */
+const MANY_DELAYED = 5000
+const STEP_MS = 250
+/** The step while other records are available. Low offsets go first, so short steps could starve the high ones. */
+const BUSY_STEP_MS = 3000
+
+function nextDelayEndMs({ summary, endOffset }: Window, readableEnd: Offset): number {
+  if (summary.delayed < MANY_DELAYED) return summary.nextDueMs
+  const stepMs = summary.waiting > 0 || endOffset < readableEnd ? BUSY_STEP_MS : STEP_MS
+  return Math.ceil(summary.nextDueMs / stepMs) * stepMs
+}
 
 /** The time until `expire` has to be called. */
-export function untilExpiryMs({ summary }: Window, { nowMs, monotonicMs }: Time): number {
-  const untilDueMs = summary.nextDueMs === NEVER ? NEVER : Math.min(summary.nextDueMs - nowMs, DELAY_CHECK_MS)
-  return Math.min(summary.nextLockEndMs - monotonicMs, untilDueMs)
+export function untilExpiryMs(window: Window, { nowMs, monotonicMs }: Time, readableEnd: Offset = 0): number {
+  const dueMs = nextDelayEndMs(window, readableEnd)
+  const untilDueMs = dueMs === NEVER ? NEVER : Math.min(dueMs - nowMs, DELAY_CHECK_MS)
+  return Math.min(window.summary.nextLockEndMs - monotonicMs, untilDueMs)
 }
 
 /**
  * Ends the locks and delays that have expired. Also stops waiting for a delay, a dead letter or a key if the setting
  * that caused the wait has been switched off.
  */
-export function expire(window: Window, rules: Rules, time: Time): void {
+export function expire(window: Window, rules: Rules, time: Time, readableEnd: Offset = 0): void {
   if (!rules.isOrdered && window.order?.parked.byKey.size === 0) {
     window.order.end()
     window.order = null
   }
+  const endsDelays = nextDelayEndMs(window, readableEnd) <= time.nowMs
   const isAffected = (summary: Summary): boolean =>
     summary.nextLockEndMs <= time.monotonicMs ||
-    summary.nextDueMs <= time.nowMs ||
+    (endsDelays && summary.nextDueMs <= time.nowMs) ||
     summary.lastBackoffEndMs > backoffLimitMs(rules, time) ||
     (summary.delayedByHeader > 0 && !rules.obeysNotBefore) ||
     (summary.archiving > 0 && !rules.hasDeadLetters)

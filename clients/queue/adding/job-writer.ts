@@ -25,6 +25,8 @@ interface Producer {
 
 /** A producer is replaced at this age, so that it finds added partitions. The default of Java's metadata.max.age.ms. */
 const PRODUCER_AGE_MS = 300_000
+/** A leader reads a whole batch to deliver one of its jobs. */
+const BATCH_BYTES = 32 * 1024
 
 export class JobWriter {
   readonly #o: QueueOptions
@@ -89,6 +91,7 @@ export class JobWriter {
     const remote = await Remote.connect({ ...connection, network: unreferenced(connection.network) })
     try {
       const writer = await RecordWriter.open(remote, {
+        batchBytes: BATCH_BYTES,
         onAcknowledged: (_total, _topic, origins) => {
           for (const origin of origins) {
             const call = this.#writing[origin as number] as Call

@@ -51,6 +51,20 @@ test('100,000 delayed and retrying records among others survive a leader change,
   shows(t, model.stored, { startOffset: 200_000, pages: [] })
 })
 
+test('thousands of delays end in steps, and never early', async t => {
+  const model = new Model(6000, {}, 100)
+  work(model, offset => 1 + offset)
+  model.advance(249)
+  t.equal(model.take(1000), '')
+  model.advance(1)
+  t.equal(model.take(1000), '0-249#2')
+  model.advance(250)
+  model.advance(2499)
+  t.equal(model.window.summary.waiting, 250, 'the step is longer while records are available')
+  model.advance(1)
+  t.equal(model.window.summary.waiting, 2750)
+})
+
 test('a blocked key with a million records stops no other key, and a new leader does not read them again', async t => {
   const records = 1_100_000
   const model = new Model(records, { isOrdered: true }, 1000)

@@ -63,6 +63,18 @@ test('one response has heads that are far apart, and parked records are stored',
   t.strictSame([startOffset, stateBatches, pages?.length], [1, [], 2])
 })
 
+test('without order, a few redelivered records do not bring their whole batches', async t => {
+  const { one, put } = await orderedQueueOf(t, { [ORDER]: 'none' })
+  await put(Array(100).fill(null))
+  t.equal(await one.take(), '0-99#1')
+  await one.acknowledge(7, 8, RELEASE)
+  const { records } = (await one.fetch(LONG)).responses[0]!.partitions[0]!
+  t.strictSame(
+    Array.from(decodeRecords(records!, 0), each => each.offset),
+    [7, 8]
+  )
+})
+
 test('switching order on ends the locks, and a member can refuse unordered records', async t => {
   const { one, put, set } = await orderedQueueOf(t, { [ORDER]: 'none' })
   await put([...'aaa'])
