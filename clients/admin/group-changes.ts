@@ -115,7 +115,8 @@ async function removeShareOffsets(remote: Remote, groupId: string, chosen: reado
 export async function configureGroup(remote: Remote, group: string, change: GroupChange): Promise<readonly string[]> {
   const { settings = {}, deadLetterTopic } = change
   const given = splitChanges(settings)
-  await checkSettingNames(remote, ofGroup(group), Object.keys(settings))
+  // If this is denied, the next request names the permission that the change needs.
+  await unlessDenied(checkSettingNames(remote, ofGroup(group), Object.keys(settings)), null)
   // Validates the settings first, so that an invalid value or a missing right fails before a topic is created.
   await alterSettings(remote, ofGroup(group), given.set, given.unset, { validateOnly: true })
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)

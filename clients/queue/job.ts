@@ -1,7 +1,6 @@
 // A job is one delivery of a record to one worker. The broker locks the record for that worker until the worker settles
 // the job by accepting, releasing or rejecting it.
 import type { TopicRecord } from '../records/topic-record.ts'
-import type { AddOptions, NewJob } from './adding/new-job.ts'
 
 export interface Job extends TopicRecord {
   readonly topic: string
@@ -39,4 +38,22 @@ export interface Queue extends AsyncIterable<Job> {
   /** Stops the queue, like aborting the `signal` option. Resolves when the worker has left the group and closed its
    *  connections. Stopping waits for running jobs and `add` calls, so a handler should not await this promise. */
   close(): Promise<void>
+}
+
+export interface AddOptions {
+  /** Jobs with the same key go to the same partition. An ordered queue runs them one after another. */
+  readonly key?: string | Uint8Array | null | undefined
+  /** The job is not delivered for this long. */
+  readonly delayMs?: number | undefined
+  /** The job is not delivered before this time. A number means milliseconds since 1970. */
+  readonly at?: Date | number | undefined
+  /** The headers of the record. */
+  readonly headers?: Readonly<Record<string, string | Uint8Array>> | undefined
+  /** One of the queue's topics. Required if it has several. */
+  readonly topic?: string | undefined
+}
+
+export interface NewJob extends AddOptions {
+  /** The worker gets it as `job.value` and `job.text`. */
+  readonly value: string | Uint8Array
 }

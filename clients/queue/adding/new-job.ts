@@ -2,26 +2,9 @@
 import { types } from 'node:util'
 import { NOT_BEFORE_HEADER } from '../../../protocol/not-before.ts'
 import type { OutgoingRecord } from '../../remote/writer.ts'
+import type { AddOptions, NewJob } from '../job.ts'
 import { checkOptions, DURATION, isObject, type Rule, usageError } from '../options.ts'
 import { withTraceHeaders } from './trace-headers.ts'
-
-export interface AddOptions {
-  /** Jobs with the same key go to the same partition. An ordered queue runs them one after another. */
-  readonly key?: string | Uint8Array | null | undefined
-  /** The job is not delivered for this long. */
-  readonly delayMs?: number | undefined
-  /** The job is not delivered before this time. A number means milliseconds since 1970. */
-  readonly at?: Date | number | undefined
-  /** The headers of the record. */
-  readonly headers?: Readonly<Record<string, string | Uint8Array>> | undefined
-  /** One of the queue's topics. Required if it has several. */
-  readonly topic?: string | undefined
-}
-
-export interface NewJob extends AddOptions {
-  /** The worker gets it as `job.value` and `job.text`. */
-  readonly value: string | Uint8Array
-}
 
 /** The header has at most 15 digits. */
 const TIME_MAX_MS = 1e15 - 1
