@@ -15,7 +15,6 @@ export const SETTING_OF_OPTION = {
   order: 'moldau.share.order'
 } as const
 
-/** moldau shows these settings without DescribeConfigs to a worker that asks for all of them and no others. */
 const WORKER_SETTINGS = Object.values(SETTING_OF_OPTION)
 
 type PolicyOption = keyof typeof SETTING_OF_OPTION

@@ -16,7 +16,7 @@ import {
   topicDescriber
 } from '../../config/describe.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
-import { divide, on } from '../base/check.ts'
+import { divide } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 import { configRefusal, onConfigs, refusedResource } from './config-rights.ts'
@@ -34,31 +34,12 @@ interface Refusal {
 const NO_SYNONYMS: DescribedConfig['synonyms'] = []
 /** A setting with its documentation, or of a broker or a group, takes this much longer to describe or to encode. */
 const LONG_ENTRIES = 4
-// What queue() checks with the usual rights of a producer or a consumer. Both lists have a setting of moldau's own, so
-// requests that are meant for Kafka need the same rights as there.
-const PRODUCER_SETTINGS = ['moldau.share.not.before.enable']
-const WORKER_SETTINGS = [
-  ...PRODUCER_SETTINGS,
-  'moldau.share.order',
-  'share.delivery.count.limit',
-  'share.isolation.level',
-  'errors.deadletterqueue.topic.name'
-]
 
 export const onDescribeConfigs = handler({
   api: describeConfigs,
-  rights: {
-    ...onConfigs('DESCRIBE_CONFIGS'),
-    worker: on('GROUP', 'READ', "instead, for the settings that are a queue worker's options"),
-    producer: on('TOPIC', 'WRITE', 'instead, on any topic, to see whether a group obeys delays')
-  },
+  rights: onConfigs('DESCRIBE_CONFIGS'),
   guard: async (request, check) => {
-    const refusalOf = (each: Resource): number => {
-      if (asksGroupFor(each, WORKER_SETTINGS) && check.has('worker', each.resourceName)) return ErrorCode.NONE
-      if (asksGroupFor(each, PRODUCER_SETTINGS) && check.hasOnSome('producer')) return ErrorCode.NONE
-      return configRefusal(each, check)
-    }
-    const { allowed, merged } = divide(request.resources, refusalOf, refusedResource)
+    const { allowed, merged } = divide(request.resources, each => configRefusal(each, check), refusedResource)
     const { results } = await check.responseTo({ ...request, resources: allowed })
     return { results: merged(results) }
   },
@@ -94,12 +75,6 @@ export const onDescribeConfigs = handler({
     }
   }
 })
-
-function asksGroupFor({ resourceType, configurationKeys: keys }: Resource, names: readonly string[]): boolean {
-  return (
-    resourceType === ResourceType.GROUP && keys?.length === names.length && names.every(each => keys.includes(each))
-  )
-}
 
 function configsOf(
   { resourceType, resourceName }: Resource,

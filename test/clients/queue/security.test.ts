@@ -3,9 +3,6 @@ import { test } from 'tap'
 import { Value } from 'typebox/value'
 import { Group } from '../../../clients/console/contract/groups.ts'
 import { type QueueOptions, queue } from '../../../clients/index.ts'
-import { connectionOf } from '../../../clients/queue/preparation.ts'
-import { ofGroup, settingsOf } from '../../../clients/remote/configs.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
@@ -20,7 +17,7 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await ask(ADMIN, 'POST /api/topics', { name: 'orders', partitions: 1 })
   await ask(ADMIN, 'POST /api/topics/orders/records', { value: 'a' })
   await ask(ADMIN, 'PATCH /api/groups/billing', { deadLetterTopic: '' })
-  const optionsOf = (password = bob.auth.slice('bob:'.length)): QueueOptions => {
+  const open = (options: Partial<QueueOptions>, password = bob.auth.slice('bob:'.length)) => {
     const properties = {
       'security.protocol': 'SASL_SSL',
       'ssl.truststore.type': 'PEM',
@@ -28,15 +25,8 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
       'sasl.mechanism': 'SCRAM-SHA-512',
       'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="${password}";`
     }
-    return { group: 'billing', bootstrap, properties }
+    return queue('orders', { group: 'billing', bootstrap, properties, ...options })
   }
-  const open = (options: Partial<QueueOptions>, password?: string) =>
-    queue('orders', { ...optionsOf(password), ...options })
-  const remote = await Remote.connect(await connectionOf(optionsOf()))
-  t.teardown(() => remote.close())
-  const read = (...names: string[]) => settingsOf(remote, [ofGroup('other')], names)
-  const delays = 'moldau.share.not.before.enable'
-  await t.rejects(read(delays), /DESCRIBE_CONFIGS/)
   const rejectOne = async (password?: string, options: Partial<QueueOptions> = {}): Promise<void> => {
     for await (const job of open(options, password)) return await job.reject()
   }
@@ -49,8 +39,8 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await ask(ADMIN, 'POST /api/groups/billing/seek', { to: 'start', topics: ['orders'] })
   await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it fetches')
   await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
-  await rejectOne(undefined, { attempts: 5, deadLetters: 'dlq.billing', isolation: 'read_uncommitted' })
-  await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*ALTER_CONFIGS on the group/)
+  await rejectOne()
+  await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*DESCRIBE_CONFIGS on the group/)
   await t.rejects(open({}).add('b'), /lacks the permission WRITE/)
 
   const view = async (caller: typeof bob): Promise<Group> =>
@@ -79,9 +69,7 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   await t.rejects(rejectOne(undefined, { attempts: 3 }), /cannot apply 'attempts'.*ALTER_CONFIGS on the group/)
   await t.resolves(rejectOne(undefined, { attempts: 5, deadLetters: true }), 'matching settings are not written')
   await t.resolves(open({}).add('b', { delayMs: 60_000 }))
-  await t.resolves(open({ group: 'other' }).add('b', { delayMs: 60_000 }), 'a producer needs no right on the group')
-  await t.rejects(read(delays, 'share.session.timeout.ms'), /DESCRIBE_CONFIGS/, 'a producer sees no other setting')
-  await t.rejects(rejectOne(undefined, { group: 'other', attempts: 5 }), /DESCRIBE_CONFIGS on the group/)
+  await t.rejects(open({ group: 'other' }).add('b', { delayMs: 60_000 }), /DESCRIBE_CONFIGS on the group/)
 
   const eve = await addUser('eve')
   await addAcls(allow('eve', 'DESCRIBE', 'TOPIC', 'orders'))
