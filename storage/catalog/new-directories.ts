@@ -1,11 +1,11 @@
 // Creates the directories of new logs, with one sync each. They are created in groups, which share the sync of the log
 // directory. The logs of a group become ready together, so that their first batches share a commit of the journal too.
 import type { Uuid } from '../../protocol/types.ts'
-import { allSynced } from '../files/files.ts'
+import { allSynced, writeSynced } from '../files/files.ts'
 import { Limiter } from '../files/limiter.ts'
 import type { SharedStorage } from '../log/log.ts'
 import { fileName, pathIn } from '../log/segments/file-names.ts'
-import { markTopicId } from './directory/topic-id.ts'
+import { markTopicId, syncTopicId } from './directory/topic-id.ts'
 
 /** Number of directories that are created concurrently. */
 const AT_ONCE = 16
@@ -47,8 +47,11 @@ export class NewDirectories {
     const { files } = this.#storage
     await files.mkdir(directory)
     markTopicId(files, directory, topicId)
-    files.close(files.open(pathIn(directory, fileName(0, 'log')), 'create'), true)
+    const segment = pathIn(directory, fileName(0, 'log'))
+    files.close(files.open(segment, 'create'), true)
     await files.syncDirectory(directory)
+    if (files.lacksDirectorySyncs?.())
+      await allSynced([syncTopicId(files, { directory }, topicId), writeSynced(files, segment, Buffer.alloc(0))])
   }
 
   async #finish(members: readonly Promise<void>[]): Promise<void> {

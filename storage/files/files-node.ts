@@ -91,6 +91,7 @@ class MeasuredSyncs implements BlockingSyncs {
 export class NodeFiles implements Files {
   readonly skipsSyncs: boolean
   readonly #calls: SyncCalls
+  #lacksDirectorySyncs = false
   readonly #syncsMax: number
   #syncs = 0
   #urgentSyncs = 0
@@ -396,7 +397,12 @@ export class NodeFiles implements Files {
       }
     } catch (error) {
       if (!lacksDirectorySync(error)) throw storageFailure('sync', directory, error)
+      this.#lacksDirectorySyncs = true
     }
+  }
+
+  lacksDirectorySyncs(): boolean {
+    return this.#lacksDirectorySyncs
   }
 
   async diskUsage(directory: string): Promise<DiskUsage> {

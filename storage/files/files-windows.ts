@@ -70,6 +70,10 @@ export class WindowsFiles implements Files {
     return this.#disk.syncSpeed
   }
 
+  lacksDirectorySyncs(): boolean {
+    return this.#disk.lacksDirectorySyncs?.() ?? false
+  }
+
   get skipsSyncs(): Files['skipsSyncs'] {
     return this.#disk.skipsSyncs
   }

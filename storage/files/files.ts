@@ -87,6 +87,8 @@ export interface Files {
   readonly writeSizes?: WriteSizes | undefined
   /** True if syncs do not reach the drive, because the data need not outlive the process. */
   readonly skipsSyncs?: boolean | undefined
+  /** True once a file system has refused to sync a directory. A new file is then durable only after its own sync. */
+  lacksDirectorySyncs?(): boolean
   /** Absent if no sync may block. */
   readonly blockingSyncs?: BlockingSyncs | undefined
   /** Absent if the syncs are not measured. */

@@ -19,6 +19,7 @@ export class ReservingFiles implements Files {
   readonly blockingSyncs: Files['blockingSyncs']
   readonly syncSpeed: Files['syncSpeed']
   readonly skipsSyncs: Files['skipsSyncs']
+  readonly lacksDirectorySyncs: () => boolean
   readonly overlappingSyncs: Files['overlappingSyncs']
   readonly writeSizes: Files['writeSizes']
   readonly #files: Files
@@ -29,6 +30,7 @@ export class ReservingFiles implements Files {
     this.blockingSyncs = files.blockingSyncs
     this.syncSpeed = files.syncSpeed
     this.skipsSyncs = files.skipsSyncs
+    this.lacksDirectorySyncs = () => files.lacksDirectorySyncs?.() ?? false
     this.overlappingSyncs = files.overlappingSyncs
     this.writeSizes = files.writeSizes
     this.descriptorsMax = files.descriptorsMax ?? Number.POSITIVE_INFINITY

@@ -50,6 +50,7 @@ export class Disk {
     return {
       syncSpeed: real.syncSpeed,
       skipsSyncs: real.skipsSyncs,
+      lacksDirectorySyncs: () => real.lacksDirectorySyncs?.() ?? false,
       open: (path, mode) => {
         const fd = real.open(path, incarnation.isDead ? 'read' : mode)
         this.#open.add(fd)

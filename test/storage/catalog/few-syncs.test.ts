@@ -220,3 +220,11 @@ test('the journal does not restore a first batch that was truncated', async t =>
   await machine.agenda.settled(logs[0]!.truncateTo(0))
   t.strictSame(await machine.valuesAfter('drop'), [])
 })
+
+test('where directories cannot be synced, the files of a new log are', async t => {
+  const machine = new Machine()
+  Object.assign(machine.files, { lacksDirectorySyncs: () => true })
+  await appendEpochs(machine, await startWith(machine, 2), 1)
+  for (const name of ['partition.metadata', '00000000000000000000.log'])
+    t.ok(machine.synced.includes(`/data/t-1/${name}`), name)
+})
