@@ -21,8 +21,8 @@ const VALUE = 'v'.repeat(200)
 
 export const ordinaryJob = (): Message => ({ key: `key-${Math.floor(Math.random() * KEYS)}`, value: VALUE })
 
-function delayedJob(): Message {
-  const dueMs = Date.now() + Math.round(HOUR_MS * (1 + Math.random()))
+function delayedJob(leastMs: number, spreadMs: number): Message {
+  const dueMs = Date.now() + leastMs + Math.round(spreadMs * Math.random())
   return { ...ordinaryJob(), headers: { 'moldau.not.before': String(dueMs) } }
 }
 
@@ -45,7 +45,13 @@ export const ROWS: readonly Row[] = [
     ...FAST,
     name: 'delayed',
     what: 'the same after 100,000 delayed jobs that alternate with ordinary ones',
-    unfinished: { count: 100_000, run: 1, job: delayedJob }
+    unfinished: { count: 100_000, run: 1, job: () => delayedJob(HOUR_MS, HOUR_MS) }
+  },
+  {
+    ...FAST,
+    name: 'coming-due',
+    what: 'the same while these come due at random times within 15 minutes',
+    unfinished: { count: 100_000, run: 1, job: () => delayedJob(0, HOUR_MS / 4) }
   },
   {
     ...FAST,

@@ -11,8 +11,6 @@ import type { Nodes } from '../workload.ts'
 import { CONCURRENCY, FAILING, HOUR_MS, ordinaryJob, type Row } from './rows.ts'
 
 const JOBS_PER_SEND = 100
-/** Only for the jobs before the rounds. */
-const JOBS_PER_LARGE_SEND = 2000
 
 export interface Round {
   readonly perSecond: number
@@ -59,22 +57,20 @@ export class Run {
     await admin.disconnect()
     if (this.row.unfinished === undefined) return
     const { count, run, job } = this.row.unfinished
-    await this.#write(count + count / run, JOBS_PER_LARGE_SEND, index =>
-      index % (run + 1) < run ? job() : ordinaryJob()
-    )
+    await this.#write(count + count / run, index => (index % (run + 1) < run ? job() : ordinaryJob()))
     await this.#work(count / run)
   }
 
   async round(): Promise<Round> {
-    await this.#write(this.row.jobsPerRound, JOBS_PER_SEND, ordinaryJob)
+    await this.#write(this.row.jobsPerRound, ordinaryJob)
     return await this.#work(this.row.jobsPerRound)
   }
 
-  async #write(count: number, perSend: number, jobAt: (index: number) => Message): Promise<void> {
+  async #write(count: number, jobAt: (index: number) => Message): Promise<void> {
     const producer = new Kafka(this.#config).producer({ idempotent: true })
     await producer.connect()
-    for (let sent = 0; sent < count; sent += perSend) {
-      const messages = Array.from({ length: Math.min(perSend, count - sent) }, (_, index) => jobAt(sent + index))
+    for (let sent = 0; sent < count; sent += JOBS_PER_SEND) {
+      const messages = Array.from({ length: Math.min(JOBS_PER_SEND, count - sent) }, (_, index) => jobAt(sent + index))
       await producer.send({ topic: this.#topic, messages })
     }
     await producer.disconnect()
