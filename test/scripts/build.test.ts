@@ -21,7 +21,12 @@ function clone(): string {
       'entry.ts': 'export {}\n',
       queue: { 'index.ts': 'export {}\n' },
       'moldau.cts': "void import('../clients/cli.ts')\n",
-      kafkajs: { 'index.ts': 'export {}\n', 'types.ts': 'export {}\n', 'options.ts': 'export {}\n' },
+      kafkajs: {
+        'index.ts': 'export {}\n',
+        'types.ts': 'export {}\n',
+        'options.ts': 'export {}\n',
+        'replay-types.ts': 'export {}\n'
+      },
       launch: { 'in-process': { 'decoding-worker.ts': 'export {}\n' } },
       console: {
         'console-worker.ts': 'export {}\n',

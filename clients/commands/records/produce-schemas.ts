@@ -70,7 +70,8 @@ export function copiedIdWarning(flags: SchemaFlags): (record: Content) => void {
   return record => {
     for (const side of sides) {
       const id = frameOf(record, side)?.schemaId
-      if (id === undefined || (typeof id === 'number' && id > PLAUSIBLE_ID_MAX)) continue
+      // A guid is derived from its schema, so it cannot mean another one.
+      if (typeof id !== 'number' || id > PLAUSIBLE_ID_MAX) continue
       note(`moldau: warning: a ${side} seems to have the ${idText(id)}, which is written unchanged`)
       note('records from a cluster with another registry may decode with the wrong schema; to translate their ids:')
       note('  moldau replay TOPIC --from start --into TOPIC --into-profile PROFILE')

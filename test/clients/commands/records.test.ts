@@ -65,7 +65,8 @@ test('consume -o json piped to produce --json copies all records; --same-partiti
   const lines = await run(broker, ['consume', 'source', '--exit', '-o', 'json'])
   shows(t, lines, { code: 0, err: '' })
   const written = await run(broker, ['produce', 'copy', '--json', '--same-partitions'], `${lines.out}\n \t\r\n`)
-  shows(t, written, { code: 0, err: '3,000 records acknowledged\n' })
+  // Random bytes can look like a schema id, which adds a warning.
+  shows(t, written, { code: 0, err: /(^|\n)3,000 records acknowledged\n$/ })
   const ends = [1000, 1000, 1000]
   const before = await readAll(remote, 'source', ends)
   const after = await readAll(remote, 'copy', ends)
