@@ -2,12 +2,10 @@
 // heads of keys, and behind them to refill parked keys.
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { abortFinderOf, isObsolete, SEARCH_BYTES } from './batches.ts'
+import type { DeadLetterOptions } from './dead-letters.ts'
 import { keysIn } from './keys.ts'
-import type { ShareLogger, ShareParts } from './parts.ts'
-import type { ShareSettings } from './settings.ts'
 import { enterKeys, refill, type ScannedKeys, scanOffset } from './window/scan.ts'
 import type { Window } from './window/window.ts'
 
@@ -15,13 +13,7 @@ const RETRY_MS = 1000
 
 type ReadKind = 'scan' | 'refill'
 
-export interface KeyScannerOptions {
-  readonly parts: ShareParts
-  readonly partition: Partition
-  readonly settings: () => ShareSettings
-  readonly logger: ShareLogger
-  readonly onChange: () => void
-}
+type KeyScannerOptions = Omit<DeadLetterOptions, 'groupId' | 'deadLetterTopics'>
 
 export class KeyScanner {
   /** The number of records that the latest fetch has asked for. */

@@ -1,6 +1,6 @@
 // Creates the part of a broker that delivers records to the members of share groups.
 import type { ShareParts } from './parts.ts'
-import { PendingDeadLetters } from './pending-dead-letters.ts'
+import { Preloader } from './preloader.ts'
 import { ShareSessions } from './sessions.ts'
 import { shareVersion } from './settings.ts'
 import { SharePartitions } from './share-partitions.ts'
@@ -15,7 +15,7 @@ export interface Shares {
 
 export function setUpShares(parts: ShareParts): Shares {
   const partitions = new SharePartitions(parts)
-  const pendingDeadLetters = new PendingDeadLetters(parts, partitions)
+  const preloader = new Preloader(parts, partitions)
   const sessions = new ShareSessions(
     () => parts.config.get('group.share.max.share.sessions'),
     parts.limits['share-sessions'],
@@ -29,7 +29,7 @@ export function setUpShares(parts: ShareParts): Shares {
     partitions,
     sessions,
     close() {
-      pendingDeadLetters.close()
+      preloader.close()
       partitions.close()
       sessions.closeAll()
     }

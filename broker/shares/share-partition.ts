@@ -159,7 +159,7 @@ export class SharePartition implements Waiting {
 
   /** Whether a read may find records to acquire. */
   get hasRecords(): boolean {
-    return this.#nextOffset() !== NEVER
+    return this.hasRecordsFrom(0)
   }
 
   hasRecordsFrom(offset: Offset): boolean {
@@ -187,8 +187,9 @@ export class SharePartition implements Waiting {
     const settings = this.#o.settings()
     const from = this.#nextOffset(demand.from)
     const upto = this.readableEnd
-    if (demand.from === 0) this.#scanner.wanted = Math.min(demand.maxRecords, settings.maxLocks)
-    const estimate = this.#selector.bytesFor(Math.min(demand.maxRecords, settings.maxLocks))
+    const wanted = Math.min(demand.maxRecords, settings.maxLocks)
+    if (demand.from === 0) this.#scanner.wanted = wanted
+    const estimate = this.#selector.bytesFor(wanted)
     const maxBytes = responseMemory.ask(Math.max(0, Math.min(demand.maxBytes, estimate)), demand.isFirst)
     let reservedBytes = maxBytes
     const mayExceed = (bytes: number): boolean => {

@@ -1,5 +1,5 @@
 // The share partitions that this broker has in memory. A share partition is loaded at its first use, or by
-// pending-dead-letters.ts. It is removed when its leader epoch ends, when its stored state is reset or deleted, or when
+// preloader.ts. It is removed when its leader epoch ends, when its stored state is reset or deleted, or when
 // it is idle.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'

@@ -3,7 +3,7 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { DEAD_LETTER_TOPIC } from '../admin/dead-letters.ts'
 import { configureGroup } from '../admin/group-changes.ts'
-import { type BrokerView, brokerViews } from '../admin/queue-settings.ts'
+import { type BrokerView, brokerViews, ORDER } from '../admin/queue-settings.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import type { QueueOptions } from './options.ts'
 
@@ -12,7 +12,7 @@ export const SETTING_OF_OPTION = {
   deadLetters: DEAD_LETTER_TOPIC,
   delays: 'moldau.share.not.before.enable',
   isolation: 'share.isolation.level',
-  order: 'moldau.share.order'
+  order: ORDER
 } as const
 
 const WORKER_SETTINGS = Object.values(SETTING_OF_OPTION)

@@ -111,7 +111,7 @@ export class Acquisition {
   /** Leaves packed chunks without available records unopened. The last range is always available. */
   #nextAvailable(from: Offset): Offset {
     const range = this.#window.ranges.find(
-      each => Math.min(each.firstUndelivered, each.firstToRedeliver) !== NEVER,
+      each => each.firstAvailable !== NEVER,
       each => each.status.kind === 'waiting',
       from
     )

@@ -24,8 +24,8 @@ export function firstDeliveryEnd(window: Window, rules: Rules): Offset {
 /** The setting or limit because of which a record below `readableEnd` waits. */
 export function stallOf(window: Window, rules: Rules, readableEnd: Offset): Stall | null {
   if (rules.isPaused) return { reason: 'paused', offset: -1 }
-  const { firstUndelivered, firstToRedeliver, acquired, delivered } = window.summary
-  if (Math.min(firstUndelivered, firstToRedeliver) >= readableEnd) return null
+  const { firstUndelivered, firstAvailable, acquired, delivered } = window.summary
+  if (firstAvailable >= readableEnd) return null
   if (acquired >= rules.maxLocks) {
     const oldest = window.ranges.find(
       each => each.acquired > 0,

@@ -60,10 +60,10 @@ function withDiscarded(earlier: Discards | undefined, { first, last, status }: R
   return { count: (earlier?.count ?? 0) + last - first + 1, offset: last, timeMs: Math.floor(nowMs) }
 }
 
-export function needsPages({ pages, ranges, order }: Window, { storesPages, maxTracked }: Rules): boolean {
+export function needsPages({ pages, trackedRanges, order }: Window, { storesPages, maxTracked }: Rules): boolean {
   if (order?.parked.byKey.size) return true
-  if (pages.areStored) return ranges.count - 1 > maxTracked * SHARE_FOR_BATCHES + 1
-  return storesPages && ranges.count - 1 > maxTracked * SHARE_FOR_PAGES + 1
+  if (pages.areStored) return trackedRanges > maxTracked * SHARE_FOR_BATCHES + 1
+  return storesPages && trackedRanges > maxTracked * SHARE_FOR_PAGES + 1
 }
 
 function contentOf(window: Window, rules: Rules, startOffset: Offset, version: number): StateContent {

@@ -22,6 +22,10 @@ export class Summary {
   archiving = 0
   changing = 0
 
+  get firstAvailable(): Offset {
+    return Math.min(this.firstUndelivered, this.firstToRedeliver)
+  }
+
   add({ first, last, status }: Readonly<Range>): void {
     const size = last === NEVER ? 0 : last - first + 1
     if (status.deliveryCount > 0) this.delivered += size

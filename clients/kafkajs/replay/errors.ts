@@ -1,4 +1,5 @@
 // The errors that are specific to a replay. Applications distinguish them by `code`.
+import { andMore } from '../../../protocol/listing.ts'
 import type { DeletedRange } from '../../ranges.ts'
 import type { Place } from '../by-topic.ts'
 import { kafkajs } from '../internals.ts'
@@ -9,7 +10,7 @@ const LISTED_MAX = 5
 export const nameOf = ({ topic, partition }: Place): string => `topic ${topic}, partition ${partition}`
 
 export function listOf(items: readonly string[]): string {
-  const more = items.length > LISTED_MAX ? `; and ${items.length - LISTED_MAX} more` : ''
+  const more = items.length > LISTED_MAX ? `; ${andMore(items.length - LISTED_MAX)}` : ''
   return items.slice(0, LISTED_MAX).join('; ') + more
 }
 

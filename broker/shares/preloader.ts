@@ -20,7 +20,7 @@ interface Checked {
   readonly groupIds: Set<string>
 }
 
-export class PendingDeadLetters {
+export class Preloader {
   readonly #parts: ShareParts
   readonly #shares: SharePartitions
   readonly #checked = new WeakMap<Partition, Checked>()
