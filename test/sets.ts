@@ -153,6 +153,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/outages/page',
     'cluster/roles',
     'cluster/schemas',
+    'cluster/undo-runbooks',
     'process/memory',
     'process/small-heap',
     'releases/',

@@ -46,6 +46,10 @@ export interface TopicRestoreOptions extends Pick<RestoreOptions, 'acceptsLosses
 export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losses' | 'refusals'> {
   readonly cutMs: TimestampMs
   readonly topic: TopicCoverage
+  /** The id that the topic had in the snapshot. Brokers of 0.4.0 report neither this nor `groups`. */
+  readonly originalId?: Uuid
+  /** The offsets in the snapshot, under the new name. The command commits them. */
+  readonly groups?: readonly GroupOffsets[]
 }
 
 export interface TakenCut {

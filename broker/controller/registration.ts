@@ -26,7 +26,8 @@ import {
   kafkaNodes,
   MOVES_MIRRORS,
   mayDropRegistration,
-  ORDERS_QUEUES
+  ORDERS_QUEUES,
+  REPLACES_TOPICS
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
@@ -339,6 +340,7 @@ export class Registration {
       MOVES_MIRRORS,
       KEEPS_TOPICS,
       ORDERS_QUEUES,
+      REPLACES_TOPICS,
       ...(health ? [KNOWS_HEALTH] : [])
     ]
     return {

@@ -2,6 +2,7 @@
 // disk, and for consumers also from the cache of the object store. Followers can read up to the log end offset, consumers up to the high watermark, or with read_committed up to
 // the last stable offset. A follower's fetch offset also confirms that the follower has synced all earlier records.
 // Followers serve only kafkajs, consumers in their rack (nearest-replica.ts) and debugging consumers (replica id -2).
+import { REPLACING_CLIENT_ID } from '../../protocol/cluster/replacement.ts'
 import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
@@ -242,6 +243,9 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   if (!isServed(plan, partition)) return failed(ErrorCode.NOT_LEADER_OR_FOLLOWER, leaderId, leaderEpoch)
   const upto = readableEnd(plan, partition)
   const { fetchOffset } = target
+  // The position may be from another topic of this name, so it is not checked either.
+  if (partition.clientRules.pausesReads && plan.replicaId === CONSUMER && plan.context.clientId !== REPLACING_CLIENT_ID)
+    return resultOf(partition, leaderId, upto, nothingFrom(upto), null)
   if (needsLostEpochs(target, partition)) return failed(ErrorCode.OFFSET_NOT_AVAILABLE, leaderId, leaderEpoch)
   const diverging = divergence(target, partition)
   if (diverging !== null && diverging !== 'unknown')

@@ -177,7 +177,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return shard.commitOffsets(request, apiVersion)
   }
 
-  /** For a mirror, whose source may still have the group's members for these topics. */
+  /** For staged topics, and for a mirror, whose source may still have the group's members for these topics. */
   commitBesideMembers(request: CommitRequest, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
     const shard = this.#shardOf(request.groupId, true)
     return typeof shard === 'number' ? refuse(shard) : shard.commitBesideMembers(request, apiVersion)
@@ -232,6 +232,22 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   topicGrew(topic: string, before: number, count: number): void {
     for (const shard of this.shards.values())
       if (shard.status === 'active') shard.kafkajs.topicGrew(topic, before, count)
+  }
+
+  topicRecreated(topic: string, deletedId: Uuid): void {
+    for (const shard of this.shards.values())
+      if (shard.status === 'active') shard.kafkajs.topicRecreated(topic, deletedId)
+  }
+
+  nameTakenOver(topic: string): void {
+    for (const shard of this.shards.values())
+      if (shard.status === 'active') shard.stalePositions.removeAllReaders(topic)
+  }
+
+  /** Whether members may still have positions from before `nameTakenOver`. */
+  awaitsMembers(topic: string): boolean {
+    const shards = this.activeShards()
+    return typeof shards === 'number' || shards.some(shard => shard.stalePositions.awaitsMembers(topic))
   }
 
   memberDisconnected(groupId: string, memberId: string): void {

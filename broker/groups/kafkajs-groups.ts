@@ -1,9 +1,12 @@
 // What a shard does for classic groups with members of kafkajs, so that they skip no record and rebalance only when
 // their partitions change.
+import type { Uuid } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
 import { AddedPartitions, isAssignmentCurrent, partitionsAddedSince } from './classic/added-partitions.ts'
 import { type ClassicGroup, isLeader, type Now } from './classic/group.ts'
 import type { LiveGroups } from './classic/live-groups.ts'
+import { keptName } from './kept-offsets.ts'
+import type { StalePositions } from './stale-positions.ts'
 import { decideStarts, forgottenStarts, type StartOf, type StartOffset, startOffsetsOf } from './start-offsets.ts'
 import type { GroupMetadata, GroupRecord } from './state/records.ts'
 import type { GroupsState } from './state/state.ts'
@@ -13,6 +16,7 @@ export interface KafkajsGroupsOwner {
   readonly topics: Topics
   live(): LiveGroups
   now(): Now
+  readonly stalePositions: StalePositions
   /** Does nothing if there is no memory for the records. */
   append(groupId: string, records: readonly GroupRecord[]): void
 }
@@ -70,6 +74,19 @@ export class KafkajsGroups {
     const starts = Array.from({ length: count - before }, (_, at) => ({ topic, partition: before + at, offset: 0 }))
     for (const { groupId, members } of live().all.values()) {
       if (members.size === 0 && state.offsets.get(groupId)?.has(topic)) this.#store(groupId, starts)
+    }
+  }
+
+  /** Called when a new topic has got the name of a soft-deleted one. All its records are newer than the subscription.
+   *  Members would skip the first ones, either from their old positions or by a reset to the end. */
+  topicRecreated(topic: string, deletedId: Uuid): void {
+    const { state, topics, live, stalePositions } = this.#owner
+    const length = topics.byName.get(topic)?.partitions.length ?? 0
+    const starts = Array.from({ length }, (_, partition) => ({ topic, partition, offset: 0 }))
+    for (const [groupId, group] of live().all) {
+      if (!state.offsets.get(groupId)?.has(keptName(deletedId))) continue
+      if (this.#added.has(group)) stalePositions.removeReaders(groupId, topic)
+      this.#store(groupId, starts)
     }
   }
 

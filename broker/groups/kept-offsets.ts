@@ -7,7 +7,7 @@ import type { OffsetRecord } from './state/records.ts'
 import type { GroupsState } from './state/state.ts'
 
 const PREFIX = 'deleted:'
-const keptName = (topicId: Uuid): string => PREFIX + topicId
+export const keptName = (topicId: Uuid): string => PREFIX + topicId
 export const isKeptName = (topic: string): boolean => topic.startsWith(PREFIX)
 
 export interface OffsetMoves {

@@ -1,9 +1,13 @@
 // Creates the group coordinator of this broker, and gives it the logs of the `__consumer_offsets` partitions that the
 // broker leads or follows.
+import { isStagedName } from '../../protocol/cluster/replacement.ts'
 import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
-import { haveKeptTopicsChanged, isKept } from '../../replication/metadata/kept-topics.ts'
+import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import type { MetadataImage } from '../../replication/metadata/image.ts'
+import { haveKeptTopicsChanged, isKept, keptTopics, noLongerKept } from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { takeoverEpochOf } from '../../replication/metadata/replacements.ts'
 import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { groupConfigs } from '../config/group-config.ts'
@@ -54,11 +58,24 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
     forgetTopics: topics => coordinator.forgetTopics(topics)
   })
   // Not queued behind the partitions, because the next request may commit an offset for a new topic of the same name.
-  metadata.onChange((_, delta) => {
-    if (delta.deletedTopics.size === 0 && !haveKeptTopicsChanged(delta)) return
-    coordinator.moveOffsets(new Map(Array.from(delta.deletedTopics.values(), each => [each.name, each.topicId])))
+  metadata.onChange((image, delta) => {
+    if (delta.deletedTopics.size > 0 || haveKeptTopicsChanged(delta))
+      coordinator.moveOffsets(new Map(Array.from(delta.deletedTopics.values(), each => [each.name, each.topicId])))
+    if (delta.createdTopics.size > 0) followReusedNames(coordinator, image, delta)
   })
   return coordinator
+}
+
+function followReusedNames(coordinator: GroupCoordinator, image: MetadataImage, delta: MetadataDelta): void {
+  const undeleted = new Set([...noLongerKept(image, delta), ...delta.deletedTopics.keys()])
+  const lastDeleted = new Map(keptTopics(image).map(each => [each.name, each.topicId]))
+  for (const topicId of delta.createdTopics) {
+    const { name } = image.topicsById.get(topicId)!
+    const deletedId = lastDeleted.get(name)
+    if (isStagedName(name)) continue
+    if (takeoverEpochOf(image, topicId) >= 0) coordinator.nameTakenOver(name)
+    else if (deletedId !== undefined && !undeleted.has(topicId)) coordinator.topicRecreated(name, deletedId)
+  }
 }
 
 /** The bounds of this broker's replica of a partition. Null unless it has one that is in sync with a leader. */
@@ -84,6 +101,7 @@ function topicsOf(metadata: MetadataCache): Topics {
       return metadata.image.topicsById
     },
     isKept: (topicId: Uuid) => isKept(metadata.image, topicId),
+    hasTakenOverName: (topicId: Uuid) => takeoverEpochOf(metadata.image, topicId) >= 0,
     version: 0,
     namesVersion: 0
   }

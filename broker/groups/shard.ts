@@ -3,6 +3,7 @@
 
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
@@ -39,6 +40,7 @@ import {
   type TopicCodes
 } from './offsets.ts'
 import { ShareGroup } from './share/group.ts'
+import { StalePositions } from './stale-positions.ts'
 import { batchOf, type GroupChange, inTransaction, type Producer } from './state/changes.ts'
 import { EXCESS, GroupMemory, pendingBytes } from './state/memory.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
@@ -74,6 +76,7 @@ export class GroupShard extends Shard<GroupChange> {
   readonly #state: GroupsState
   readonly #afterSeek: AfterSeek
   readonly kafkajs: KafkajsGroups
+  readonly stalePositions = new StalePositions({ live: () => this.#live, assigned: () => this.assigned })
   #live: LiveGroups
   /** Topics that were deleted while the state was loading. */
   readonly #toForget: DeletedTopicId[] = []
@@ -100,6 +103,7 @@ export class GroupShard extends Shard<GroupChange> {
       state,
       topics: parts.surroundings.topics,
       live: () => this.#live,
+      stalePositions: this.stalePositions,
       now: () => this.#now(),
       append: (groupId, records) => {
         if (this.#refusalOf(groupId, records) === null) void this.#appendAll(records)
@@ -293,9 +297,14 @@ export class GroupShard extends Shard<GroupChange> {
 
   moveOffsets(deletedIds: ReadonlyMap<string, Uuid> = new Map()): void {
     if (this.status !== 'active') return
-    const { records, awaitsMarker } = offsetMoves(this.#state, this.#parts.surroundings.topics, deletedIds)
+    const { topics } = this.#parts.surroundings
+    const { records, awaitsMarker } = offsetMoves(this.#state, topics, deletedIds)
     this.#movesAfterMarker = awaitsMarker
     if (records.length === 0) return
+    // The removals come first in the log, so that every coordinator that has the moved offsets refuses stale commits.
+    const takenOver = records.filter(({ value }) => value !== null && topics.hasTakenOverName(value.topicId))
+    for (const [group, moves] of groupedBy(takenOver, each => each.group))
+      for (const topic of new Set(moves.map(each => each.topic))) this.stalePositions.removeReaders(group, topic)
     if (this.#movedUpto <= this.log.highWatermark) this.#movedGroups.clear()
     for (const { group } of records) this.#movedGroups.add(group)
     void this.#appendAll(records)
@@ -410,9 +419,9 @@ export class GroupShard extends Shard<GroupChange> {
   protected activated(load: Load | null): void {
     const { logger, index } = this.#parts
     this.watch.loadedAtMs = this.#parts.clock.nowMs()
-    this.moveOffsets()
     this.assigned.start()
     this.#live.start()
+    this.moveOffsets()
     if (this.#toForget.length > 0) void this.forgetTopics(this.#toForget.splice(0))
     if (load)
       logger.info({ partition: index, groups: this.#live.size + this.assigned.all.size, ...load }, 'groups-loaded')

@@ -8,6 +8,7 @@ import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { haveMirrorsChanged, topicsAmong, writingMirrorOf } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
+import { clientRulesOf, havePausesChanged } from '../../replication/metadata/replacements.ts'
 import { partitionsAmong, remoteLogOf, resourceOf, STORE_RESOURCE } from '../../replication/metadata/store-state.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
@@ -153,6 +154,7 @@ export class OpenPartitions {
     // hidden class. With many partitions, every access to the options would then miss the inline caches.
     const partition = new Partition({ topicId, log, highWatermark, ...this.#shared })
     partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))
+    this.#applyClientRules(partition)
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()
     this.#byTopicId.set(topicId, partitions.set(index, partition))
     // Applies settings that changed while the partition was being opened.
@@ -160,8 +162,14 @@ export class OpenPartitions {
     return partition
   }
 
-  /** Updates the topics whose settings have changed, and the partitions whose remote logs or mirrors have. */
-  configureTopics({ configs }: MetadataDelta): void {
+  #applyClientRules(partition: Partition): void {
+    const { topicId, topicPartition } = partition
+    partition.clientRulesChanged(clientRulesOf(this.#o.metadata.image, topicId, topicPartition.topic))
+  }
+
+  /** Updates the topics whose settings have changed, and the partitions whose remote logs, pauses or mirrors have. */
+  configureTopics(delta: MetadataDelta): void {
+    const { configs } = delta
     const { metadata } = this.#o
     for (const { resourceType, resourceName } of configs) {
       const topic = resourceType === ResourceType.TOPIC ? metadata.image.topicsByName.get(resourceName) : undefined
@@ -177,6 +185,7 @@ export class OpenPartitions {
       if (metadata.image.topicsById.has(topicId))
         for (const each of this.of(topicId)?.values() ?? []) each.mirrorChanged(mirror)
     }
+    if (havePausesChanged(delta)) for (const partition of this.all()) this.#applyClientRules(partition)
     if (!haveMirrorsChanged(configs)) return
     for (const partition of this.all())
       if (partition.mirror !== null) partition.mirrorChanged(writingMirrorOf(metadata.image, partition.topicId))

@@ -161,7 +161,8 @@ export async function assemble(
   )
   const ofBroker = { ...o, nodeId, metadata, channel, partitions, brokerEpoch: () => registration.brokerEpoch }
   const tiering = new Tiering(ofBroker)
-  const keptTopics = new KeptTopics({ ...ofBroker, catalog, network: toBrokers })
+  const awaitsMembers = (topic: string): boolean => parts.groups.awaitsMembers(topic)
+  const keptTopics = new KeptTopics({ ...ofBroker, catalog, network: toBrokers, awaitsMembers })
   const base = { catalog, controller, channel, partitions, stalls, measures, health, producerIds, tiering, keptTopics }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }

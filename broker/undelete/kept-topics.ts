@@ -1,5 +1,6 @@
 // This broker's background work on kept topics: it asks the controller to give up those that are too old, too many, or on
 // one of its disks that is short, and to record how their open transactions have ended.
+
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
@@ -20,6 +21,7 @@ import { isFirstBroker } from '../controller/first-broker.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { Rounds } from '../runtime/rounds.ts'
 import { catchUp, type KeptParts, takeStep } from './parts.ts'
+import { Pauses } from './pauses.ts'
 import { expired, missingBytes, tooMany } from './surplus.ts'
 
 const ROUND_MS = 1000
@@ -32,6 +34,7 @@ const LATE_START_MS = 60_000
 export class KeptTopics {
   readonly parts: KeptParts
   readonly #rounds: Rounds
+  readonly #pauses: Pauses
   #all: readonly KeptTopic[] = []
   #byName: ReadonlyMap<string, readonly KeptTopic[]> = new Map()
   #isRunning = false
@@ -42,6 +45,7 @@ export class KeptTopics {
   constructor(parts: KeptParts) {
     const { clock, logger, metadata } = parts
     this.parts = parts
+    this.#pauses = new Pauses(parts)
     this.#rounds = new Rounds({
       clock,
       work: () => this.#round(),
@@ -60,12 +64,14 @@ export class KeptTopics {
 
   start(): void {
     this.#isRunning = true
+    this.#pauses.start()
     this.#schedule(0)
   }
 
   stop(): void {
     this.#isRunning = false
     this.#rounds.cancel()
+    this.#pauses.stop()
   }
 
   find(topicId: Uuid): KeptTopic | null {

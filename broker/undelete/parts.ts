@@ -2,6 +2,8 @@
 
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import type { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { keepingRefusal } from '../../replication/controller/deletions/kept-entries.ts'
 import type { KeptStep } from '../../replication/controller/undelete/kept-steps.ts'
@@ -13,7 +15,7 @@ import type { Channel } from '../controller/channel.ts'
 import { whenShown } from '../controller/shown.ts'
 import type { Network } from '../net/network.ts'
 import type { Partitions } from '../partitions/partitions.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 
 export interface KeptParts {
@@ -30,7 +32,12 @@ export interface KeptParts {
   readonly partitions: Partitions
   readonly channel: Channel
   readonly brokerEpoch: () => number
+  readonly random: Random
+  /** See `ReplacementFacts`. */
+  readonly awaitsMembers: (topic: string) => boolean
 }
+
+export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]
 
 /** Resolves when this broker's metadata shows the step. Rejects with ERR_REQUEST_FAILED if it is refused. */
 export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcome['notes']> {

@@ -1,36 +1,49 @@
 // Lists, undeletes and purges kept topics. The caller's rights on the names have been checked.
-import type { KeptAnswers } from '../../protocol/cluster/kept-topics.ts'
+
+import { type KeptAnswers, lastOfNameNote } from '../../protocol/cluster/kept-topics.ts'
+import { finalName, isStagedName } from '../../protocol/cluster/replacement.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { describeCluster } from '../../protocol/messages/describe-cluster.ts'
-import type { RequestOf } from '../../protocol/schema.ts'
 import { keepingRefusal } from '../../replication/controller/deletions/kept-entries.ts'
 import { purgeableIds } from '../../replication/controller/undelete/kept-steps.ts'
 import { aclsOfTopic, type KeptTopic, keptDetailsOf, keptTopics } from '../../replication/metadata/kept-topics.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
+import type { KeptTopics } from './kept-topics.ts'
 import { newReader } from './new-readers.ts'
-import { catchUp, type KeptParts, takeStep } from './parts.ts'
-import { allCopies, allSizes, ownCopies, ownSizes } from './survey.ts'
-
-export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]
+import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
+import { inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
+import { allCopies, allSizes, ownCopies, ownFacts, ownSizes } from './survey.ts'
 
 export function carryOut(
-  o: KeptParts,
+  topics: KeptTopics,
   request: KeptRequest,
   context: RequestContext,
   authorizer: Authorizer
 ): Promise<KeptAnswers[keyof KeptAnswers]> {
+  const o = topics.parts
+  const checksReaders = authorizer.isEnabled && !request.allowsNewReaders
   switch (request.action) {
     case 'list':
       return list(o, name => authorizer.wouldAllow(context, 'DESCRIBE', 'TOPIC', name))
     case 'undelete':
-      return undelete(o, request, authorizer.isEnabled && !request.allowsNewReaders)
+      return undelete(o, request, checksReaders)
     case 'purge':
       return purge(o, request)
     case 'sizes':
       return ownSizes(o)
     case 'copies':
       return ownCopies(o, request.topicId ?? '', request.metadataEnd, request.acceptsLoss)
+    case 'inspect':
+      return inspect(o, request.name, checksReaders)
+    case 'claim':
+    case 'save':
+      return saveProgress(o, request.action, request)
+    case 'pause':
+      return pauseWrites(o, request)
+    case 'replace':
+      return replace(o, request, topics.keepingFor(context))
+    case 'facts':
+      return ownFacts(o, request.topicId ?? '', request.metadataEnd)
     default:
       throw new MoldauError('ERR_USAGE', 'this broker does not know the action')
   }
@@ -39,14 +52,15 @@ export function carryOut(
 async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise<KeptAnswers['list']> {
   const visible = keptTopics(o.metadata.image).filter(each => isVisible(each.name))
   const sizes = visible.length === 0 ? [] : await allSizes(o)
-  return visible.reverse().map(({ name, topicId, partitionCount, deletedMs, deletedBy }) => ({
+  return visible.reverse().map(({ name, topicId, partitionCount, deletedMs, deletedBy, isReplaced }) => ({
     name,
     topicId,
     partitions: partitionCount,
     bytes: sizes.reduce((sum, each) => sum + (each[topicId] ?? 0), 0),
     deletedMs,
     expiresMs: deletedMs + o.config.get('moldau.deleted.topics.retention.ms'),
-    deletedBy
+    deletedBy,
+    ...(isReplaced && { isReplaced })
   }))
 }
 
@@ -64,15 +78,13 @@ async function undelete(o: KeptParts, request: KeptRequest, checksReaders: boole
   }
   const { topicId, leaderEpoch } = kept
   if (checksReaders) checkReaders(o, kept, name)
+  if (checksReaders && isStagedName(name)) checkReaders(o, kept, finalName(name))
   const reports = await allCopies(o, topicId, request.acceptsLoss)
   const notes = [
     ...(await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss: request.acceptsLoss, reports }))
   ]
   await o.partitions.settled()
-  if (request.topicId === null && named.length > 1)
-    notes.push(
-      `this is the last of ${named.length} deleted topics of that name; 'moldau topic list --deleted' shows the others`
-    )
+  if (request.topicId === null && named.length > 1) notes.push(lastOfNameNote(named.length))
   return { name, topicId, notes }
 }
 

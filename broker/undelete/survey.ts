@@ -1,10 +1,12 @@
-// Asks the running brokers what they have of kept topics, and gives this broker's answers.
+// Asks the running brokers what they have of kept topics and know of paused ones, and gives this broker's answers.
+
 import type { CopiesReport, KeptAnswers, KeptCopy } from '../../protocol/cluster/kept-topics.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { isActive } from '../../replication/controller/decision.ts'
 import { isKept } from '../../replication/metadata/kept-topics.ts'
+import { PAUSED_WRITES, pausesOf } from '../../replication/metadata/replacements.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
 import { linkTo } from '../controller/links.ts'
@@ -12,7 +14,7 @@ import { whenShown } from '../controller/shown.ts'
 import type { KeptParts } from './parts.ts'
 
 const READ_AT_ONCE = 16
-const TIMEOUTS_MS = { sizes: 2000, copies: 10_000 }
+const TIMEOUTS_MS = { sizes: 2000, copies: 10_000, facts: 1000 }
 
 export async function ownSizes({ catalog, partitions }: KeptParts): Promise<KeptAnswers['sizes']> {
   await partitions.keptLogsClosed()
@@ -59,6 +61,28 @@ export async function ownCopies(
 async function setAside(member: Catalog, topicId: Uuid, partition: number): Promise<void> {
   const renamed = await member.parts.kept.setAside(topicId, partition, place => member.pathFor(place, 'stray'))
   if (renamed !== null) member.parts.reports.setAside(renamed)
+}
+
+/** Answers only when this broker has applied the pause, which is below `metadataEnd`. */
+export async function ownFacts(o: KeptParts, topicId: Uuid, metadataEnd: Offset): Promise<KeptAnswers['facts']> {
+  await whenShown(o, metadataEnd)
+  const topic = o.metadata.image.topicsById.get(topicId)
+  const isPaused = pausesOf(o.metadata.image, PAUSED_WRITES).has(topicId)
+  const stableEnds = (topic && isPaused ? topic.partitions : []).flatMap(({ leaderEpoch }, index) => {
+    const { partition } = o.partitions.locate(null, topicId, index)
+    if (partition?.leaderEpoch !== leaderEpoch || !partition.clientRules.pausesWrites) return []
+    return partition.lastStableOffset === partition.logEndOffset ? [[index, partition.logEndOffset] as const] : []
+  })
+  return {
+    stableEnds,
+    awaitsMembers: topic !== undefined && o.awaitsMembers(topic.name),
+    isDiskLow: o.catalog.online.some(each => each.diskSpace.isLow)
+  }
+}
+
+export function allFacts(o: KeptParts, topicId: Uuid): Promise<KeptAnswers['facts'][]> {
+  const metadataEnd = o.metadata.endOffset
+  return askAll(o, { action: 'facts', topicId, metadataEnd }, () => ownFacts(o, topicId, metadataEnd))
 }
 
 export function allSizes(o: KeptParts): Promise<KeptAnswers['sizes'][]> {

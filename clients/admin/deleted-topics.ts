@@ -20,25 +20,26 @@ export interface Undeletion extends DeletedName {
 type AnyBroker = Pick<Requests, 'any'>
 
 export function deletedTopics(remote: AnyBroker): Promise<KeptAnswers['list']> {
-  return ask(remote, 'list', { name: '' }, '')
+  return askAboutDeleted(remote, 'list', { name: '' }, '')
 }
 
 export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<KeptAnswers['undelete']> {
   const { name, newName = name } = wanted
   const rights =
     newName === name ? `DELETE and CREATE on ${name}` : `DELETE and READ on ${name}, and CREATE on ${newName}`
-  return ask(remote, 'undelete', wanted, rights)
+  return askAboutDeleted(remote, 'undelete', wanted, rights)
 }
 
 /** Returns how many deleted topics are erased. */
 export async function purgeTopic(remote: AnyBroker, wanted: DeletedName): Promise<number> {
-  return (await ask(remote, 'purge', wanted, `DELETE on ${wanted.name}`)).count
+  return (await askAboutDeleted(remote, 'purge', wanted, `DELETE on ${wanted.name}`)).count
 }
 
-async function ask<Action extends keyof KeptAnswers>(
+/** `rights` says what the user needs. */
+export async function askAboutDeleted<Action extends keyof KeptAnswers>(
   remote: AnyBroker,
   action: Action,
-  wanted: Undeletion,
+  wanted: Undeletion & { readonly details?: Buffer },
   rights: string
 ): Promise<KeptAnswers[Action]> {
   const what = action === 'list' ? 'deleted topics' : `topic ${wanted.name}`
@@ -60,6 +61,10 @@ async function ask<Action extends keyof KeptAnswers>(
   if (answer === undefined)
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without soft delete')
   if (answer.failure === null) return JSON.parse(answer.report.toString())
+  // A broker that is stopping counts as one that is gone.
+  if (answer.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', answer.message)
+  if (answer.failure === 'ERR_USAGE' && action === 'inspect')
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker cannot replace a topic; upgrade it')
   throw new MoldauError(
     answer.failure === 'ERR_UNKNOWN_NAME' ? answer.failure : 'ERR_REQUEST_FAILED',
     `${what}: ${answer.message}`

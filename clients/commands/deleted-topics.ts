@@ -1,9 +1,11 @@
 // moldau topic undelete, purge and list --deleted, and what follows moldau topic delete.
+
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
-import { deletedTopics, purgeTopic, undeleteTopic } from '../admin/deleted-topics.ts'
+import { deletedTopics, purgeTopic } from '../admin/deleted-topics.ts'
 import { ageText, bytesText, plural } from '../admin/quantities.ts'
+import { undeleteOrReplace } from '../admin/replace/undelete.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from './base/confirm.ts'
 import {
@@ -14,10 +16,13 @@ import {
   withRemote
 } from './base/connection-flags.ts'
 import { note, printJson, printLine, printTable } from './base/print.ts'
+import { printReplaced } from './store/restore-output.ts'
+import { watchedUntilSignal } from './store/watch.ts'
 
 interface UndeleteFlags extends ConnectionFlags {
   readonly as?: string
   readonly id?: string
+  readonly replace?: boolean
   readonly acceptLoss?: boolean
   readonly allowNewReaders?: boolean
 }
@@ -26,6 +31,10 @@ export function defineUndelete(command: Command): void {
   withConnection(command)
     .description('Recover a soft-deleted topic, with its records, settings and group offsets.')
     .argument('<TOPIC>')
+    .option(
+      '--replace',
+      'take the place of a topic that has the name, and append its records; clients can keep running'
+    )
     .option('--as <NAME>', 'recover the topic under this name')
     .option('--id <ID>', "an id from 'topic list --deleted' (default: the last deleted topic of that name)")
     .option('--accept-loss', 'continue without records whose brokers or files are gone, and abort open transactions')
@@ -66,12 +75,13 @@ async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
     name,
     topicId: flags.id,
     newName: flags.as,
+    replaces: flags.replace,
     acceptsLoss: flags.acceptLoss,
     allowsNewReaders: flags.allowNewReaders
   }
-  const done = await withRemote(flags, remote => undeleteTopic(remote, wanted))
+  const done = await withRemote(flags, remote => watchedUntilSignal(watch => undeleteOrReplace(remote, wanted, watch)))
   printLine(`undeleted ${name}${done.name === name ? '' : ` as ${done.name}`}`)
-  for (const each of done.notes) note(each)
+  printReplaced(done)
 }
 
 async function purge(

@@ -1,5 +1,7 @@
 // What tools, brokers and the controller tell each other about deleted topics that can still be undeleted.
+
 import type { BrokerId, LeaderEpoch, Offset, TimestampMs, Uuid } from '../types.ts'
+import type { ReplacementAnswers } from './replacement.ts'
 
 export interface Deleter {
   readonly principal: string
@@ -16,6 +18,8 @@ export interface ListedKeptTopic {
   readonly deletedMs: TimestampMs
   readonly expiresMs: TimestampMs
   readonly deletedBy: Deleter
+  /** Present if a recovered topic has taken its place. */
+  readonly isReplaced?: boolean
 }
 
 export interface OpenTransaction {
@@ -43,11 +47,15 @@ export interface CopiesReport {
 }
 
 /** The report for each action. Only brokers ask for `sizes` and `copies`. */
-export interface KeptAnswers {
+export interface KeptAnswers extends ReplacementAnswers {
   /** The last deletion comes first. */
   readonly list: readonly ListedKeptTopic[]
   readonly undelete: { readonly name: string; readonly topicId: Uuid; readonly notes: readonly string[] }
   readonly purge: { readonly count: number }
   readonly sizes: Readonly<Record<Uuid, number>>
   readonly copies: CopiesReport
+}
+
+export function lastOfNameNote(count: number): string {
+  return `this is the last of ${count} deleted topics of that name; 'moldau topic list --deleted' shows the others`
 }

@@ -85,8 +85,10 @@ export const describeCluster = api({
       newName: text.orNull().default(null),
       acceptsLoss: bool,
       allowsNewReaders: bool,
-      /** For `copies`: how far the broker must have read the metadata. */
-      metadataEnd: i64
+      /** For `copies` and `facts`: how far the broker must have read the metadata. */
+      metadataEnd: i64,
+      /** ReplacementDetails, as JSON. */
+      details: bytes.tag(0, 0)
     }).tag(1060, 0),
     /** At most one replica of the responding broker that is to be copied again. A query only asks for its state. */
     rebuildRequest: array({ topic: text, partition: i32, isQuery: bool }).tag(1065, 0),

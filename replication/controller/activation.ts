@@ -15,6 +15,7 @@ import {
   KNOWS_MIRRORS,
   MOVES_MIRRORS,
   ORDERS_QUEUES,
+  REPLACES_TOPICS,
   runsKafka
 } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
@@ -148,6 +149,7 @@ export function controllerFeatures(isBroker: boolean): Registration['features'] 
     MOVES_MIRRORS,
     KEEPS_TOPICS,
     ORDERS_QUEUES,
+    REPLACES_TOPICS,
     ...(isBroker ? [] : [WITHOUT_BROKER])
   ]
 }

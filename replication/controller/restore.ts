@@ -1,6 +1,7 @@
 // The steps in which a broker restores a back-up into an empty cluster. Each can be repeated, also by two brokers at once,
 // and none but the first is taken unless a restore of the cluster or of one topic is in progress.
 // Users, ACLs and quotas that the cluster has stay.
+
 import type { Acl } from '../../protocol/acls.ts'
 import { INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -22,6 +23,7 @@ import {
 } from '../metadata/store-state.ts'
 import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs/configs.ts'
 import { type Decision, type Outcome, type Rules, recordFor } from './decision.ts'
+import { takeoverRecords } from './deletions/kept-entries.ts'
 import { cancelledStoreDeletion } from './deletions/store-deletions.ts'
 import { storeRecord } from './object-store/store-state.ts'
 import { oldNodeRefusal } from './object-store/tiering-checks.ts'
@@ -142,7 +144,7 @@ function isOfCopiedTopic(image: MetadataImage, step: RestoreStep): boolean {
 export function newTopicRefusals(image: MetadataImage, name: string): string[] {
   if (restoreOf(image) !== null) return ['the restore of this cluster is unfinished; repeat it first']
   if (image.topicsByName.has(name) || INTERNAL_TOPICS.has(name))
-    return [`topic ${name} exists; choose another name with --as`]
+    return [`topic ${name} exists; choose another name with --as, or add --replace to take its place`]
   const refusal = topicNameRefusal(name)
   return refusal === null ? [] : [refusal]
 }
@@ -196,8 +198,8 @@ function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): 
   const { name, topicId, partitionCount, replicationFactor, leaderEpoch } = topic
   if (image.topicsById.has(topicId)) return NOTHING
   if (isKept(image, topicId)) return refuse(`topic ${name} was deleted, and is still retained; undelete or purge it`)
-  if (image.topicsByName.has(name))
-    return refuse(`topic ${name} was created during the restore; stop the clients that create it, and delete it`)
+  const advice = restoreOf(image) === null ? 'add --replace' : 'stop the clients that create it, and delete it'
+  if (image.topicsByName.has(name)) return refuse(`topic ${name} was created during the restore; ${advice}`)
   const cancelled = cancelledStoreDeletion(image, topicId)
   if (cancelled === null) return refuse(`the objects of topic ${name} are being deleted`)
   const configs = Object.entries(topic.settings).map(([name, value]) => ({ name, value }))
@@ -207,8 +209,12 @@ function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): 
   const withEpoch = (each: MetadataRecord): MetadataRecord =>
     each.type === 'PartitionRecord' ? { ...each, record: { ...each.record, leaderEpoch } } : each
   const [reason] = response.flatMap(reasonsOf)
+  const takeover = restoreOf(image) === null ? takeoverRecords(image, topic, leaderEpoch, rules.voters) : []
   return reason === undefined
-    ? { records: [...records.map(withEpoch), ...cancelled, ...failoverRecords(image, topic)], response: [] }
+    ? {
+        records: [...takeover, ...records.map(withEpoch), ...cancelled, ...failoverRecords(image, topic)],
+        response: []
+      }
     : refuse(`topic ${name}: ${reason}`)
 }
 

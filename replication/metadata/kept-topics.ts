@@ -38,6 +38,8 @@ export interface KeptTopic {
   /** False while `deletedMs` is from a node that is only a controller, which does not compare its clock with others. */
   readonly isTimeAgreed: boolean
   readonly deletedBy: Deleter
+  /** Present if a recovered topic has taken its place. */
+  readonly isReplaced?: boolean
 }
 
 export type KeptLayout = Pick<Partition, 'replicas' | 'directories' | 'addingReplicas' | 'removingReplicas'> & {
@@ -77,10 +79,14 @@ export function keptTopics(image: MetadataImage): KeptTopic[] {
 
 /** The topic must be kept. */
 export function keptDetailsOf(image: MetadataImage, topicId: Uuid): KeptDetails {
-  const entries = image.configs(KEPT_RESOURCE, detailsResource(topicId))
-  let json = ''
-  for (let piece = 0; entries.has(pieceName(piece)); piece++) json += entries.get(pieceName(piece))
-  return JSON.parse(json)
+  return JSON.parse(joinedPieces(image, detailsResource(topicId)))
+}
+
+export function joinedPieces(image: MetadataImage, resource: string): string {
+  const entries = image.configs(KEPT_RESOURCE, resource)
+  let text = ''
+  for (let piece = 0; entries.has(pieceName(piece)); piece++) text += entries.get(pieceName(piece))
+  return text
 }
 
 /** True for a commit, false for an abort, and null if neither is recorded. */

@@ -15,6 +15,7 @@ import {
   NO_LEADER_EPOCH,
   NO_TIMESTAMP,
   partitionLeaderEpoch,
+  producerId,
   setBaseOffset,
   setPartitionLeaderEpoch,
   sizeInBytes,
@@ -43,6 +44,8 @@ export interface AppendOptions {
   readonly nowMs: TimestampMs
   /** True if write/validate.ts has already accepted the batch. */
   readonly isValid?: boolean
+  /** Before this leader epoch, producers may have written to another log of this name. */
+  readonly takeoverEpoch?: LeaderEpoch
 }
 
 export type { RecordError }
@@ -104,7 +107,8 @@ function appendClientBatch(log: LogState, records: Buffer, o: AppendOptions): Ap
 function appendBatch(log: LogState, batch: Buffer, o: AppendOptions): AppendResult {
   const verdict = checkProducer(log, batch, o.origin)
   const isLogAppendTime = timestampTypeOf(batch, 0) === 'LogAppendTime'
-  if (verdict.kind === 'refused') return refused(verdict.errorCode, verdict.errorMessage)
+  if (verdict.kind === 'refused' && !followsTakeover(log, batch, verdict.errorCode, o))
+    return refused(verdict.errorCode, verdict.errorMessage)
   if (verdict.kind === 'duplicate') {
     const { baseOffset, lastOffset, timestamp } = verdict
     return { kind: 'duplicate', baseOffset, lastOffset, logAppendTimeMs: isLogAppendTime ? timestamp : -1 }
@@ -126,6 +130,20 @@ function appendBatch(log: LogState, batch: Buffer, o: AppendOptions): AppendResu
     logAppendTimeMs: isLogAppendTime ? timestamp : -1,
     bytes: batch.length
   }
+}
+
+/** Whether the batch was refused only for sequence numbers that its producer may have used in that other log. */
+function followsTakeover(
+  log: LogState,
+  batch: Buffer,
+  errorCode: number,
+  { takeoverEpoch = -1 }: AppendOptions
+): boolean {
+  if (errorCode !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) return false
+  const producer = log.producers.get(producerId(batch, 0))
+  const last = producer?.batches.at(-1)
+  if (producer === undefined || last === undefined || producer.currentTxnFirstOffset >= 0) return false
+  return (log.epochs.epochForOffset(last.lastOffset) ?? -1) < takeoverEpoch
 }
 
 function updateProducer(log: LogState, batch: Buffer): void {

@@ -1,5 +1,6 @@
 // Leads all brokers through the steps of a cut, checks that they were the leaders, and writes the cut's document. The live
 // broker with the lowest id does this. If two believe that they are this one, only one gets the cut's number.
+import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
@@ -114,6 +115,7 @@ export class CutTaker {
     const brokers = [...metadata.image.brokers.values()].filter(each => !each.fenced).map(each => each.brokerId)
     const cutId = random.uuid()
     const kept = keptTopics(metadata.image)
+    const staged = [...metadata.image.topicsByName.keys()].filter(isStagedName)
     let hasEnded = false
     const check = (): void => {
       if (hasEnded || this.#isStopped) throw notNow('the snapshot was abandoned')
@@ -145,6 +147,8 @@ export class CutTaker {
       // Its groups may have been read without their positions in it.
       const undeleted = kept.find(each => metadata.image.topicsById.has(each.topicId))
       if (undeleted) throw notNow(`topic ${undeleted.name} was undeleted meanwhile`)
+      const renamed = staged.find(name => !metadata.image.topicsByName.has(name))
+      if (renamed) throw notNow(`topic ${renamed} was renamed meanwhile`)
       const saved = await askAll<SavedSections>({ kind: 'save', number, claim: claim.name, isFull })
       check()
       await this.#write({ store, claim, number, takenMs, isFull }, cluster, saved)

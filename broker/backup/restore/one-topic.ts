@@ -1,7 +1,9 @@
 // Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
+
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import { newTopicRefusals } from '../../../replication/controller/restore.ts'
-import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
+import { storeDeletionOf, storeDeletions } from '../../../replication/metadata/store-deletions.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { changeDeletion } from '../history/deleted-topics.ts'
@@ -12,7 +14,7 @@ import type { SavedCluster } from '../stored/cluster.ts'
 import { purgedTopicIds, readCutDocument, readSection } from '../stored/cuts.ts'
 import { type ChosenCut, cutsUpTo, isInHistory, openCut } from './chosen-cut.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
-import { findTopics } from './source.ts'
+import { type FoundTopic, findTopics } from './source.ts'
 import { createTopic, refuse } from './steps.ts'
 import { Transfer } from './transfer.ts'
 
@@ -31,14 +33,7 @@ export async function restoreTopic(
     throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
   await tiering.state.catchUp()
   const store = await tiering.access.openForWriting()
-  const { cut, damage } = await cutWith(o, store, options, job)
-  const cluster = {
-    ...cut.cluster,
-    topics: cut.cluster.topics.filter(each => each.name === options.topic),
-    resources: []
-  }
-  const [found] = await findTopics({ store, cluster, cut, job, laterUploads: null })
-  if (found === undefined) throw new MoldauError('ERR_REQUEST_FAILED', `topic ${options.topic} was purged`)
+  const { cut, cluster, found, damage, earlierMs } = await chosenSource(o, store, options, job)
   const topicId = random.uuid()
   const target = {
     image: metadata.image,
@@ -46,7 +41,14 @@ export async function restoreTopic(
     nowMs: expiryMs(dataClock),
     keepsExpired
   }
-  const { topics, notes, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], [], target)
+  const saved = cut.groups.map(group => ({
+    ...group,
+    topics: group.topics.filter(each => each.topicId === found.topicId).map(each => ({ ...each, topicId }))
+  }))
+  const { topics, groups, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], saved, target)
+  const notes = [...plan.notes]
+  if (earlierMs !== null)
+    notes.push(`an earlier topic of this name was deleted; for that one, add --at ${new Date(earlierMs).toISOString()}`)
   const losses = damage === null ? plan.losses : [`a later snapshot cannot be read: ${damage}`, ...plan.losses]
   const { coverage, restored } = topics[0]!
   const refusals = [
@@ -55,7 +57,15 @@ export async function restoreTopic(
     ...plan.refusals,
     ...(losses.length > 0 && !acceptsLosses ? [LOSS_REFUSAL] : [])
   ]
-  const report = { cutMs: cut.name.takenMs, topic: coverage, notes, losses, refusals }
+  const report = {
+    cutMs: cut.name.takenMs,
+    topic: coverage,
+    originalId: found.topicId,
+    groups,
+    notes,
+    losses,
+    refusals
+  }
   if (isPreview) return report
   refuse(refusals)
   await changeDeletion(o, topicId, null, {
@@ -70,13 +80,64 @@ export async function restoreTopic(
   return report
 }
 
-/** The newest readable cut up to the wanted time that has the topic. */
+interface Source {
+  readonly cut: ChosenCut
+  /** Has only this topic. */
+  readonly cluster: SavedCluster
+  readonly found: FoundTopic
+  /** Why a later cut cannot be read, or null. */
+  readonly damage: string | null
+}
+
+/** Running clients create a deleted topic again. Unless a time is given, such a topic is passed over if it was never
+ *  written to. `earlierMs` is the time of the last cut with an earlier topic of the name. */
+async function chosenSource(
+  o: BackupParts,
+  store: ObjectStore,
+  options: TopicRestoreOptions,
+  job: Job
+): Promise<Source & { earlierMs: TimestampMs | null }> {
+  const deleted = [...storeDeletions(o.metadata.image)].filter(([, each]) => each.name === options.topic)
+  const passed = new Set<Uuid>()
+  let source = await sourceOf(o, store, options, job, passed)
+  for (;;) {
+    passed.add(source.found.topicId)
+    const mayHaveEarlier = options.atMs === undefined && deleted.some(([topicId]) => !passed.has(topicId))
+    const earlier = mayHaveEarlier ? await sourceOf(o, store, options, job, passed).catch(noneIfAbsent) : null
+    const isUnused = source.found.partitions.every(each => each.endOffset === 0 && !each.tail?.pieces.length)
+    if (earlier === null || !isUnused) return { ...source, earlierMs: earlier?.cut.name.takenMs ?? null }
+    source = earlier
+  }
+}
+
+function noneIfAbsent(error: unknown): null {
+  if (isFailure(error, 'ERR_REQUEST_FAILED') || isFailure(error, 'ERR_REMOTE_CORRUPT')) return null
+  throw error
+}
+
+async function sourceOf(
+  o: BackupParts,
+  store: ObjectStore,
+  options: TopicRestoreOptions,
+  job: Job,
+  passed: ReadonlySet<Uuid>
+): Promise<Source> {
+  const { cut, damage } = await cutWith(o, store, options, job, passed)
+  const topics = cut.cluster.topics.filter(each => each.name === options.topic)
+  const cluster = { ...cut.cluster, topics, resources: [] }
+  const [found] = await findTopics({ store, cluster, cut, job, laterUploads: null })
+  if (found === undefined) throw new MoldauError('ERR_REQUEST_FAILED', `topic ${options.topic} was purged`)
+  return { cut, cluster, found, damage }
+}
+
+/** The newest readable cut up to the wanted time that has a topic of the name, other than those in `passed`. */
 async function cutWith(
   o: BackupParts,
   store: ObjectStore,
   { topic, atMs }: TopicRestoreOptions,
-  job: Job
-): Promise<{ cut: ChosenCut; damage: string | null }> {
+  job: Job,
+  passed: ReadonlySet<Uuid>
+): Promise<Pick<Source, 'cut' | 'damage'>> {
   const own = o.tiering.access.claim!
   const purged = await purgedTopicIds(store)
   const isPurged = (topicId: string): boolean =>
@@ -89,7 +150,7 @@ async function cutWith(
       const { cluster } = await readCutDocument(store, name)
       if (searched.has(cluster.pack)) continue
       const { topics } = await readSection<SavedCluster>(store, name, cluster)
-      if (topics.some(each => each.name === topic && !isPurged(each.topicId)))
+      if (topics.some(each => each.name === topic && !isPurged(each.topicId) && !passed.has(each.topicId)))
         return { cut: await openCut(store, name), damage }
       searched.add(cluster.pack)
     } catch (error) {

@@ -20,6 +20,8 @@ export interface Topics {
   readonly byId: ReadonlyMap<Uuid, Topic>
   /** Whether the topic is deleted, and can still be undeleted. */
   isKept(topicId: Uuid): boolean
+  /** Whether the topic was undeleted or restored under a name that another topic may have had. */
+  hasTakenOverName(topicId: Uuid): boolean
   /** Changes whenever a topic or the number of its partitions may have changed. */
   readonly version: number
   /** Changes whenever a topic or an ACL is created or deleted. */

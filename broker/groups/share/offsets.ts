@@ -1,5 +1,5 @@
 // AlterShareGroupOffsets and DeleteShareGroupOffsets (KIP-932). Both need a group without members, except for
-// the first offsets of a topic.
+// the first offsets of a topic, and for those of a staged topic.
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import type { deleteShareGroupOffsets } from '../../../protocol/messages/delete-share-group-offsets.ts'
@@ -14,6 +14,7 @@ import {
   type Failures,
   initialize,
   requireEmpty,
+  requireResettable,
   type TopicStart
 } from './partition-states.ts'
 import type { ShareGroupState } from './state.ts'
@@ -48,7 +49,11 @@ export function alterOffsets(
     })
     return { topicName, topicId: topic?.topicId, partitions: results }
   })
-  if (!request.isInitial) requireEmpty(group)
+  if (!request.isInitial)
+    requireResettable(
+      group,
+      request.topics.map(each => each.topicName)
+    )
   return begin<ResponseDraft<Alter>>(group, context, async job => {
     const asked = Array.from(starts, ([topic, offsets]) => ({ topic, offsets }))
     const failures = await (request.isInitial ? setInitial(group, job, asked) : initialize(group, job, asked, 'reset'))

@@ -1,6 +1,7 @@
 // Asks the share coordinator to create and delete the states of a group's partitions. Before each call, the group
 // coordinator commits a record that lists the affected partitions. So after a failure, the group still lists every
 // state that may exist, and assigns no partition that lacks a state.
+import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { StateResult } from '../../shares/state/persister.ts'
@@ -97,7 +98,11 @@ export async function initialize(
   }
   if (remaining().length === 0) return failures
   const stateEpoch = await job.run(() => {
-    if (cause === 'reset') requireEmpty(group)
+    if (cause === 'reset')
+      requireResettable(
+        group,
+        starts.map(each => each.topic.name)
+      )
     // The share coordinator ignores an initialization unless its epoch is higher than the epoch of every earlier
     // initialization.
     if (cause === 'reset') raiseEpoch(group, 'its offsets were set', storedEpoch)
@@ -173,6 +178,11 @@ async function callForEach<K extends { readonly topicId: Uuid }>(
     })
     await Promise.all(calls)
   }
+}
+
+/** Members do not subscribe to staged topics. */
+export function requireResettable(group: ShareGroupState, topics: readonly string[]): void {
+  if (topics.length === 0 || !topics.every(isStagedName)) requireEmpty(group)
 }
 
 export function requireEmpty({ size, groupId }: ShareGroupState): void {

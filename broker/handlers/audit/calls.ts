@@ -111,13 +111,14 @@ function fieldsIn(json = ''): Record<string, unknown> {
 }
 
 function ofKeptTopic({ keptRequest: [asked] }: Request, response: Part): Attempt | null {
-  if (asked?.action !== 'undelete' && asked?.action !== 'purge') return null
+  if (asked === undefined || !['undelete', 'purge', 'replace'].includes(asked.action)) return null
   const result = response.keptResponse?.[0]
   const errorCode = codeOfCall(response, result, failure => REFUSALS.includes(failure))
   if (errorCode === null) return null
-  const { topicId = asked.topicId, count, notes } = fieldsIn(result?.report?.toString())
-  if (count === 0) return null
+  const { topicId = asked.topicId, count, notes, obstacle } = fieldsIn(result?.report?.toString())
+  if (count === 0 || obstacle) return null
   const { action, name, newName, acceptsLoss, allowsNewReaders } = asked
+  if (action === 'replace') return { resource: 'topic', name, action, details: { topicId }, errorCode }
   const details = action === 'purge' ? { topicId, count } : { topicId, newName, acceptsLoss, allowsNewReaders, notes }
   return { resource: 'topic', name, action, details, errorCode }
 }

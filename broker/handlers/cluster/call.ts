@@ -21,9 +21,9 @@ export const CALL_RIGHTS = {
   ),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE),
-  deleteTopic: on('TOPIC', 'DELETE', 'to undelete or purge it'),
+  deleteTopic: on('TOPIC', 'DELETE', 'to undelete, replace or purge it'),
   createTopic: on('TOPIC', 'CREATE', 'to undelete a topic under this name'),
-  readTopic: on('TOPIC', 'READ', 'to undelete it under another name'),
+  readTopic: on('TOPIC', 'READ', 'to undelete it under another name, or to replace it'),
   node: on(
     'CLUSTER',
     'CLUSTER_ACTION',

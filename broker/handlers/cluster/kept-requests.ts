@@ -1,10 +1,15 @@
 // The requests about deleted topics that are still kept.
+
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import { carryOut, type KeptRequest } from '../../undelete/requests.ts'
+import type { KeptRequest } from '../../undelete/parts.ts'
+import { carryOut } from '../../undelete/requests.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
+
+const OF_REPLACEMENT = ['inspect', 'claim', 'save', 'pause', 'replace']
 
 /** As in CreateTopics and DeleteTopics, the right on the cluster stands for that on every topic. */
 export function keptRightsFor(
@@ -14,14 +19,22 @@ export function keptRightsFor(
 ): readonly Needed[] {
   // The list has only the topics that the caller may describe.
   if (action === 'list') return []
-  if (action !== 'undelete' && action !== 'purge') return ['node']
-  const needed: Needed[] = []
+  const unlessOnCluster = (
+    operation: 'DELETE' | 'CREATE',
+    key: 'deleteTopic' | 'createTopic',
+    topic: string
+  ): Needed[] => (authorizer.wouldAllow(context, operation, 'CLUSTER', CLUSTER_NAME) ? [] : [{ key, name: topic }])
   // An undelete needs this too: it takes the kept topic from its owner, and may give it a name that the caller can delete.
-  if (!authorizer.wouldAllow(context, 'DELETE', 'CLUSTER', CLUSTER_NAME)) needed.push({ key: 'deleteTopic', name })
+  const needed = unlessOnCluster('DELETE', 'deleteTopic', name)
   if (action === 'purge') return needed
-  if (!authorizer.wouldAllow(context, 'CREATE', 'CLUSTER', CLUSTER_NAME))
-    needed.push({ key: 'createTopic', name: newName ?? name })
-  if (newName !== null && newName !== name) needed.push({ key: 'readTopic', name })
+  if (action === 'undelete') {
+    needed.push(...unlessOnCluster('CREATE', 'createTopic', newName ?? name))
+    if (newName !== null && newName !== name) needed.push({ key: 'readTopic', name })
+  } else if (OF_REPLACEMENT.includes(action)) {
+    const staged = stagedName(name)
+    needed.push(...unlessOnCluster('CREATE', 'createTopic', name), { key: 'readTopic', name })
+    needed.push(...unlessOnCluster('DELETE', 'deleteTopic', staged), { key: 'readTopic', name: staged })
+  } else return ['node']
   if (allowsNewReaders) needed.push('alter')
   return needed
 }
@@ -33,7 +46,7 @@ export async function keptResponseTo(
 ) {
   try {
     if (context.listener !== 'broker') throw new MoldauError('ERR_USAGE', 'this is a controller; connect to a broker')
-    const report = await carryOut(keptTopics.parts, request, context, authorizer)
+    const report = await carryOut(keptTopics, request, context, authorizer)
     return { failure: null, message: '', report: Buffer.from(JSON.stringify(report)) }
   } catch (error) {
     if (!isFailure(error)) throw error

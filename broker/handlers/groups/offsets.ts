@@ -1,4 +1,5 @@
 // The APIs for the committed offsets of groups. The right on the group is checked before the rights on topics.
+import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
@@ -39,7 +40,9 @@ export const onOffsetCommit = handler({
   },
   handle: (request, { apiVersion }, { metadata, groups }: Needs) =>
     commitKnownTopics(request.topics, apiVersion >= TOPIC_IDS_SINCE, metadata.image, topics =>
-      groups.commitOffsets({ ...request, topics }, apiVersion)
+      request.removeMembers && topics.every(each => isStagedName(each.name))
+        ? groups.commitBesideMembers({ ...request, topics }, apiVersion)
+        : groups.commitOffsets({ ...request, topics }, apiVersion)
     )
 })
 

@@ -338,7 +338,9 @@ function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): 
   const admission = services.kafkajs.writers.admit(partition, records as Buffer, context)
   if (admission !== ErrorCode.NONE) return fail(response, admission)
   const appendValid = appendOf(records as Buffer, sent, pending)
-  const check = partition.log.config.schemaChecks === undefined ? null : services.schemaChecks
+  // A staged topic gets records that another topic has accepted, and its name has no subjects.
+  const isUnchecked = partition.log.config.schemaChecks === undefined || partition.clientRules.isStaged
+  const check = isUnchecked ? null : services.schemaChecks
   try {
     const result = appendFromClient(partition, records as Buffer, services.clock, appendValid, check)
     return result instanceof Promise

@@ -7,6 +7,7 @@ import { strict as assert } from 'node:assert'
 import type { RemoteLog } from '../../../protocol/cluster/remote-log.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailedAssertion, isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { producerId } from '../../../protocol/records/batch.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { CopySource, LogVersion } from '../../../replication/gap-rule.ts'
 import {
@@ -21,6 +22,7 @@ import {
   step
 } from '../../../replication/leader.ts'
 import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
+import { type ClientRules, USUAL_RULES } from '../../../replication/metadata/replacements.ts'
 import type { AppendResult, Log, RemoteEnd } from '../../../storage/log/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Traffic } from '../../runtime/load.ts'
@@ -97,6 +99,7 @@ export class Partition {
   readonly followers = new Waiters()
   #commitListeners: Set<() => void> | null = null
   #mirror: string | null = null
+  #clientRules = USUAL_RULES
   /** Where the log ended when this leader last aborted the transactions of a mirror. */
   mirrorEndOffset: Offset = 0
   /** True once this process has been in the in-sync set with this log, which proves that the disk was not outdated. */
@@ -160,6 +163,16 @@ export class Partition {
       if (!isFailure(error, 'ERR_LOG_OFFLINE')) throw error
     }
     this.mirrorEndOffset = this.log.logEndOffset
+  }
+
+  get clientRules(): ClientRules {
+    return this.#clientRules
+  }
+
+  clientRulesChanged(rules: ClientRules): void {
+    const resumesReads = this.#clientRules.pausesReads && !rules.pausesReads
+    this.#clientRules = rules
+    if (resumesReads) this.consumers.endWaits()
   }
 
   get isLeader(): boolean {
@@ -418,14 +431,24 @@ export class Partition {
       const errorMessage = readOnlyMessage(this.topicPartition.topic, this.#mirror)
       return { kind: 'refused', errorCode: ErrorCode.POLICY_VIOLATION, errorMessage, recordErrors: [] }
     }
+    const { pausesWrites, takeoverEpoch } = this.#clientRules
+    if (pausesWrites && origin === 'client' && !this.#continuesTransaction(records)) {
+      const errorMessage = `topic ${this.topicPartition.topic} is being replaced`
+      return { kind: 'refused', errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage, recordErrors: [] }
+    }
     const result = this.log.appendAsLeader(records, {
       leaderEpoch: this.#leaderEpoch,
       origin,
       nowMs: this.#o.clock.nowMs(),
-      isValid
+      isValid,
+      takeoverEpoch
     })
     if (result.kind === 'appended') this.#appended(result.bytes)
     return result
+  }
+
+  #continuesTransaction(batch: Buffer): boolean {
+    return (this.log.producers.get(producerId(batch, 0))?.currentTxnFirstOffset ?? -1) >= 0
   }
 
   /** Appends checked batches that have their offsets and this leader epoch. Throws ERR_LOG_OFFLINE. */

@@ -38,7 +38,8 @@ export class SnapshotSchedule {
    *  limit. */
   #isNeeded = false
   #timer: Timer | null = null
-  /** A snapshot has to cover the last undelete. Kafka or an older release would replay the deletion, and delete the files. */
+  /** A snapshot has to cover the last undelete or rename. Kafka or an older release would replay the deletion, and
+   *  delete the files. */
   #undeleteEnd: Offset = 0
 
   constructor(o: SnapshotScheduleOptions) {
@@ -47,7 +48,8 @@ export class SnapshotSchedule {
     this.#endOffset = o.snapshotEndOffset
     this.#lastMs = o.clock.monotonicMs()
     o.cache.onChange((image, delta) => {
-      if (noLongerKept(image, delta).some(each => image.topicsById.has(each))) this.#undeleteEnd = o.cache.endOffset
+      const deleted = [...noLongerKept(image, delta), ...delta.deletedTopics.keys()]
+      if (deleted.some(each => image.topicsById.has(each))) this.#undeleteEnd = o.cache.endOffset
     })
     o.log.snapshots.onDamaged(() => {
       this.#isNeeded = true

@@ -26,6 +26,10 @@ const RIGHTS: Readonly<Record<string, string>> = {
   backup: 'one of the permissions ALTER and DESCRIBE_CONFIGS'
 }
 
+export function checkGoesOn({ signal }: Watch): void {
+  if (signal?.aborted) throw new MoldauError('ERR_CLOSED', 'interrupted')
+}
+
 /** Throws ERR_CLOSED after `signal`. */
 export async function storeJob<Report>(remote: Remote, request: StoreRequest, watch: Watch = {}): Promise<Report> {
   const { atMs, takesAllRecords, topic, as, isFull, ...fields } = request

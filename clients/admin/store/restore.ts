@@ -1,5 +1,6 @@
 // Leads a cluster through a restore: a broker creates the topics, their leaders take the records from the store, the
 // offsets of the groups are committed from here, and a broker adds the users and rights. All of it can be repeated.
+
 import type {
   FinishedRestore,
   GroupOffsets,
@@ -12,12 +13,13 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
-import type { Offset } from '../../../protocol/types.ts'
+import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { pause } from '../../pause.ts'
 import { hasErrorCode, mayPass, type Remote, ResponseError } from '../../remote/remote.ts'
 import { setShareOffsets } from '../../remote/share-offsets.ts'
 import { END, keyOf, offsetsAt } from '../../remote/topics.ts'
-import { brokerReports, storeJob, type Watch } from './jobs.ts'
+import { brokerReports, checkGoesOn, storeJob, type Watch } from './jobs.ts'
 
 const GROUPS_AT_ONCE = 16
 /** Keeps the batch of one commit below max.message.bytes. */
@@ -26,6 +28,14 @@ const OFFSETS_PER_COMMIT = 200
 const LEADERS_WAIT_MS = 1000
 const WAITS_NOTED = 30
 const PAUSE_MS = 100
+
+/** End offsets by `keyOf`. The offsets of groups are lowered to them. */
+type Ends = ReadonlyMap<string, Offset>
+const NO_ENDS: Ends = new Map()
+
+interface Commit extends Omit<GroupOffsets, 'offsets'> {
+  readonly offsets: readonly Omit<GroupOffsets['offsets'][number], 'isLowered'>[]
+}
 
 export function previewRestore(
   remote: Remote,
@@ -42,40 +52,49 @@ export async function restore(
 ): Promise<RestoreReport | FinishedRestore> {
   const report = await storeJob<RestoreReport | FinishedRestore>(remote, { action: 'topics', ...options }, watch)
   if (report.state === 'finished') return report
-  const ends = await endsOnceLed(remote, report, watch)
-  for (let from = 0; from < report.groups.length; from += GROUPS_AT_ONCE) {
-    checkGoesOn(watch)
-    watch.onProgress?.(`committing the offsets of group ${from + 1} of ${report.groups.length}`)
-    await Promise.all(report.groups.slice(from, from + GROUPS_AT_ONCE).map(group => setOffsets(remote, group, ends)))
-  }
+  const ends = await endsOnceLed(remote, restoredPartitions(report.topics), watch)
+  await setAllOffsets(remote, report.groups, ends, watch)
   await storeJob(remote, { action: 'finish', ...options }, watch)
   return report
 }
 
-/** Resolves when the new topic can be read. */
+/** Resolves when the new topic can be read. Under its old name, the groups get their offsets back. */
 export async function restoreTopic(
   remote: Remote,
   options: TopicRestoreOptions,
   watch: Watch = {}
 ): Promise<TopicRestoreReport> {
   const report = await storeJob<TopicRestoreReport>(remote, { action: 'one-topic', ...options }, watch)
-  await endsOnceLed(remote, { topics: [report.topic] }, watch)
-  return report
+  const led = () => endsOnceLed(remote, restoredPartitions([report.topic]), watch)
+  // Running groups need their offsets before the topic can be read. But lost objects may lower its end.
+  const ends = options.acceptsLosses ? await led() : NO_ENDS
+  const groups = options.as === options.topic ? (report.groups ?? []) : []
+  const failures = await severalAtOnce(GROUPS_AT_ONCE, groups, group => trySetOffsets(remote, group, ends))
+  await led()
+  return { ...report, notes: [...report.notes, ...failures.flat()] }
 }
 
-function checkGoesOn({ signal }: Watch): void {
-  if (signal?.aborted) throw new MoldauError('ERR_CLOSED', 'interrupted')
+/** A restore needs no permissions on groups, so a refusal becomes a note. */
+async function trySetOffsets(remote: Remote, group: GroupOffsets, ends: Ends): Promise<string[]> {
+  try {
+    await setOffsets(remote, group, ends)
+    return []
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    const offsets = group.offsets.map(each => `${each.offset} in partition ${each.partition}`).join(', ')
+    return [`group ${group.groupId} did not get its offsets (${error.message}); use 'moldau group seek': ${offsets}`]
+  }
+}
+
+function restoredPartitions(topics: RestoreReport['topics']): TopicPartition[] {
+  return topics.flatMap(({ name, source, partitions }) =>
+    source === 'none' ? [] : partitions.map(({ partition }) => ({ topic: name, partition }))
+  )
 }
 
 /** Waits without a limit, because a leader reads all of a partition that is not tiered before it answers. */
-async function endsOnceLed(
-  remote: Remote,
-  { topics }: Pick<RestoreReport, 'topics'>,
-  watch: Watch
-): Promise<ReadonlyMap<string, Offset>> {
-  const queries = topics.flatMap(({ name, source, partitions }) =>
-    source === 'none' ? [] : partitions.map(({ partition }) => ({ topic: name, partition, timestamp: END }))
-  )
+export async function endsOnceLed(remote: Remote, partitions: readonly TopicPartition[], watch: Watch): Promise<Ends> {
+  const queries = partitions.map(each => ({ ...each, timestamp: END }))
   const impatient = await remote.another({ apiTimeoutMs: LEADERS_WAIT_MS, onWait: () => {} })
   try {
     for (let waits = 1; ; waits++) {
@@ -85,7 +104,7 @@ async function endsOnceLed(
       } catch (error) {
         // Another broker may not know the topics yet.
         if (!mayPass(error) && !isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
-        const text = `waiting for the leaders to read from the object store: ${(error as Error).message}`
+        const text = `waiting for the leaders to have the records: ${(error as Error).message}`
         watch.onProgress?.(text)
         if (waits === WAITS_NOTED) watch.onWait?.(`${text}; if they cannot, the brokers log leadership-delayed`)
       }
@@ -104,7 +123,20 @@ async function endsOnceLed(
   }
 }
 
-async function setOffsets(remote: Remote, group: GroupOffsets, ends: ReadonlyMap<string, Offset>): Promise<void> {
+export async function setAllOffsets(
+  remote: Remote,
+  groups: readonly Commit[],
+  ends = NO_ENDS,
+  watch: Watch = {}
+): Promise<void> {
+  for (let from = 0; from < groups.length; from += GROUPS_AT_ONCE) {
+    checkGoesOn(watch)
+    watch.onProgress?.(`committing the offsets of group ${from + 1} of ${groups.length}`)
+    await Promise.all(groups.slice(from, from + GROUPS_AT_ONCE).map(group => setOffsets(remote, group, ends)))
+  }
+}
+
+export async function setOffsets(remote: Remote, group: Commit, ends = NO_ENDS): Promise<void> {
   const { groupId, isShare } = group
   const offsets = group.offsets.map(each => ({
     ...each,
@@ -125,7 +157,7 @@ async function setOffsets(remote: Remote, group: GroupOffsets, ends: ReadonlyMap
 }
 
 /** Members that have joined too early are removed, and begin again at these offsets. */
-async function commit(remote: Remote, groupId: string, offsets: GroupOffsets['offsets']): Promise<void> {
+async function commit(remote: Remote, groupId: string, offsets: Commit['offsets']): Promise<void> {
   const topics = Array.from(
     groupedBy(offsets, each => each.topic),
     ([name, some]) => ({

@@ -5,15 +5,13 @@ import type {
   FinishedRestore,
   RestoreOptions,
   RestoreReport,
-  TopicRestoreOptions,
-  TopicRestoreReport
+  TopicRestoreOptions
 } from '../../../broker/backup/reports.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { parseStoreUrl } from '../../../storage/store/address.ts'
-import { ageText, bytesText, plural } from '../../admin/quantities.ts'
-import { storeJob } from '../../admin/store/jobs.ts'
-import { previewRestore, restore, restoreTopic } from '../../admin/store/restore.ts'
+import { ageText, plural } from '../../admin/quantities.ts'
+import { previewRestore, restore } from '../../admin/store/restore.ts'
 import { timeText } from '../../records/record-format.ts'
 import { parsePlace } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -27,7 +25,9 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
-import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
+import { note, printable, printJson, printLine } from '../base/print.ts'
+import { endWithoutChange, printPartitions, secondText } from './restore-output.ts'
+import { restoreAndReplace, restoreAsNew } from './restore-topic.ts'
 import { watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
@@ -35,6 +35,8 @@ interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly topic?: string
   readonly as?: string
   readonly at?: string
+  readonly replace?: boolean
+  readonly dropUntil?: string
   readonly allRecords?: boolean
   readonly dryRun?: boolean
   readonly takeOver?: boolean
@@ -50,12 +52,14 @@ the objects are copied to it, and URL is only read. To resume an interrupted
 restore, run the command again.
 
 With --topic, a running cluster restores one topic from its own backup history
-as a new topic.
+as a new topic. With --replace, that topic takes the place of the existing one
+while producers and consumers run, and gets the records written since.
 
 Examples:
   moldau restore --from s3://bucket/prod --dry-run
   moldau restore --from file:///mnt/moldau --take-over
-  moldau restore --topic prices --at 2h --as prices-before`
+  moldau restore --topic prices --at 2h --as prices-before
+  moldau restore --topic prices --at 2h --replace --drop-until 1h`
 
 export function define(command: Command): void {
   withOutput(withConnection(command))
@@ -68,6 +72,8 @@ export function define(command: Command): void {
       ])
     )
     .option('--as <NAME>', 'the name of the new topic; default: the original name')
+    .option('--replace', 'take the place of the topic that has the name, and append its later records')
+    .option('--drop-until <TIME>', 'with --replace: leave out the later records before a time, an age or now')
     .option('--at <TIME>', 'use the newest backup snapshot up to a time (2026-12-18T09:00) or an age (2h)')
     .addOption(new Option('--all-records', 'also restore records uploaded after the newest snapshot').conflicts('at'))
     .option('--dry-run', 'only show what would be restored')
@@ -84,13 +90,16 @@ async function run(flags: Flags): Promise<void> {
   const common = {
     keepsExpired: keepExpired,
     acceptsLosses: acceptLosses,
-    atMs: flags.at === undefined ? undefined : parseAt(flags.at)
+    atMs: flags.at === undefined ? undefined : parseTime('--at', flags.at)
   }
+  if (flags.dropUntil !== undefined && !flags.replace)
+    throw new MoldauError('ERR_USAGE', '--drop-until needs --replace')
   if (flags.topic !== undefined)
     return await runForTopic(flags, { ...common, topic: flags.topic, as: flags.as ?? flags.topic })
   if (from === undefined)
     throw new MoldauError('ERR_USAGE', 'name a store with --from URL, or a topic with --topic NAME')
   if (flags.as !== undefined) throw new MoldauError('ERR_USAGE', '--as needs --topic')
+  if (flags.replace) throw new MoldauError('ERR_USAGE', '--replace needs --topic')
   checkUrl(from)
   const options = { ...common, from, takesOver: takeOver, takesAllRecords: flags.allRecords }
   const isJson = flags.output === 'json'
@@ -116,37 +125,19 @@ async function run(flags: Flags): Promise<void> {
 }
 
 async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<void> {
-  const { topic, as } = options
-  const isJson = flags.output === 'json'
-  await withRemote(flags, async remote => {
-    const preview = await watched(null, watch =>
-      storeJob<TopicRestoreReport>(remote, { action: 'preview-one-topic', ...options }, watch)
-    )
-    const { cutMs, refusals } = preview
-    if (!isJson) {
-      printLine(`${printable(topic)} in the snapshot of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
-      printPartitions([preview.topic])
-      for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
-    }
-    if (flags.dryRun || refusals.length > 0) return endWithoutChange(preview, isJson)
-    await confirm(flags, () => ({ lines: [], question: `Create ${printable(as)} in ${clusterText(remote, flags)}?` }))
-    const report = await watched(null, watch => restoreTopic(remote, { ...options, atMs: cutMs }, watch))
-    if (isJson) return printJson({ isChanged: true, ...report })
-    printLine(printable(`restored ${topic} as ${as}`))
-    note(printable(`restart idempotent producers of the earlier topic before they write to ${as}`))
-  })
+  if (!flags.replace) return await withRemote(flags, remote => restoreAsNew(remote, flags, options))
+  const { topic, as, at, dropUntil } = flags
+  const given = Object.entries({ topic, as, at, 'drop-until': dropUntil }).filter(([, value]) => value !== undefined)
+  const command = `restore ${given.map(([name, value]) => `--${name} ${value}`).join(' ')} --replace`
+  const dropsUntil =
+    dropUntil === undefined ? null : ({ kind: 'time', timestamp: parseTime('--drop-until', dropUntil) } as const)
+  await withRemote(flags, remote => restoreAndReplace(remote, flags, { ...options, command, dropsUntil }))
 }
 
-function endWithoutChange(preview: Pick<RestoreReport, 'refusals'>, isJson: boolean): void {
-  if (isJson) printJson({ isChanged: false, ...preview })
-  if (preview.refusals.length > 0) throw new MoldauError('ERR_REQUEST_FAILED', preview.refusals.join('\n'))
-  if (!isJson) note('nothing was changed')
-}
-
-function parseAt(text: string): TimestampMs {
+function parseTime(flag: string, text: string): TimestampMs {
   const refusal = new MoldauError(
     'ERR_USAGE',
-    `--at needs a time (2026-12-18T09:00), an age (2h) or now, not '${text}'`
+    `${flag} needs a time (2026-12-18T09:00), an age (2h) or now, not '${text}'`
   )
   if (text === 'now') return Number.MAX_SAFE_INTEGER
   const place = /^\d/.test(text) ? parsePlace(text) : null
@@ -195,36 +186,9 @@ function printPreview(report: RestoreReport): void {
   for (const line of [...report.notes, ...report.losses]) printLine(printable(line))
 }
 
-function printPartitions(topics: RestoreReport['topics']): void {
-  const rows = topics.flatMap(({ name, source, partitions }) =>
-    source === 'none'
-      ? []
-      : partitions.map(({ partition, startOffset, endOffset, sizeInBytes, newestRecordMs, expiredOffset }) => {
-          const upTo = newestRecordMs === null ? null : secondText(newestRecordMs)
-          return [
-            name,
-            partition,
-            source,
-            startOffset,
-            endOffset,
-            bytesText(sizeInBytes),
-            upTo,
-            expiredOffset - startOffset
-          ]
-        })
-  )
-  if (rows.length > 0)
-    printTable(['TOPIC', 'PARTITION', 'KIND', 'START', 'END', 'SIZE', 'COVERED UP TO', 'EXPIRED'], rows)
-}
-
 function contentsText({ topics, groups, users, acls, quotas }: RestoreReport): string {
   const counts = { topic: topics.length, group: groups.length, user: users, ACL: acls, quota: quotas }
   return Object.entries(counts)
     .map(([noun, count]) => plural(count, noun))
     .join(', ')
-}
-
-/** Not for the time of a cut, which needs its milliseconds so that `--at` chooses the same one. */
-function secondText(ms: number): string {
-  return timeText(ms).replace(/\.\d+Z$/, 'Z')
 }

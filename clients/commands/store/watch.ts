@@ -1,5 +1,7 @@
 // What the commands for the object store share: the progress line of a broker's work.
+
 import type { Watch } from '../../admin/store/jobs.ts'
+import { interrupts } from '../base/interrupt.ts'
 import { note, printable } from '../base/print.ts'
 import { Progress } from '../base/progress.ts'
 
@@ -13,5 +15,17 @@ export async function watched<T>(signal: AbortSignal | null, work: (watch: Watch
     return await work({ onProgress, onWait: note, ...(signal && { signal }) })
   } finally {
     progress.stop()
+  }
+}
+
+/** The first Ctrl-C lets the work save its progress. */
+export async function watchedUntilSignal<T>(work: (watch: Watch) => Promise<T>): Promise<T> {
+  const interrupt = interrupts()
+  try {
+    return await watched(interrupt.signal, work)
+  } catch (error) {
+    if (interrupt.exitCode === null) throw error
+    note(printable((error as Error).message))
+    process.exit(interrupt.exitCode)
   }
 }

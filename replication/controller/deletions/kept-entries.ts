@@ -1,6 +1,7 @@
 // The records that begin and end the keeping of a deleted topic (../../metadata/kept-topics.ts).
+import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
-import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import {
   aclsOfTopic,
@@ -12,13 +13,15 @@ import {
   type KeptDetails,
   type KeptLayout,
   type KeptTopic,
+  keptTopics,
   OF_TOPICS,
   pieceName,
   uncleanName
 } from '../../metadata/kept-topics.ts'
 import type { Topic } from '../../metadata/partition.ts'
-import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout } from '../../metadata/programs.ts'
+import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
+import { NAME_REUSED, PAUSED_READS, stagingResource, TAKEOVER_EPOCH } from '../../metadata/replacements.ts'
 import { recordFor } from '../decision.ts'
 
 const PROTECTION = 'moldau.deletion.protection'
@@ -27,7 +30,7 @@ const PIECE_LENGTH = 30_000
 /** The entries of one request must fit into one batch. */
 const REQUEST_LENGTH_MAX = 4_000_000
 
-export interface Keeping extends Pick<KeptTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy'> {
+export interface Keeping extends Pick<KeptTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy' | 'isReplaced'> {
   readonly topicsMax: number
 }
 
@@ -80,16 +83,40 @@ export function keepingRecords(
     if (length + summary.length + details.length > REQUEST_LENGTH_MAX) return droppingRecords(image, topicId)
     count++
     length += summary.length + details.length
-    const pieces = Array.from({ length: Math.ceil(details.length / PIECE_LENGTH) }, (_, at) =>
-      keptRecord(
-        image,
-        detailsResource(topicId),
-        pieceName(at),
-        details.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH)
-      )
-    )
-    return [...pieces, keptRecord(image, OF_TOPICS, topicId, summary)]
+    return [...pieceRecords(image, detailsResource(topicId), details), keptRecord(image, OF_TOPICS, topicId, summary)]
   })
+}
+
+/** The text must be ASCII. */
+export function pieceRecords(image: MetadataImage, resource: string, text: string): MetadataRecord[] {
+  return Array.from({ length: Math.ceil(text.length / PIECE_LENGTH) }, (_, at) =>
+    keptRecord(image, resource, pieceName(at), text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH))
+  )
+}
+
+/** For the batch that removes these topics: marks the kept topics whose names they have had. */
+export function reusedNameRecords(image: MetadataImage, topics: readonly Topic[]): MetadataRecord[] {
+  const names = new Set(topics.map(each => each.name))
+  return keptTopics(image)
+    .filter(each => names.has(each.name))
+    .map(each => detailsResource(each.topicId))
+    .filter(resource => !image.configs(KEPT_RESOURCE, resource).has(NAME_REUSED))
+    .map(resource => keptRecord(image, resource, NAME_REUSED, 'true'))
+}
+
+/** For the batch that gives a topic with records a name under which clients may have used another topic. All its
+ *  partitions must begin `leaderEpoch`. None while a node would not end the pause. */
+export function takeoverRecords(
+  image: MetadataImage,
+  { topicId, name }: Pick<Topic, 'topicId' | 'name'>,
+  leaderEpoch: LeaderEpoch,
+  voters: readonly BrokerId[]
+): MetadataRecord[] {
+  if (isStagedName(name) || nodeWithout(REPLACES_TOPICS, image, voters) !== null) return []
+  return [
+    keptRecord(image, endingsResource(topicId), TAKEOVER_EPOCH, String(leaderEpoch)),
+    keptRecord(image, PAUSED_READS, topicId, String(leaderEpoch))
+  ]
 }
 
 /** Each character takes one byte, and the text can be cut anywhere. */
@@ -114,7 +141,8 @@ function detailsOf(image: MetadataImage, topic: Topic): KeptDetails {
 
 /** Removes all entries of a topic. Unless the same batch creates it, the brokers then delete its files. */
 export function droppingRecords(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
-  const removals = [detailsResource(topicId), endingsResource(topicId)].flatMap(each => removalsOf(image, each))
+  const resources = [detailsResource(topicId), endingsResource(topicId), stagingResource(topicId)]
+  const removals = resources.flatMap(each => removalsOf(image, each))
   return isKept(image, topicId) ? [keptRecord(image, OF_TOPICS, topicId, null), ...removals] : removals
 }
 
@@ -132,7 +160,7 @@ export function uncleanReturnRecords(image: MetadataImage, brokerId: BrokerId): 
     .map(resource => keptRecord(image, resource, uncleanName(brokerId), 'true'))
 }
 
-function removalsOf(image: MetadataImage, resource: string): MetadataRecord[] {
+export function removalsOf(image: MetadataImage, resource: string): MetadataRecord[] {
   return Array.from(image.configs(KEPT_RESOURCE, resource).keys(), name => keptRecord(image, resource, name, null))
 }
 

@@ -30,7 +30,13 @@ import {
   recordFor,
   refused
 } from '../decision.ts'
-import { type Keeping, keepingRecords, protectionRefusal, protectionSettingRefusal } from '../deletions/kept-entries.ts'
+import {
+  type Keeping,
+  keepingRecords,
+  protectionRefusal,
+  protectionSettingRefusal,
+  reusedNameRecords
+} from '../deletions/kept-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
@@ -320,7 +326,8 @@ export function decideDeleteTopics(
     return { name: found.name, topicId: found.topicId, ...DONE }
   })
   const deleted = Array.from(doomed, topicId => image.topicsById.get(topicId)!)
-  return { records: keepingRecords(image, deleted, keeping, rules.voters).concat(records), response }
+  const entries = [...reusedNameRecords(image, deleted), ...keepingRecords(image, deleted, keeping, rules.voters)]
+  return { records: entries.concat(records), response }
 }
 
 export function mirrorEntryRemovals(image: MetadataImage, topicId: Uuid): MetadataRecord[] {

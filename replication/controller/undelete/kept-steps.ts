@@ -1,4 +1,5 @@
 // The steps by which brokers change kept topics. Each can be repeated, also by two brokers at once.
+
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
@@ -18,13 +19,16 @@ import { storeDeletions } from '../../metadata/store-deletions.ts'
 import type { Decision, Rules } from '../decision.ts'
 import { droppingRecords, keepingRefusal, keptRecord } from '../deletions/kept-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
-import { decideUndelete, type KeptOutcome, refusedStep, type Undelete } from './undelete.ts'
+import { decideReplacementStep, decideResume, type ReplacementStep, type Resume } from './replace.ts'
+import { decideUndelete, type KeptOutcome, refusedStep, takenStep, type Undelete } from './undelete.ts'
 
 /** A late step must not apply to a later deletion of the same topic. */
 type Deletions = readonly Pick<KeptTopic, 'topicId' | 'leaderEpoch'>[]
 
 export type KeptStep =
   | ({ readonly kind: 'undelete' } & Undelete)
+  | ReplacementStep
+  | Resume
   | { readonly kind: 'purge'; readonly name: string; readonly topicIds: readonly Uuid[] }
   | { readonly kind: 'drop'; readonly topics: Deletions }
   | { readonly kind: 'set-time'; readonly topics: Deletions; readonly deletedMs: TimestampMs }
@@ -43,6 +47,7 @@ export function parseKeptStep(json: Buffer): KeptStep {
   try {
     const step = JSON.parse(json.toString())
     if (Array.isArray(step.topics ?? step.topicIds ?? step.reports)) return step
+    if (typeof (step.kind === 'resume' ? step.topicId : step.stagedId) === 'string') return step
   } catch (cause) {
     throw new MoldauError('ERR_MALFORMED', 'the step is not a JSON object', { cause })
   }
@@ -61,6 +66,13 @@ export function decideKeptStep(image: MetadataImage, step: KeptStep, rules: Rule
   switch (step.kind) {
     case 'undelete':
       return decideUndelete(image, step, rules)
+    case 'claim':
+    case 'save':
+    case 'pause':
+    case 'replace':
+      return decideReplacementStep(image, step, rules)
+    case 'resume':
+      return decideResume(image, step)
     case 'purge':
       return decidePurge(image, step.name, step.topicIds, rules)
     case 'drop':
@@ -97,7 +109,7 @@ function decidePurge(
     ...storeDeletionRecords(image, { topicId, name }, { isPurged: true })
   ])
   if (keepingRefusal(image, rules.voters) === null) records.push(...purgeMarks(image, purged))
-  return { records, response: { refusal: null, notes: [] } }
+  return takenStep(records)
 }
 
 function purgeMarks(image: MetadataImage, topicIds: readonly Uuid[]): MetadataRecord[] {
@@ -119,5 +131,5 @@ function forEach(
     const kept = keptTopicOf(image, topicId)
     return kept !== null && kept.leaderEpoch === leaderEpoch ? recordsOf(kept) : []
   })
-  return { records, response: { refusal: null, notes: [] } }
+  return takenStep(records)
 }

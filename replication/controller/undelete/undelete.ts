@@ -1,5 +1,6 @@
 // Creates a kept topic again, with its id and its settings. Each partition begins a new leader epoch, so a broker that has
 // missed both the deletion and the undelete sees an ordinary election.
+
 import type { CopiesReport, KeptCopy } from '../../../protocol/cluster/kept-topics.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
@@ -28,9 +29,10 @@ import {
   recordFieldsOf
 } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
+import { NAME_REUSED } from '../../metadata/replacements.ts'
 import { isUnassigned } from '../../metadata/replica-directory.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
-import { droppingRecords, keepingRefusal, keptRecord } from '../deletions/kept-entries.ts'
+import { droppingRecords, keepingRefusal, keptRecord, takeoverRecords } from '../deletions/kept-entries.ts'
 import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
@@ -72,14 +74,19 @@ export function refusedStep(refusal: string): Decision<KeptOutcome> {
   return { records: [], response: { refusal, notes: [] } }
 }
 
+export function takenStep(records: MetadataRecord[]): Decision<KeptOutcome> {
+  return { records, response: { refusal: null, notes: [] } }
+}
+
 export function decideUndelete(image: MetadataImage, step: Undelete, rules: Rules): Decision<KeptOutcome> {
   const { topicId, name } = step
   // A broker repeats a step whose answer was lost.
-  if (image.topicsById.get(topicId)?.name === name) return { records: [], response: { refusal: null, notes: [] } }
-  if (keptTopicOf(image, topicId)?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is no longer retained')
+  if (image.topicsById.get(topicId)?.name === name) return takenStep([])
+  const kept = keptTopicOf(image, topicId)
+  if (kept?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is no longer retained')
   if (image.topicsByName.has(name))
     return refusedStep(
-      `a topic ${name} exists; choose another name with --as, or delete that one and add --id ${topicId}`
+      `a topic ${name} exists; add --replace to take its place and keep its records while its producers and consumers run, or choose another name with --as`
     )
   const details = keptDetailsOf(image, topicId)
   const refusal =
@@ -91,15 +98,20 @@ export function decideUndelete(image: MetadataImage, step: Undelete, rules: Rule
   if (ofStore === null) return refusedStep('its records are being deleted from the object store')
 
   const answers = answersIn(image, step.reports)
-  const partitions = details.partitions.map((_, index) => undeletePartition(image, topicId, details, index, answers))
+  const leaderEpoch = details.partitions.reduce((max, [, epoch]) => Math.max(max, epoch), 0) + 1
+  const partitions = details.partitions.map((_, index) =>
+    undeletePartition(image, { topicId, leaderEpoch }, details, index, answers)
+  )
   const remarks = partitions.flatMap(each => each.remarks)
   const risks = linesOf(remarks.filter(each => each.isRisk))
   if (risks.length > 0 && !step.acceptsLoss)
     return refusedStep(`${risks.join('; ')}; try again later, or discard those records with --accept-loss`)
   const make = recordFor(image)
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
+  const isTakeover = name !== kept.name || image.configs(KEPT_RESOURCE, detailsResource(topicId)).has(NAME_REUSED)
   const records = [
     ...droppingRecords(image, topicId),
+    ...(isTakeover ? takeoverRecords(image, step, leaderEpoch, rules.voters) : []),
     ...ofStore,
     make('TopicRecord', { name, topicId }),
     ...details.settings.map(([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),
@@ -122,12 +134,12 @@ function answersIn({ brokers }: MetadataImage, reports: readonly CopiesReport[])
 
 function undeletePartition(
   image: MetadataImage,
-  topicId: Uuid,
+  { topicId, leaderEpoch }: { readonly topicId: Uuid; readonly leaderEpoch: LeaderEpoch },
   details: KeptDetails,
   index: number,
   answers: Answers
 ): { records: MetadataRecord[]; remarks: Remark[] } {
-  const [position, leaderEpoch, partitionEpoch, uncleanEpoch] = details.partitions[index]!
+  const [position, , partitionEpoch, uncleanEpoch] = details.partitions[index]!
   const { complete, ...layout } = details.layouts[position]!
   const before = { ...newPartition(layout.replicas, complete, layout.directories), ...layout }
   const replicas = layout.replicas.map(id => replicaOf(image, topicId, before, id, index, answers.get(id)))
@@ -141,9 +153,9 @@ function undeletePartition(
     isr: isr.map(each => each.brokerId),
     leader: leader?.brokerId ?? NO_LEADER,
     leaderRecoveryState: isUnclean ? RECOVERING : RECOVERED,
-    leaderEpoch: leaderEpoch + 1,
+    leaderEpoch,
     partitionEpoch: partitionEpoch + 1,
-    uncleanEpoch: isUnclean || isInDoubt ? leaderEpoch + 1 : uncleanEpoch
+    uncleanEpoch: isUnclean || isInDoubt ? leaderEpoch : uncleanEpoch
   }
   const records = [recordFor(image)('PartitionRecord', recordFieldsOf(topicId, index, partition))]
   const remarks: Remark[] = []

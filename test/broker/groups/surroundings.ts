@@ -16,6 +16,7 @@ export class TestSurroundings implements Surroundings {
     byName: new Map<string, Topic>(),
     byId: new Map<Uuid, Topic>(),
     isKept: () => false,
+    hasTakenOverName: () => false,
     version: 0,
     namesVersion: 0
   }

@@ -35,6 +35,21 @@ test('neither another name nor a later ACL opens a deleted topic', async t => {
   shows(t, JSON.parse(await ask(admin, 'undelete', { allowsNewReaders: true })), { name: 'secret', notes: [] })
 })
 
+test('a replacement needs rights on both names, and its temporary name opens nothing', async t => {
+  const { admin, alice } = await securedCluster(t, 1)
+  const manages = (name: string) => ['CREATE', 'DELETE', 'READ'].map(each => aclOf(`${each} TOPIC`, name))
+  for (const name of ['secret', 'secret.moldau-staged']) {
+    await setAcls(admin, manages(name))
+    for (const action of ['inspect', 'claim', 'save', 'pause', 'replace'])
+      t.equal(await ask(alice, action), 'TOPIC_AUTHORIZATION_FAILED', `${action} with rights on ${name}`)
+  }
+  t.match(await ask(admin, 'inspect'), /admit readers who cannot read secret/)
+  await setAcls(admin, manages('*'))
+  shows(t, JSON.parse(await ask(alice, 'inspect')), { present: null })
+  t.match(await ask(alice, 'pause', { details: Buffer.from('{"runId":7}') }), /invalid/)
+  t.equal(await ask(alice, 'facts'), 'CLUSTER_AUTHORIZATION_FAILED')
+})
+
 test('denials, addresses and names without ACLs count', async t => {
   const read = (more: Partial<Acl> = {}): Acl => aclOf('READ TOPIC', '*', more)
   const found = (before: Acl[], after: Acl[], allowsIfNoAcl = false) =>

@@ -100,12 +100,16 @@ test('a kept topic is also restored from the store, and the copy outlives the pu
   t.strictSame((await verify(site.remote, true)).problems, [])
   const changes = changesOf(site.all)
   for (const name of NAMES) await site.restoreTopic(name, name, atMs)
-  shows(t, changes().at(-1), {
-    resource: 'topic',
-    name: 'tiered',
-    action: 'restore-topic',
-    details: { from: 'tiered', atMs }
-  })
+  shows(
+    t,
+    changes().findLast(each => each.resource === 'topic'),
+    {
+      resource: 'topic',
+      name: 'tiered',
+      action: 'restore-topic',
+      details: { from: 'tiered', atMs }
+    }
+  )
   t.equal((await deletedTopics(site.remote)).length, NAMES.length)
   await undeleteTopic(site.remote, { name: 'plain', newName: 'old' })
   await purgeTopic(site.remote, { name: 'tiered' })

@@ -1,7 +1,9 @@
 // The routes under /api/deleted-topics.
+
 import { Type } from 'typebox'
 import { isFailure } from '../../../../protocol/failure.ts'
-import { deletedTopics, undeleteTopic } from '../../../admin/deleted-topics.ts'
+import { deletedTopics } from '../../../admin/deleted-topics.ts'
+import { undeleteOrReplace } from '../../../admin/replace/undelete.ts'
 import { DeletedTopicList, Undeleted, Undeletion } from '../../contract/deleted-topics.ts'
 import { type Route, route } from './route.ts'
 
@@ -30,7 +32,7 @@ export const deletedTopicRoutes: readonly Route[] = [
     response: Undeleted,
     handle: async ({ params, body }, cluster) => {
       const wanted = { name: params.topic, topicId: body.topicId, newName: body.as }
-      const { name, notes } = await undeleteTopic(await cluster.remote(), wanted)
+      const { name, notes } = await undeleteOrReplace(await cluster.remote(), wanted)
       return { topic: name, notes: [...notes] }
     }
   })

@@ -111,7 +111,10 @@ function Undelete({
     <Dialog title={`Undelete ${topic}`} onClose={onClose}>
       <form onSubmit={submit}>
         <p>The topic is recovered with its records, settings and group offsets.</p>
-        <Field label="Name" hint="Choose another one if a new topic has taken it">
+        <Field
+          label="Name"
+          hint="If a new topic with records has taken it, choose another one, or run the command with --replace"
+        >
           <input required autofocus spellcheck={false} value={name} onInput={inputOf(setName)} />
         </Field>
         {error !== null && <Problem text={error} />}

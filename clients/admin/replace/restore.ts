@@ -1,0 +1,116 @@
+// Restores a topic from the backup in the place of the topic that has its name.
+import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/backup/reports.ts'
+import { stagedName, type TopicIdentity } from '../../../protocol/cluster/replacement.ts'
+import { READ_COMMITTED } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
+import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
+import type { Place } from '../../ranges.ts'
+import { offsetsOf } from '../../remote/places.ts'
+import { type Remote, ResponseError } from '../../remote/remote.ts'
+import { leaderOf, topicsOf } from '../../remote/topics.ts'
+import { storeJob, type Watch } from '../store/jobs.ts'
+import { setAllOffsets } from '../store/restore.ts'
+import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
+import { type CopyRange, Requests } from './requests.ts'
+
+const FETCH_BY_NAME = 12
+const MARKER_BYTES_MAX = 1024 * 1024
+const STORE_WAIT_MS = 5000
+
+export interface ReplacingOptions extends TopicRestoreOptions {
+  /** See `Recovery.command`. */
+  readonly command: string
+  /** The records of the present topic before this place are not appended. */
+  readonly dropsUntil: Place | null
+}
+
+interface Origin {
+  readonly originalId: Uuid | undefined
+  /** Where the partitions end in the snapshot. */
+  readonly ends: readonly Offset[]
+  /** `dropsUntil` in the topic that had the name when the command began. */
+  readonly kept: { readonly topicId: Uuid; readonly from: readonly Offset[] } | null
+}
+
+/** The numbers count offsets after the snapshot. */
+export interface ReplacementPreview {
+  readonly appends: number
+  readonly drops: number
+}
+
+export async function previewReplacement(
+  remote: Remote,
+  options: ReplacingOptions,
+  { originalId, topic }: TopicRestoreReport
+): Promise<ReplacementPreview> {
+  const { present } = await new Requests(remote, { name: options.as }).inspect()
+  const bounds = await boundsOfAll(remote, options.as, present?.partitionCount ?? 0)
+  const kept = await keptPart(remote, options)
+  const preview = { appends: 0, drops: 0 }
+  for (const { partition, start, end } of bounds) {
+    const restoredEnd = present?.topicId === originalId ? (topic.partitions[partition]?.endOffset ?? 0) : 0
+    const first = Math.max(start, restoredEnd)
+    const from = Math.max(first, kept?.from[partition] ?? 0)
+    preview.drops += from - first
+    preview.appends += Math.max(0, end - from)
+  }
+  return preview
+}
+
+export async function restoreInPlace(outer: Remote, options: ReplacingOptions, watch: Watch = {}): Promise<Replaced> {
+  const { command, dropsUntil: _, ...asked } = options
+  const name = options.as
+  const stage = async (remote: Remote): Promise<Origin> => {
+    const kept = await keptPart(remote, options)
+    const request = { action: 'one-topic', ...asked, as: stagedName(name) } as const
+    const { originalId, topic, groups = [] } = await storeJob<TopicRestoreReport>(remote, request, watch)
+    await setAllOffsets(remote, groups)
+    return { originalId, ends: topic.partitions.map(each => each.endOffset), kept }
+  }
+  const rangeOf = (remote: Remote, origin: Origin, present: TopicIdentity, bases: readonly Offset[]) =>
+    rangeAfterSnapshot(remote, stagedName(name), origin, present, bases)
+  return await replaceTopic(outer, { name, command, stage, rangeOf }, watch)
+}
+
+async function keptPart(remote: Remote, { as: name, dropsUntil }: ReplacingOptions): Promise<Origin['kept']> {
+  if (dropsUntil === null) return null
+  const { present } = await new Requests(remote, { name }).inspect()
+  if (present === null) return null
+  const bounds = await boundsOfAll(remote, name, present.partitionCount)
+  return { topicId: present.topicId, from: await offsetsOf(remote, dropsUntil, bounds) }
+}
+
+async function rangeAfterSnapshot(
+  remote: Remote,
+  staged: string,
+  { originalId, ends, kept }: Origin,
+  present: TopicIdentity,
+  bases: readonly Offset[]
+): Promise<Pick<CopyRange, 'from' | 'sharedEnds'>> {
+  const keptFrom = kept?.topicId === present.topicId ? kept.from : []
+  if (present.topicId !== originalId) return { from: keptFrom, sharedEnds: null }
+  // The staged topic ends earlier if objects are lost, and later by the markers that abort open transactions.
+  const sharedEnds = bases.map((base, partition) => Math.min(base, ends[partition] ?? 0))
+  const from: Offset[] = []
+  for (let partition = 0; partition < present.partitionCount; partition++) {
+    const end = sharedEnds[partition] ?? 0
+    const hasMarkers = end < (bases[partition] ?? 0)
+    const first = hasMarkers ? await remote.persist(() => firstAborted(remote, { topic: staged, partition }, end)) : end
+    from.push(Math.max(first, keptFrom[partition] ?? 0))
+  }
+  return { from, sharedEnds }
+}
+
+/** Where the first of the transactions begins whose markers follow `end`. The present topic may have committed them. */
+async function firstAborted(remote: Remote, { topic, partition }: TopicPartition, end: Offset): Promise<Offset> {
+  const [info] = await topicsOf(remote, [topic])
+  const leader = leaderOf(new Map([[topic, info!]]), { topic, partition })
+  const topics = [{ topic, partitions: [{ partition, fetchOffset: end, partitionMaxBytes: MARKER_BYTES_MAX }] }]
+  const request = { maxWaitMs: STORE_WAIT_MS, minBytes: 1, isolationLevel: READ_COMMITTED, topics }
+  const response = await remote.to(leader, fetch, request, { upTo: FETCH_BY_NAME })
+  const fetched = response.responses[0]?.partitions[0]
+  if (!fetched?.records?.length)
+    throw new ResponseError(fetched?.errorCode || ErrorCode.REQUEST_TIMED_OUT, `topic ${topic}, partition ${partition}`)
+  return Math.min(end, ...(fetched.abortedTransactions ?? []).map(each => each.firstOffset))
+}

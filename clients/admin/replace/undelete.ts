@@ -1,0 +1,60 @@
+// Undeletes a topic under a name that running clients may have taken.
+import { type ListedKeptTopic, lastOfNameNote } from '../../../protocol/cluster/kept-topics.ts'
+import { stagedName } from '../../../protocol/cluster/replacement.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { Remote } from '../../remote/remote.ts'
+import { deletedTopics, type Undeletion, undeleteTopic } from '../deleted-topics.ts'
+import type { Watch } from '../store/jobs.ts'
+import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
+import { Requests } from './requests.ts'
+
+export interface Undeleted extends Replaced {
+  readonly name: string
+}
+
+/** Without `replaces`, only a topic of the old name that was never written to is replaced. A consumer creates such a
+ *  topic by asking for its metadata. */
+export async function undeleteOrReplace(
+  remote: Remote,
+  { replaces, ...wanted }: Undeletion & { readonly replaces?: boolean | undefined },
+  watch: Watch = {}
+): Promise<Undeleted> {
+  const { name, newName = name } = wanted
+  if (replaces) return await undeleteInPlace(remote, wanted, watch)
+  try {
+    return { ...(await undeleteTopic(remote, wanted)), appended: 0, replacedId: null }
+  } catch (error) {
+    const mayReplace = isFailure(error) && newName === name && (await isUnused(remote, name).catch(ignoreFailure))
+    if (!mayReplace) throw error
+    return await undeleteInPlace(remote, wanted, watch)
+  }
+}
+
+async function isUnused(remote: Remote, name: string): Promise<boolean> {
+  const { present } = await new Requests(remote, { name }).inspect()
+  return present !== null && (await boundsOfAll(remote, name, present.partitionCount)).every(each => each.end === 0)
+}
+
+async function undeleteInPlace(remote: Remote, wanted: Undeletion, watch: Watch): Promise<Undeleted> {
+  const { newName: name = wanted.name, topicId, allowsNewReaders } = wanted
+  const flags = [topicId && `--id=${topicId}`, name !== wanted.name && `--as ${name}`, '--replace']
+  const command = ['topic undelete', wanted.name, ...flags.filter(Boolean)].join(' ')
+  const notes: string[] = []
+  const stage = async (): Promise<null> => {
+    const named = (await deletedTopics(remote)).filter(each => each.name === wanted.name)
+    if (topicId === undefined && named.length > 1) notes.push(lastOfNameNote(named.length))
+    // With an id, the request can be repeated.
+    const request = { ...wanted, topicId: topicId ?? lastDeleted(named), newName: stagedName(name) }
+    notes.push(...(await remote.persist(() => undeleteTopic(remote, request))).notes)
+    return null
+  }
+  const replaced = await replaceTopic(remote, { name, allowsNewReaders, command, stage }, watch)
+  return { ...replaced, name, notes: [...notes, ...replaced.notes] }
+}
+
+/** A repeated command must not append the recovered topic to the one that it has replaced. */
+function lastDeleted([last]: readonly ListedKeptTopic[]): string | undefined {
+  if (!last?.isReplaced) return last?.topicId
+  const advice = "to recover a further one, take its --id from 'moldau topic list --deleted'"
+  throw new MoldauError('ERR_REQUEST_FAILED', `topic ${last.name} has been recovered already; ${advice}`)
+}

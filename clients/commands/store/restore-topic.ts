@@ -1,0 +1,74 @@
+// moldau restore --topic: brings one topic back from the backup history of the running cluster.
+import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/backup/reports.ts'
+import { stagedName } from '../../../protocol/cluster/replacement.ts'
+import { listed } from '../../../protocol/listing.ts'
+import { ageText, plural } from '../../admin/quantities.ts'
+import { Requests } from '../../admin/replace/requests.ts'
+import { previewReplacement, type ReplacingOptions, restoreInPlace } from '../../admin/replace/restore.ts'
+import { storeJob } from '../../admin/store/jobs.ts'
+import { restoreTopic } from '../../admin/store/restore.ts'
+import { timeText } from '../../records/record-format.ts'
+import type { Remote } from '../../remote/remote.ts'
+import { type ConfirmFlags, confirm } from '../base/confirm.ts'
+import { type ConnectionFlags, clusterText, type OutputFlags } from '../base/connection-flags.ts'
+import { note, printable, printJson, printLine } from '../base/print.ts'
+import { endWithoutChange, printPartitions, printReplaced } from './restore-output.ts'
+import { watched, watchedUntilSignal } from './watch.ts'
+
+const GROUPS_SHOWN = 10
+
+export interface TopicFlags extends ConnectionFlags, OutputFlags, ConfirmFlags {
+  readonly dryRun?: boolean
+}
+
+export async function restoreAsNew(remote: Remote, flags: TopicFlags, options: TopicRestoreOptions): Promise<void> {
+  const { topic, as } = options
+  const isJson = flags.output === 'json'
+  const preview = await previewOf(remote, options, isJson)
+  if (flags.dryRun || preview.refusals.length > 0) return endWithoutChange(preview, isJson)
+  await confirm(flags, () => ({ lines: [], question: `Create ${printable(as)} in ${clusterText(remote, flags)}?` }))
+  const report = await watched(null, watch => restoreTopic(remote, { ...options, atMs: preview.cutMs }, watch))
+  if (isJson) return printJson({ isChanged: true, ...report })
+  const groups = as === topic ? (report.groups ?? []).map(each => each.groupId) : []
+  printLine(printable(`restored ${topic} as ${as}`))
+  if (groups.length > 0)
+    note(printable(`these groups continue at their offsets in the snapshot: ${listed(groups, GROUPS_SHOWN)}`))
+  for (const line of report.notes) if (!preview.notes.includes(line)) note(printable(line))
+}
+
+export async function restoreAndReplace(remote: Remote, flags: TopicFlags, options: ReplacingOptions): Promise<void> {
+  const { command: _, dropsUntil: __, ...asked } = options
+  const { topic, as } = options
+  const isJson = flags.output === 'json'
+  const { staged } = await new Requests(remote, { name: as }).inspect()
+  const restored = staged === null ? await previewOf(remote, { ...asked, as: stagedName(as) }, isJson) : null
+  const preview = restored && { ...restored, ...(await previewReplacement(remote, options, restored)) }
+  if (preview === null) note(`an unfinished replacement has restored ${stagedName(as)} already`)
+  else if (!isJson)
+    printLine(`later records in ${as}: ${plural(preview.appends, 'offset')} to append, ${preview.drops} to drop`)
+  if (flags.dryRun || preview?.refusals.length) return endWithoutChange(preview ?? { refusals: [] }, isJson)
+  await confirm(flags, () => ({ lines: [], question: `Replace ${as} in ${clusterText(remote, flags)}?` }))
+  const atMs = preview?.cutMs ?? options.atMs
+  const replaced = await watchedUntilSignal(watch => restoreInPlace(remote, { ...options, atMs }, watch))
+  if (isJson)
+    return printJson({
+      isChanged: true,
+      ...preview,
+      ...replaced,
+      notes: [...(preview?.notes ?? []), ...replaced.notes]
+    })
+  printLine(printable(`restored ${topic} as ${as}`))
+  printReplaced(replaced)
+}
+
+async function previewOf(remote: Remote, options: TopicRestoreOptions, isJson: boolean): Promise<TopicRestoreReport> {
+  const preview = await watched(null, watch =>
+    storeJob<TopicRestoreReport>(remote, { action: 'preview-one-topic', ...options }, watch)
+  )
+  if (isJson) return preview
+  const { cutMs } = preview
+  printLine(`${printable(options.topic)} in the snapshot of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
+  printPartitions([preview.topic])
+  for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
+  return preview
+}

@@ -1,0 +1,131 @@
+// The steps by which a staged topic replaces the topic that has its final name. One batch deletes that topic and renames
+// the staged one, so the name never is free. Brokers apply a rename like a deletion and an undelete.
+import { finalName, isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
+import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import type { MetadataImage } from '../../metadata/image.ts'
+import { KEPT_RESOURCE } from '../../metadata/kept-topics.ts'
+import { writingMirrorOf } from '../../metadata/mirror-state.ts'
+import { NO_LEADER, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
+import { kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from '../../metadata/replacements.ts'
+import { type Decision, type Rules, recordFor } from '../decision.ts'
+import {
+  type Keeping,
+  keptRecord,
+  pieceRecords,
+  protectionRefusal,
+  removalsOf,
+  takeoverRecords
+} from '../deletions/kept-entries.ts'
+import { decideDeleteTopics, newNameRefusal } from '../topics/topics.ts'
+import { type KeptOutcome, refusedStep, takenStep } from './undelete.ts'
+
+interface OfRun {
+  readonly stagedId: Uuid
+  readonly runId: string
+}
+
+interface Replace extends OfRun {
+  readonly kind: 'replace'
+  readonly presentId: Uuid | null
+  /** Of the pause during which the present topic was found to be copied completely. */
+  readonly token: string
+  readonly keeping: Keeping | null
+}
+
+export type ReplacementStep =
+  | ({ readonly kind: 'claim' | 'save'; readonly progress: string } & OfRun)
+  | ({ readonly kind: 'pause'; readonly presentId: Uuid; readonly token: string } & OfRun)
+  | Replace
+
+export interface Resume {
+  readonly kind: 'resume'
+  readonly pause: PauseKind
+  readonly topicId: Uuid
+  readonly token: string
+}
+
+/** Why no topic can be put in the place of this one, or null. */
+export function replacementRefusal(image: MetadataImage, name: string, voters: readonly BrokerId[]): string | null {
+  const old = nodeWithout(REPLACES_TOPICS, image, voters)
+  if (old !== null)
+    return kafkaNodeRefusal(image, voters) ?? `${old} runs an older release; upgrade it, or unregister it`
+  if (isStagedName(name)) return `${name} is the name of a staged topic`
+  const present = image.topicsByName.get(name)
+  if (present === undefined || INTERNAL_TOPICS.has(name)) return newNameRefusal(image, name)
+  const mirror = writingMirrorOf(image, present.topicId)
+  return mirror === null ? protectionRefusal(image, name) : `mirror ${mirror} writes to ${name}`
+}
+
+export function decideResume(image: MetadataImage, { pause, topicId, token }: Resume): Decision<KeptOutcome> {
+  return takenStep(pausesOf(image, pause).get(topicId) === token ? [keptRecord(image, pause, topicId, null)] : [])
+}
+
+export function decideReplacementStep(
+  image: MetadataImage,
+  step: ReplacementStep,
+  rules: Rules
+): Decision<KeptOutcome> {
+  const staged = image.topicsById.get(step.stagedId)
+  if (staged === undefined) return refusedStep('the staged topic was deleted')
+  // A broker repeats a step whose answer was lost.
+  if (!isStagedName(staged.name)) return step.kind === 'replace' ? takenStep([]) : refusedStep('it is replaced already')
+  const resource = stagingResource(staged.topicId)
+  if (step.kind !== 'claim' && image.configs(KEPT_RESOURCE, resource).get(RUN_ID) !== step.runId)
+    return refusedStep('another command has taken over the replacement')
+  const name = finalName(staged.name)
+  const refusal = replacementRefusal(image, name, rules.voters)
+  if (refusal !== null) return refusedStep(refusal)
+  if ('progress' in step)
+    return takenStep([
+      ...removalsOf(image, resource),
+      keptRecord(image, resource, RUN_ID, step.runId),
+      ...pieceRecords(image, resource, step.progress)
+    ])
+  if ((image.topicsByName.get(name)?.topicId ?? null) !== step.presentId)
+    return refusedStep(`${name} was created or deleted meanwhile`)
+  if (step.kind === 'replace') return decideReplace(image, staged, step, rules)
+  return takenStep([keptRecord(image, PAUSED_WRITES, step.presentId, step.token)])
+}
+
+function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules: Rules): Decision<KeptOutcome> {
+  const { presentId, token, keeping } = step
+  if (staged.partitions.some(each => each.leader === NO_LEADER))
+    return refusedStep(`a partition of ${staged.name} has no leader`)
+  if (presentId === null) return takenStep(renamingRecords(image, staged, rules))
+  if (pausesOf(image, PAUSED_WRITES).get(presentId) !== token) return refusedStep('the pause of the writes has expired')
+  const asReplaced = keeping && { ...keeping, isReplaced: true }
+  const deletion = decideDeleteTopics(image, [{ name: null, topicId: presentId }], rules, undefined, asReplaced)
+  const failure = deletion.response.find(each => each.errorCode !== ErrorCode.NONE)
+  if (failure !== undefined) return refusedStep(failure.errorMessage ?? errorMessage(failure.errorCode))
+  return takenStep([
+    ...deletion.records,
+    keptRecord(image, PAUSED_WRITES, presentId, null),
+    ...renamingRecords(image, staged, rules)
+  ])
+}
+
+function renamingRecords(image: MetadataImage, staged: Topic, { voters }: Rules): MetadataRecord[] {
+  const { topicId, partitions } = staged
+  const name = finalName(staged.name)
+  // Clients ignore a leader whose epoch is below one that they know for the name.
+  const known = [...partitions, ...(image.topicsByName.get(name)?.partitions ?? [])]
+  const leaderEpoch = known.reduce((max, each) => Math.max(max, each.leaderEpoch), 0) + 1
+  const make = recordFor(image)
+  const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
+  const settings = [...image.configs(ResourceType.TOPIC, staged.name)]
+  return [
+    ...removalsOf(image, stagingResource(topicId)),
+    ...takeoverRecords(image, { topicId, name }, leaderEpoch, voters),
+    make('RemoveTopicRecord', { topicId }),
+    make('TopicRecord', { name, topicId }),
+    ...settings.map(([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),
+    ...partitions.map((each, index) => {
+      const renamed = { ...each, leaderEpoch, partitionEpoch: each.partitionEpoch + 1 }
+      return make('PartitionRecord', recordFieldsOf(topicId, index, renamed))
+    })
+  ]
+}

@@ -1,0 +1,57 @@
+// The entries for a name that passes from one topic to another while clients use it. Clients keep positions and sequence
+// numbers by name, and these do not fit the other topic. The entries have the resource type of kept-topics.ts.
+import { isStagedName } from '../../protocol/cluster/replacement.ts'
+import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
+import type { MetadataDelta } from './delta.ts'
+import type { MetadataImage } from './image.ts'
+import { endingsResource, KEPT_RESOURCE } from './kept-topics.ts'
+
+/** These resources have a token under the id of each paused topic. Each new pause has another token. */
+export const PAUSED_WRITES = 'paused-writes'
+export const PAUSED_READS = 'paused-reads'
+export type PauseKind = typeof PAUSED_WRITES | typeof PAUSED_READS
+
+/** Has the progress of the tool that fills a staged topic, in pieces, and RUN_ID. */
+export const stagingResource = (topicId: Uuid): string => `staging/${topicId}`
+export const RUN_ID = 'run'
+/** Among the details of a kept topic: another topic has had its name since the deletion. */
+export const NAME_REUSED = 'name-reused'
+/** Among the endings of a topic: the leader epoch in which it took over its name. */
+export const TAKEOVER_EPOCH = 'takeover-epoch'
+
+export interface ClientRules {
+  readonly isStaged: boolean
+  /** Consumers get no records. */
+  readonly pausesReads: boolean
+  /** Producers get a retriable error, unless they have an open transaction in the partition. */
+  readonly pausesWrites: boolean
+  /** -1 if the topic has not taken over its name from another one. */
+  readonly takeoverEpoch: LeaderEpoch
+}
+
+export const USUAL_RULES: ClientRules = { isStaged: false, pausesReads: false, pausesWrites: false, takeoverEpoch: -1 }
+
+export function clientRulesOf(image: MetadataImage, topicId: Uuid, name: string): ClientRules {
+  const isStaged = isStagedName(name)
+  const pausesReads = isStaged || pausesOf(image, PAUSED_READS).has(topicId)
+  // The partitions of a replaced topic stay open until the broker has applied its deletion.
+  const pausesWrites = pausesOf(image, PAUSED_WRITES).has(topicId) || !image.topicsById.has(topicId)
+  const takeoverEpoch = takeoverEpochOf(image, topicId)
+  const isUsual = !pausesReads && !pausesWrites && takeoverEpoch < 0
+  return isUsual ? USUAL_RULES : { isStaged, pausesReads, pausesWrites, takeoverEpoch }
+}
+
+export function pausesOf(image: MetadataImage, kind: PauseKind): ReadonlyMap<Uuid, string> {
+  return image.configs(KEPT_RESOURCE, kind)
+}
+
+export function takeoverEpochOf(image: MetadataImage, topicId: Uuid): LeaderEpoch {
+  return Number(image.configs(KEPT_RESOURCE, endingsResource(topicId)).get(TAKEOVER_EPOCH) ?? -1)
+}
+
+export function havePausesChanged({ configs }: MetadataDelta): boolean {
+  return configs.some(
+    ({ resourceType, resourceName }) =>
+      resourceType === KEPT_RESOURCE && (resourceName === PAUSED_WRITES || resourceName === PAUSED_READS)
+  )
+}
