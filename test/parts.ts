@@ -151,7 +151,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
   {
     name: 'operations',
     about: 'commands, rolling upgrades, object stores, the package and the manual',
-    tools: ['clients', 'java', 'compilers', 's3', 'prometheus'],
+    tools: ['clients', 'java', 'compilers', 's3'],
     budget: 810,
     ci: ['commands', 'installed', 'upgrade'],
     full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
@@ -175,7 +175,10 @@ function interop(suites: readonly string[], ...flags: string[]): Pick<Part, 'com
   return { command: `npm run --silent interop -- ${words.join(' ')}`, suites }
 }
 
-function partsOfGroup({ name, about, tools, budget, ci = [], full = [], release = [] }: SuiteGroup): Part[] {
+function partsOfGroup(group: SuiteGroup): Part[] {
+  const { name, about, budget, ci = [], full = [], release = [] } = group
+  // Every suite ends with the alert rules.
+  const tools = [...group.tools, 'prometheus']
   if (budget === undefined) return [{ name, sets: ['release'], about, tools, ...interop(release) }]
   // Each variant of `mixed` takes minutes, and is a separate part.
   const all = [...ci, ...full, ...release].filter(suite => suite !== 'mixed')
@@ -190,7 +193,7 @@ function partOfMixed(variant: string): Part {
     name: `mixed-${variant.toLowerCase().replace(/[ -]+/g, '-')}`,
     sets: ['release'],
     about: 'a cluster of both Kafka and moldau nodes',
-    tools: ['clients', 'java'],
+    tools: ['clients', 'java', 'prometheus'],
     ...interop(['mixed'], `--check '${variant}'`)
   }
 }
@@ -203,7 +206,7 @@ const SUITE_PARTS: readonly Part[] = [
     sets: ['ci'],
     about: 'some suites with real clients',
     budget: 310,
-    tools: ['clients', 'java'],
+    tools: ['clients', 'java', 'prometheus'],
     ...interop(CI_SUITES, '--fast')
   },
   ...SUITE_GROUPS.flatMap(partsOfGroup),

@@ -4,16 +4,15 @@ import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
+import { type AbortedStart, isAborted } from '../../protocol/records/aborted.ts'
 import {
   BATCH_HEADER_BYTES,
   baseOffset,
   isControl,
-  isTransactional,
   lastOffset,
   lastOffsetDelta,
   maxTimestamp,
   NO_TIMESTAMP,
-  producerId,
   recordCount
 } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
@@ -70,17 +69,16 @@ export function fromLeader(link: ReplicaLink, { topic, partition }: TopicPartiti
   }
 }
 
-function firstIn(
+export function firstIn(
   batch: Buffer | null | undefined,
   from: Offset,
-  aborted: readonly { readonly producerId: number; readonly firstOffset: Offset }[]
+  aborted: readonly AbortedStart[]
 ): NextRecord | Offset | null {
   if (!batch || batch.length < BATCH_HEADER_BYTES) return null
   const base = baseOffset(batch, 0)
   const after = lastOffset(batch, 0) + 1
   const timestamp = maxTimestamp(batch, 0)
-  const isAborted = aborted.some(each => each.producerId === producerId(batch, 0) && each.firstOffset <= base)
-  if (isControl(batch, 0) || (isTransactional(batch, 0) && isAborted)) return after
+  if (isControl(batch, 0) || isAborted(batch, 0, aborted)) return after
   if (recordCount(batch, 0) > lastOffsetDelta(batch, 0)) return { offset: Math.max(from, base), timestamp }
   // Compaction has left gaps in the batch.
   for (const { offset } of decodeRecords(batch, 0)) if (offset >= from) return { offset, timestamp }

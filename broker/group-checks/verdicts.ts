@@ -1,5 +1,5 @@
 // Examines groups that this broker coordinates. What cannot be read in time is left unjudged until the next call.
-import { EARLIEST, READ_COMMITTED } from '../../protocol/constants.ts'
+import { EARLIEST, READ_COMMITTED, ResourceType } from '../../protocol/constants.ts'
 import { ignoreFailure } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { linkTo } from '../controller/links.ts'
@@ -11,6 +11,7 @@ import type { Network } from '../net/network.ts'
 import { type OpenLink, type RemotePartition, remoteEndOffsets } from '../partitions/fetchers/remote-end-offsets.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
+import { excusesOf, withExcuses } from './excuses.ts'
 import { fromLeader, fromReplica, runSearch } from './next-record.ts'
 
 interface Sources extends Pick<GroupParts, 'config' | 'clock' | 'metadata' | 'partitions'> {
@@ -30,7 +31,7 @@ export function linksOf({ metadata, clock, config, security }: Sources): OpenLin
   return id => linkTo(id, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
 }
 
-/** Leaves out the groups that are not here, or that have nothing to judge. */
+/** A group that is not here, or that has nothing to judge, has no troubles. */
 export async function verdictsOf(
   groupIds: readonly string[],
   sources: Sources,
@@ -44,6 +45,7 @@ export async function verdictsOf(
     lastRounds.set(sources.groups, round)
     await round
   }
+  await inSlices(systemClock, groupIds, id => verdicts.set(id, withExcuses(verdicts.get(id), excusesOf(id, sources))))
   return verdicts
 }
 
@@ -84,7 +86,10 @@ async function examineSome(
   }
   const byBroker = new Map<number, Search[]>()
   await inSlices(systemClock, examinations, examination => {
-    for (const search of examination.searches(each => localBounds(each, sources) ?? remoteBounds(each))) {
+    const { ignoredTopics } = excusesOf(examination.groupId, sources)
+    const boundsOf = (each: TopicPartition): Bounds | null =>
+      ignoredTopics.includes(each.topic) ? null : (localBounds(each, sources) ?? remoteBounds(each))
+    for (const search of examination.searches(boundsOf, topic => isCompacted(topic, sources))) {
       const brokerId = localBounds(search, sources) ? HERE : leaderOf(search, sources)
       const searches = byBroker.get(brokerId) ?? []
       searches.push(search)
@@ -93,6 +98,10 @@ async function examineSome(
   })
   await Promise.all([...byBroker].map(([brokerId, searches]) => searchAt(brokerId, searches, sources, openLink)))
   await inSlices(systemClock, examinations, each => verdicts.set(each.groupId, each.verdict()))
+}
+
+function isCompacted(topic: string, { config, metadata }: Sources): boolean {
+  return config.logConfig(metadata.image.configs(ResourceType.TOPIC, topic)).compacts
 }
 
 function leaderOf({ topic, partition }: TopicPartition, { metadata }: Sources): number {

@@ -94,7 +94,10 @@ export class GroupShard extends Shard<GroupChange> {
       ...parts,
       state,
       topics: parts.surroundings.topics,
-      nowMs: () => parts.clock.nowMs()
+      nowMs: () => parts.clock.nowMs(),
+      append: (groupId, records) => {
+        if (this.status === 'active' && this.#refusalOf(groupId, records) === null) void this.#appendAll(records)
+      }
     })
     this.#afterSeek = new AfterSeek(state, parts)
     this.#live = this.#newLive()

@@ -105,7 +105,8 @@ export class StartOffsets {
     const sinceMs = this.#broker.clock.monotonicMs()
     const unknown = this.#unknown.get(client) ?? { groupId, sinceMs, partitions: new Set<string>() }
     for (const each of partitions) unknown.partitions.add(keyOf(each))
-    if (!this.#unknown.has(client)) this.#broker.clock.after(BEGUN_MS, () => void this.#noteBeginnings(client, unknown))
+    if (!this.#unknown.has(client) && this.#broker.groups.sizeOf(groupId) > 0)
+      this.#broker.clock.after(BEGUN_MS, async () => this.#noteBeginnings(groupId, await this.#told(client, unknown)))
     this.#unknown.set(client, unknown)
   }
 
@@ -137,12 +138,10 @@ export class StartOffsets {
   }
 
   /** A member that begins at the start of a log needs no stored start, but the lag of its group counts from there. */
-  async #noteBeginnings(client: Client, unknown: Unknown): Promise<void> {
-    const { groups } = this.#broker
-    if (groups.sizeOf(unknown.groupId) === 0) return
-    const atStart = (await this.#told(client, unknown)).filter(all => all.every(each => !each.isLatest))
-    groups.noteBeginnings(
-      unknown.groupId,
+  #noteBeginnings(groupId: string, told: readonly [Listed, ...Listed[]][]): void {
+    const atStart = told.filter(all => all.every(each => !each.isLatest))
+    this.#broker.groups.noteBeginnings(
+      groupId,
       atStart.map(all => all[0])
     )
   }
@@ -150,7 +149,9 @@ export class StartOffsets {
   async #store(client: Client, unknown: Unknown): Promise<void> {
     const { groups } = this.#broker
     const { groupId } = unknown
-    const starts = (await this.#told(client, unknown)).flatMap(all => {
+    const told = await this.#told(client, unknown)
+    this.#noteBeginnings(groupId, told)
+    const starts = told.flatMap(all => {
       const offset = startIn(all)
       return offset === null ? [] : { ...all[0], offset }
     })

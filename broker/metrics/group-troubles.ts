@@ -5,6 +5,7 @@ import { escaped, metricOf } from './exposition.ts'
 interface Group {
   readonly id: string
   readonly troubles: readonly Trouble[]
+  readonly isExcused: boolean
 }
 
 export function* troublePieces(groups: readonly Group[]): Generator<string> {
@@ -12,6 +13,11 @@ export function* troublePieces(groups: readonly Group[]): Generator<string> {
     { name: 'moldau_group_trouble', type: 'gauge', help: '1 for each problem detected in the group.' },
     groups.flatMap(({ id, troubles }) => [...new Set(troubles.map(each => each.kind))].map(kind => ({ id, kind }))),
     ({ id, kind }) => `{consumergroup="${escaped(id)}",trouble="${kind}"} 1\n`
+  )
+  yield* metricOf(
+    { name: 'moldau_group_alerts_disabled', type: 'gauge', help: '1 for each group with moldau.alerts.enable=false.' },
+    groups.filter(each => each.isExcused),
+    ({ id }) => `{consumergroup="${escaped(id)}"} 1\n`
   )
   const partitions = groups.flatMap(({ id, troubles }) =>
     troubles.flatMap(({ kind, partitions: all }) =>

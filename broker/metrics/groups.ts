@@ -2,7 +2,8 @@
 // seconds. The coordinator of a group reports the group's metrics. The metric names are those of kafka_exporter.
 import { isFailure } from '../../protocol/failure.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
-import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
+import { baseTimestamp, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
+import { firstIn } from '../group-checks/next-record.ts'
 import { linksOf, verdictsOf } from '../group-checks/verdicts.ts'
 import type { ListedGroup } from '../groups/describe.ts'
 import type { Trouble, Verdict } from '../groups/troubles/facts.ts'
@@ -26,6 +27,7 @@ interface Group {
   readonly members: number
   readonly offsets: readonly Committed[]
   readonly troubles: readonly Trouble[]
+  readonly isExcused: boolean
 }
 
 interface Committed extends Position {
@@ -47,12 +49,20 @@ const BATCHES_MS = 50
 /** A request waits this long for batches from the object store. Those that come later serve the next request. */
 const STORE_WAIT_MS = 200
 const STORE_TIMEOUT_MS = 10_000
-/** The maximum number of consecutive transaction markers that are skipped in search of a group's next data batch. */
-const MARKERS_MAX = 32
+/** So many markers and aborted batches are skipped in search of a group's next record. The next request continues. */
+const SKIPPED_MAX = 32
+
+/** No record for an application lies between the group's `offset` and `emptyUntil`. */
+interface NextTime {
+  readonly offset: number
+  readonly emptyUntil: number
+  /** Of the batch at `emptyUntil`. Infinity if no record has been found. */
+  readonly timestampMs: number
+}
 
 export class GroupMetrics {
   /** The offset and time of the next record that each group reads from each partition. */
-  #times = new Map<string, { readonly offset: number; readonly timestampMs: number }>()
+  #times = new Map<string, NextTime>()
   /** Index of the partition at which the last request for /metrics stopped reading batches. The next request continues
    *  there, so that every partition is reached. */
   #from = 0
@@ -77,7 +87,7 @@ export class GroupMetrics {
 
   async #findTimes(all: readonly Committed[], sources: GroupSources): Promise<void> {
     const nowMs = sources.clock.nowMs()
-    const late = all.filter(each => each.partition !== undefined && each.lag !== null && each.lag > 0)
+    const late = all.filter(each => each.partition !== undefined && (each.lag ?? 0) > 0 && each.lagSeconds === null)
     const known = this.#times
     this.#times = new Map()
     const untilMs = systemClock.monotonicMs() + BATCHES_MS
@@ -87,7 +97,8 @@ export class GroupMetrics {
     for (const each of [...late.slice(start), ...late.slice(0, start)]) {
       const time = known.get(each.labels)
       if (time !== undefined) this.#times.set(each.labels, time)
-      const isCurrent = time?.offset === each.offset && time.timestampMs !== Infinity
+      const isFound = time?.offset === each.offset && time.timestampMs !== Infinity
+      const isCurrent = isFound && time.emptyUntil >= (each.partition?.logStartOffset ?? 0)
       if (isCurrent || batches >= BATCHES_MAX || systemClock.monotonicMs() >= untilMs) continue
       batches++
       if (isInStore(each)) fromStore.push(this.#findTime(each, sources))
@@ -103,8 +114,11 @@ export class GroupMetrics {
   }
 
   async #findTime(committed: Committed, sources: GroupSources): Promise<void> {
-    const timestampMs = await timeOfNext(committed, sources)
-    if (timestampMs !== null) this.#times.set(committed.labels, { offset: committed.offset, timestampMs })
+    const { labels, offset } = committed
+    const known = this.#times.get(labels)
+    const time = await timeOfNext(committed, known?.offset === offset ? known.emptyUntil : offset, sources)
+    if (time === null) this.#times.delete(labels)
+    else this.#times.set(labels, time)
   }
 }
 
@@ -122,19 +136,20 @@ function waitAtMost(ms: number, work: Promise<unknown>): Promise<unknown> {
 async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSources): Promise<Group> {
   const positions = await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)
   const offsets = positions.flatMap(each => measured(id, each, sources) ?? [])
-  return { id, members: sources.groups.sizeOf(id), offsets, troubles: [] }
+  return { id, members: sources.groups.sizeOf(id), offsets, troubles: [], isExcused: false }
 }
 
 function withVerdict(group: Group, verdict: Verdict | undefined, sources: GroupSources): Group {
   if (verdict === undefined) return group
-  const { troubles, uncommitted } = verdict
-  if (uncommitted.length === 0) return { ...group, troubles }
+  const { troubles, uncommitted, isExcused = false, ignoredTopics = [] } = verdict
+  for (const each of group.offsets) if (ignoredTopics.includes(each.topic)) each.lagSeconds = 0
+  if (uncommitted.length === 0) return { ...group, troubles, isExcused }
   const known = new Set(group.offsets.map(each => each.labels))
   const further = uncommitted.flatMap(({ topic, partition: index, offset, records }) => {
     const found = measured(group.id, { topic, index, offset, finished: 0 }, sources)
     return found === null || known.has(found.labels) ? [] : { ...found, lag: found.lag ?? records, isCommitted: false }
   })
-  return { ...group, troubles, offsets: [...group.offsets, ...further] }
+  return { ...group, troubles, isExcused, offsets: [...group.offsets, ...further] }
 }
 
 function measured(groupId: string, position: Position, sources: GroupSources): Committed | null {
@@ -156,29 +171,30 @@ function measured(groupId: string, position: Position, sources: GroupSources): C
   }
 }
 
-/**
- * The timestamp of the first record in the next batch that the group will read. Null if the batch cannot be read.
- * Infinity if only transaction markers are left: many consumers commit the offset before the markers, and should still
- * show no lag.
- */
-async function timeOfNext({ partition, offset }: Committed, { tiering, clock }: GroupSources): Promise<number | null> {
+/** Null if the batch cannot be read, or has no time. Many consumers do not commit past markers and aborted records. */
+async function timeOfNext(
+  { partition, offset }: Committed,
+  emptyUntil: number,
+  { tiering, clock }: GroupSources
+): Promise<NextTime | null> {
   if (partition === undefined) return null
-  let from = Math.max(offset, partition.logStartOffset)
+  let from = Math.max(emptyUntil, partition.logStartOffset)
   const deadlineMs = clock.monotonicMs() + STORE_TIMEOUT_MS
   const holds = new Holds()
   try {
-    const o = { upto: partition.highWatermark, maxBytes: 1, minOneMessage: true, holds }
-    for (let markers = 0; markers < MARKERS_MAX; markers++) {
-      if (from >= o.upto) return Infinity
-      const { records, endOffset } = await tiering.reads.readEitherTier(partition, from, o, deadlineMs)
-      const [batch] = records
+    const o = { upto: partition.lastStableOffset, maxBytes: 1, minOneMessage: true, holds }
+    for (let skipped = 0; skipped < SKIPPED_MAX && from < o.upto; skipped++) {
+      const read = await tiering.reads.readEitherTier(partition, from, o, deadlineMs)
+      const [batch] = read.records
       if (batch === undefined) return null
-      from = endOffset
-      if (isControl(batch, 0)) continue
-      const time = timestampTypeOf(batch, 0) === 'LogAppendTime' ? maxTimestamp(batch, 0) : baseTimestamp(batch, 0)
-      return time < 0 ? null : time
+      const next = firstIn(batch, from, read.aborted ?? partition.log.abortedIn(from, read))
+      if (typeof next !== 'number') {
+        const time = timestampTypeOf(batch, 0) === 'LogAppendTime' ? maxTimestamp(batch, 0) : baseTimestamp(batch, 0)
+        return time < 0 ? null : { offset, emptyUntil: from, timestampMs: time }
+      }
+      from = next
     }
-    return null
+    return { offset, emptyUntil: from, timestampMs: Infinity }
   } catch (error) {
     if (!isFailure(error)) throw error
     return null

@@ -12,6 +12,8 @@ export type TransactionSources = Pick<Services, 'transactions' | 'config' | 'clo
  * (ProducerStateManager.java).
  */
 const LATE_MS = 5 * 60_000
+/** The last stable offset at which each partition last seemed to have a late transaction. */
+const lateAt = new WeakMap<Partition, number>()
 
 export function* transactionPieces(
   { transactions, config, clock }: TransactionSources,
@@ -34,7 +36,7 @@ export function* transactionPieces(
     ...gauge(
       'kafka_server_replicamanager_partitionswithlatetransactionscount',
       'Partitions led here with a transaction that has long exceeded transaction.max.timeout.ms.',
-      held.filter(each => hasTransactionBefore(each, lateMs)).length
+      held.filter(each => hasTransactionBefore(each, lateMs) && !hasAdvanced(each)).length
     )
   ]
   yield `${lines.join('\n')}\n`
@@ -48,6 +50,13 @@ export function* transactionPieces(
     ({ topicPartition: { topic, partition }, highWatermark, lastStableOffset }) =>
       `{topic="${topic}",partition="${partition}"} ${highWatermark - lastStableOffset}\n`
   )
+}
+
+/** Producers choose timestamps, so every transaction of a job that copies old records seems late. But these end. */
+function hasAdvanced(partition: Partition): boolean {
+  const before = lateAt.get(partition) ?? partition.lastStableOffset
+  lateAt.set(partition, partition.lastStableOffset)
+  return before !== partition.lastStableOffset
 }
 
 function hasTransactionBefore({ log }: Partition, timeMs: number): boolean {

@@ -142,6 +142,7 @@ groups:
         # A delayed job keeps a queue's oldest record old. Such a queue is behind only if over 10 minutes of work wait.
         expr: >-
           max by (job, namespace, consumergroup, topic) (moldau_group_lag_seconds) > 600
+          unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
           unless max by (job, namespace, consumergroup, topic) (moldau_share_stalled_seconds{reason="paused"})
           unless (
             sum by (job, namespace, consumergroup, topic) (moldau_share_records{state="delayed"}) > 0
@@ -171,12 +172,12 @@ groups:
         annotations:
           summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log gives the reason.
       - alert: MoldauQueueRecordsFail
-        expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0
+        expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
           summary: Records of {{ $labels.topic }} have reached the delivery limit in group {{ $labels.consumergroup }}.
       - alert: MoldauQueueDiscardsJobs
-        expr: time() - (max by (job, namespace, consumergroup, topic) (max_over_time(moldau_share_last_discard_timestamp_seconds[1h])) > 0) < 3600
+        expr: time() - (max by (job, namespace, consumergroup, topic) (max_over_time(moldau_share_last_discard_timestamp_seconds[1h])) > 0) < 3600 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
           summary: Group {{ $labels.consumergroup }} has discarded a failed job of {{ $labels.topic }} in the last hour. Give it a dead-letter topic.
@@ -184,11 +185,12 @@ groups:
         expr: >-
           max by (job, namespace, consumergroup, topic, reason)
           (moldau_share_stalled_seconds{reason!~"paused|locks"} > 60 or moldau_share_stalled_seconds{reason="locks"} > 300)
+          unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
           summary: Jobs of {{ $labels.topic }} are not delivered to group {{ $labels.consumergroup }} ({{ $labels.reason }}). `moldau group describe` shows the fix.
       - alert: MoldauQueuePaused
-        expr: max by (job, namespace, consumergroup) (moldau_share_stalled_seconds{reason="paused"}) > 3600
+        expr: max by (job, namespace, consumergroup) (moldau_share_stalled_seconds{reason="paused"}) > 3600 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
           summary: Group {{ $labels.consumergroup }} has been paused for over an hour, and retention still deletes its jobs. Run `moldau group resume`.

@@ -1,6 +1,8 @@
 // The position of a group in each partition: committed offset, end, and the time of the next record to read.
+import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
+import { type AbortedStart, isAborted } from '../../protocol/records/aborted.ts'
 import { batchesOf, isControl, lastOffset, soundBytes } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
@@ -16,6 +18,11 @@ import { END, keyOf, offsetsAt, type TopicInfo, topicsOf } from '../remote/topic
 /** The newest version of Fetch that contains topic names. Later versions contain topic ids. */
 const FETCH_BY_NAME = 12
 const READS_AT_ONCE = 32
+/** For one position. A large aborted transaction must not hold up the whole report. */
+const READS_MAX = 100
+
+/** Whether the records of aborted and open transactions count. */
+type Wanted = 'committed' | 'any'
 
 /** Returns the partitions that have a committed offset or are assigned to a member, ordered by topic and partition. */
 export function partitionsOf(info: GroupInfo, committed: readonly Position[]): readonly TopicPartition[] {
@@ -110,7 +117,8 @@ export async function describedPartitions(
  *  record, the broker cannot read it now, or the user may not read the topic. */
 export async function timesAt(
   remote: Remote,
-  positions: readonly (TopicPartition & { readonly offset: Offset })[]
+  positions: readonly (TopicPartition & { readonly offset: Offset })[],
+  wanted: Wanted = 'committed'
 ): Promise<readonly (TimestampMs | null)[]> {
   // Deduplicates the partitions, because several groups may read the same partition, and a ListOffsets request may
   // contain each partition only once.
@@ -119,21 +127,21 @@ export async function timesAt(
   )
   const bounds = new Map((await boundsOf(remote, [...partitions.values()])).map(each => [keyOf(each), each]))
   const timeOf = (position: (typeof positions)[number]): Promise<TimestampMs | null> =>
-    unlessDenied(timeAt(remote, bounds.get(keyOf(position)) as Bounds, position.offset), null)
+    unlessDenied(timeAt(remote, bounds.get(keyOf(position)) as Bounds, position.offset, wanted), null)
   return await severalAtOnce(READS_AT_ONCE, positions, timeOf, { rejectsAtOnce: true })
 }
 
 /** Returns the time of the first record at or after `from`. Reads one batch after another until it finds a record,
  *  because compaction and transactions can leave batches that contain no record at or after `from`. */
-async function timeAt(remote: Remote, bounds: Bounds, from: Offset): Promise<TimestampMs | null> {
+async function timeAt(remote: Remote, bounds: Bounds, from: Offset, wanted: Wanted): Promise<TimestampMs | null> {
   const { topic, partition, start, end } = bounds
   let offset = Math.max(start, from)
-  while (offset < end) {
-    const records = await remote.persist(() => readBatch(remote, { topic, partition }, offset))
+  for (let reads = 0; (wanted === 'any' || reads < READS_MAX) && offset < end; reads++) {
+    const { records, aborted } = await remote.persist(() => readBatch(remote, { topic, partition }, offset, wanted))
     let nextOffset = end
     for (const position of batchesOf(records)) {
       nextOffset = lastOffset(records, position) + 1
-      if (isControl(records, position)) continue
+      if (isControl(records, position) || isAborted(records, position, aborted)) continue
       for (const record of decodeRecords(records, position)) if (record.offset >= offset) return record.timestamp
     }
     offset = nextOffset
@@ -141,18 +149,31 @@ async function timeAt(remote: Remote, bounds: Bounds, from: Offset): Promise<Tim
   return null
 }
 
-async function readBatch(remote: Remote, { topic, partition }: TopicPartition, offset: Offset): Promise<Buffer> {
+async function readBatch(
+  remote: Remote,
+  { topic, partition }: TopicPartition,
+  offset: Offset,
+  wanted: Wanted
+): Promise<{ records: Buffer; aborted: readonly AbortedStart[] }> {
   const leader = leadersOf(await topicsOf(remote, [topic])).get(keyOf({ topic, partition }))
   const where = `topic ${topic}, partition ${partition}`
   if (leader === undefined) throw new ResponseError(ErrorCode.LEADER_NOT_AVAILABLE, where)
   // A broker returns at least one whole batch. So a limit of 1 byte gives a response with a single batch.
   const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: 1 }]
-  const request = { maxWaitMs: 0, minBytes: 0, maxBytes: 1, topics: [{ topic, partitions }] }
+  const isolationLevel = wanted === 'committed' ? READ_COMMITTED : 0
+  const request = {
+    maxWaitMs: 0,
+    minBytes: 0,
+    maxBytes: 1,
+    isolationLevel,
+    topics: [{ topic, partitions }]
+  }
   const { errorCode, responses } = await remote.to(leader, fetch, request, { upTo: FETCH_BY_NAME })
   const fetched = responses[0]?.partitions[0]
   const code = errorCode || (fetched?.errorCode ?? ErrorCode.NONE)
   // The lag of all groups must not wait for an object store that is down.
-  if (code === ErrorCode.KAFKA_STORAGE_ERROR) return Buffer.alloc(0)
+  if (code === ErrorCode.KAFKA_STORAGE_ERROR) return { records: Buffer.alloc(0), aborted: [] }
   if (code !== ErrorCode.NONE) throw new ResponseError(code, where)
-  return fetched?.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
+  const records = fetched?.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
+  return { records, aborted: fetched?.abortedTransactions ?? [] }
 }

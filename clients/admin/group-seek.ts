@@ -87,7 +87,7 @@ async function shifted(
 ): Promise<readonly Offset[]> {
   const inside = ({ start, end }: Bounds, offset: Offset): Offset => Math.min(end, Math.max(start, offset))
   if (by.kind === 'records') return positions.map(each => inside(each, each.offset + by.count))
-  const known = await timesAt(remote, positions)
+  const known = await timesAt(remote, positions, 'any')
   const times = await Promise.all(positions.map((each, index) => known[index] ?? timeInStore(remote, each)))
   const newest = await offsetsAt(
     remote,

@@ -50,7 +50,9 @@ export const offsetCommitValue = message({
     metadata: text,
     commitTimestamp: i64,
     expireTimestamp: i64.since(1).until(1).default(-1),
-    topicId: uuid.tag(0, 4)
+    topicId: uuid.tag(0, 4),
+    /** moldau's own field, which Kafka skips: `CommittedOffset.emptyUntil`. */
+    emptyUntil: i64.tag(1000, 4)
   }
 })
 

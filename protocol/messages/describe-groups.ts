@@ -22,7 +22,9 @@ const verdict = array({
     forMs: i64,
     limitMs: i64
   }),
-  uncommitted: array({ topic: text, partition: i32, offset: i64, records: i64 })
+  uncommitted: array({ topic: text, partition: i32, offset: i64, records: i64 }),
+  isExcused: bool.tag(0, 5),
+  ignoredTopics: array(text).tag(1, 5)
 })
 
 /** Describes classic groups and their members. */

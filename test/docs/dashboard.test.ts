@@ -1,9 +1,12 @@
 // The dashboard and the alert rules use only metrics that a broker has after some traffic.
+
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { Metrics } from '../../broker/metrics/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
+import { ResourceType } from '../../protocol/constants.ts'
 import { deleteRecords } from '../../protocol/messages/delete-records.ts'
+import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { commit } from '../broker/http/commit.ts'
 import { queueOf } from '../broker/shares/fixture.ts'
 import { securedSettings } from '../clients/console/secured-console.ts'
@@ -42,6 +45,11 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
   await (await world.client()).send(deleteRecords, 2, {
     topics: [{ name: 'orders', partitions: [{ offset: 2 }] }],
     timeoutMs: 10_000
+  })
+  await commit(world, 'excused', 'orders', 0)
+  const configs = [{ name: 'moldau.alerts.enable', value: 'false', configOperation: 0 }]
+  await (await world.client()).send(incrementalAlterConfigs, 1, {
+    resources: [{ resourceType: ResourceType.GROUP, resourceName: 'excused', configs }]
   })
   const { services, memory } = world.broker
   // A single broker has no probes, no links and no verdicts.

@@ -6,6 +6,7 @@ import { findKafka } from '../../scripts/kafka/launcher.ts'
 import { endAll } from '../../scripts/kafka/process.ts'
 import { Tools } from '../../scripts/kafka/tools.ts'
 import { cpuSeconds, followDaemons } from '../runner/cpu.ts'
+import { checkHealth } from './frame/health.ts'
 import { Checks, type Suite } from './frame/suite.ts'
 import { type BrokerKind, startBroker } from './frame/target.ts'
 import { parseOptions } from './options.ts'
@@ -53,6 +54,9 @@ async function runSuite(suite: Suite): Promise<Checks> {
         },
         checks
       )
+      if (suite.unhealthy !== undefined) checks.notApplicable('doctor and alerts', suite.unhealthy)
+      else if (broker.httpAddresses.length > 0 && checks.passed > 0 && checks.failed === 0)
+        await checkHealth(broker, scratch, checks)
     } finally {
       await broker.stop()
     }

@@ -21,6 +21,13 @@ export const groupSettings = {
       pattern: { like: /^(?!__)/, says: 'the name of a topic that does not begin with __' }
     }
   ),
+  'moldau.alerts.enable': boolean(
+    true,
+    'Whether moldau doctor, the console and the alert rules warn about this group.'
+  ),
+  'moldau.alerts.ignored.topics': list('', 'Topics in which this group is never reported as stuck or behind.', {
+    pattern: { like: /^([\w.-]+(,[\w.-]+)*)?$/, says: 'topic names, comma-separated' }
+  }),
   'moldau.share.not.before.enable': boolean(
     true,
     'Whether a record with the header moldau.not.before is held back until that time.'

@@ -42,6 +42,8 @@ export interface CommittedOffset {
   readonly expireTimestamp: TimestampMs
   /** The zero uuid if the commit did not contain the topic's id. */
   readonly topicId: Uuid
+  /** Only markers and aborted records lie between `offset` and this offset, so their deletion is no loss. */
+  readonly emptyUntil?: Offset
 }
 
 /** The types of groups whose assignment the coordinator computes. */
@@ -151,7 +153,8 @@ function decodeOffset(key: Buffer, value: Buffer | null, type: number): GroupRec
   if (decoded === null) return null
   const { offset, metadata, commitTimestamp, leaderEpoch = -1, expireTimestamp = -1, topicId = ZERO_UUID } = decoded
   const committed = { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId }
-  return { kind: 'offset', group, topic, partition, value: committed }
+  const { emptyUntil } = decoded
+  return { kind: 'offset', group, topic, partition, value: emptyUntil ? { ...committed, emptyUntil } : committed }
 }
 
 type LegacyOffset = RecordOf<typeof legacyOffsetCommitValue>

@@ -21,7 +21,8 @@ type PackedOffset = [
   metadata: string,
   commitMs: number,
   expireMs: number,
-  topicId: string
+  topicId: string,
+  emptyUntil?: Offset
 ]
 type PackedGroup = [
   group: string,
@@ -97,7 +98,9 @@ function* packInChunks(state: GroupsState): Generator<PackedGroup[]> {
 
 function pack([partition, value]: [number, CommittedOffset]): PackedOffset {
   const { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId } = value
-  return [partition, offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId]
+  const packed: PackedOffset = [partition, offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId]
+  if (value.emptyUntil) packed.push(value.emptyUntil)
+  return packed
 }
 
 function unpack(state: GroupsState, [group, metadata, assigned, topics]: PackedGroup): void {
@@ -110,9 +113,10 @@ function unpack(state: GroupsState, [group, metadata, assigned, topics]: PackedG
   if (typeof assigned === 'string') throw new Error(`the snapshot lacks the records of group ${group}`)
   for (const [key, value] of assigned ?? []) state.replay({ kind: 'assigned', group, key, value })
   for (const [topic, partitions] of topics) {
-    for (const [partition, offset, leaderEpoch, note, commitTimestamp, expireTimestamp, topicId] of partitions) {
+    for (const packed of partitions) {
+      const [partition, offset, leaderEpoch, note, commitTimestamp, expireTimestamp, topicId, emptyUntil] = packed
       const value = { offset, leaderEpoch, metadata: note, commitTimestamp, expireTimestamp, topicId }
-      state.replay({ kind: 'offset', group, topic, partition, value })
+      state.replay({ kind: 'offset', group, topic, partition, value: emptyUntil ? { ...value, emptyUntil } : value })
     }
   }
 }

@@ -19,6 +19,8 @@ export interface Attempts {
 export interface Reset {
   readonly atMs: TimestampMs
   readonly from: Offset
+  /** No record for an application lay between `from` and this offset. */
+  readonly emptyUntil: Offset
   /** Null until the log start offset is known. */
   readonly start: Offset | null
   /** LATEST or EARLIEST as long as `start` is null. */

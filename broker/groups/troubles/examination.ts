@@ -3,9 +3,10 @@
 import { EARLIEST } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { isStart, offsetOfStart } from '../start-offsets.ts'
+import type { GroupRecord } from '../state/records.ts'
 import { DEPARTURE_KEPT_MS, isOvertaken, noteKey, type Sighting } from './evidence.ts'
 import type { Bounds, Departure, Loss, MemberFacts, Membership, NextRecord, PartitionFacts, Verdict } from './facts.ts'
-import { judge } from './judge.ts'
+import { DEPARTURES_MAX, judge } from './judge.ts'
 import { type AnyGroup, membershipOf } from './members.ts'
 import { ownersAmong } from './owners.ts'
 import type { GroupWatch } from './watch.ts'
@@ -19,6 +20,8 @@ interface Place extends TopicPartition {
   readonly committed: Offset
   readonly committedAtMs: TimestampMs
   readonly storedStart: Offset | null
+  /** As stored with the commit; otherwise 0. */
+  readonly emptyUntil: Offset
   readonly owner: MemberFacts | undefined
 }
 
@@ -45,6 +48,7 @@ export class Examination {
   readonly #membership: Membership
   readonly #nowMs: TimestampMs
   readonly #committedTopics: ReadonlySet<string>
+  readonly #lastCommitMs: TimestampMs
   readonly #seen: Seen[] = []
 
   constructor(groupId: string, group: AnyGroup, watch: GroupWatch) {
@@ -62,21 +66,24 @@ export class Examination {
       const { topicId, partitions } = topics.byName.get(topic) ?? { topicId: '', partitions: [] }
       return Array.from({ length: partitions.length }, (_, partition) => {
         const stored = state.offset(groupId, topic, partition)
-        const { offset: committed = -1, commitTimestamp: committedAtMs = 0 } = stored ?? {}
+        const { offset: committed = -1, commitTimestamp: committedAtMs = 0, emptyUntil = 0 } = stored ?? {}
         const storedStart = stored && isStart(stored) ? offsetOfStart(stored) : null
         const owner = ownerOf({ topic, partition })
-        return { topic, partition, key: noteKey(topicId, partition), committed, committedAtMs, storedStart, owner }
+        const key = noteKey(topicId, partition)
+        return { topic, partition, key, committed, committedAtMs, storedStart, emptyUntil, owner }
       })
     })
-    this.#committedTopics = new Set(this.places.filter(each => each.committed >= 0).map(each => each.topic))
+    const commits = this.places.filter(each => each.committed >= 0)
+    this.#committedTopics = new Set(commits.map(each => each.topic))
+    this.#lastCommitMs = commits.reduce((last, each) => Math.max(last, each.committedAtMs), 0)
   }
 
   /** A partition whose bounds are unknown, for example without a leader, is not judged. */
-  searches(boundsOf: (partition: TopicPartition) => Bounds | null): Search[] {
+  searches(boundsOf: (partition: TopicPartition) => Bounds | null, isCompacted: (topic: string) => boolean): Search[] {
     const searches: Search[] = []
     for (const place of this.places) {
       const bounds = boundsOf(place)
-      if (bounds === null) continue
+      if (bounds === null || (this.#mayBeChangelog(place) && isCompacted(place.topic))) continue
       const seen = { place, bounds, sighting: this.#sight(place, bounds) }
       this.#seen.push(seen)
       const { emptyUntil, next, seenAtMs, notBeforeMs: sinceMs } = seen.sighting
@@ -103,7 +110,45 @@ export class Examination {
     }
     examined.set(groupId, '', this.#nowMs)
     const latecomers = [...late.of(groupId).values()].filter(each => each.backAtMs !== null && this.#isRecent(each))
-    return judge({ ...this.#membership, partitions, latecomers }, this.#nowMs)
+    const records = this.#seen.flatMap(each => this.#emptyRangeRecord(each) ?? [])
+    if (records.length > 0) this.#watch.parts.append(groupId, records)
+    const verdict = judge({ ...this.#membership, partitions, latecomers }, this.#nowMs)
+    return { ...verdict, ignoredTopics: this.#leftTopics() }
+  }
+
+  /** Once retention has deleted the range, the next coordinator could not find out that it was empty. */
+  #emptyRangeRecord({
+    place: { topic, partition, key },
+    sighting: { position, emptyUntil }
+  }: Seen): GroupRecord | null {
+    if (emptyUntil - position <= 1) return null
+    const { state } = this.#watch.parts
+    const stored = state.offset(this.groupId, topic, partition)
+    if (stored?.offset !== position || stored.emptyUntil === emptyUntil) return null
+    // The record would supersede the commit of an open transaction.
+    if (state.isUnstable(this.groupId, topic, partition) || noteKey(stored.topicId, partition) !== key) return null
+    return { kind: 'offset', group: this.groupId, topic, partition, value: { ...stored, emptyUntil } }
+  }
+
+  /** The topics with offsets that no member reads. Outside classic groups, only a complete assignment shows that. */
+  #leftTopics(): string[] {
+    const { members, stableSinceMs, type } = this.#membership
+    const read = new Set(members.flatMap(each => each.topics))
+    if (read.size === 0 || (type !== 'classic' && stableSinceMs === null)) return []
+    return [...(this.#watch.parts.state.offsets.get(this.groupId)?.keys() ?? [])].filter(each => !read.has(each))
+  }
+
+  /** The group commits, but has never done so in this topic. */
+  #isSideTopic(topic: string): boolean {
+    return this.#committedTopics.size > 0 && !this.#committedTopics.has(topic)
+  }
+
+  /** Stream processors subscribe to their changelogs only to restore state, and keep them paused otherwise. */
+  #mayBeChangelog(place: Place): boolean {
+    const isUnassigned = place.owner === undefined && this.#membership.stableSinceMs !== null
+    if (isUnassigned || !this.#isSideTopic(place.topic)) return false
+    const fruitless = this.#attempts(place).filter(({ departure }) => departure.atMs > this.#lastCommitMs)
+    return fruitless.length < DEPARTURES_MAX && !fruitless.some(({ departure }) => departure.hasGivenUp)
   }
 
   #formerTopics(): string[] {
@@ -117,13 +162,16 @@ export class Examination {
   }
 
   /** A group whose last member fell silent stays as it is, so that departure does not grow old. */
-  #attempts({ key, committed }: Place): readonly { departure: Departure; end: Offset | null }[] {
+  #attempts({ key, committed, topic }: Place): readonly { departure: Departure; end: Offset | null }[] {
     const attempts = this.#watch.parts.evidence.attempts.of(this.groupId).get(key)
     if (attempts?.committed !== committed) return []
     const isAbandoned = this.#membership.members.length === 0
-    return attempts.departures.filter(
+    const recent = attempts.departures.filter(
       ({ departure: each }) => this.#isRecent(each) || (isAbandoned && each.limitMs > 0)
     )
+    if (!this.#isSideTopic(topic) || recent.length >= DEPARTURES_MAX) return recent
+    // The topic may be paused, so a few orderly restarts of a group that advances elsewhere are no failures.
+    return recent.filter(({ departure: each }) => each.limitMs > 0 || each.atMs >= this.#lastCommitMs)
   }
 
   /**
@@ -144,7 +192,8 @@ export class Examination {
     if (wasBusy && !beginning?.isExact && (beginning?.offset ?? end) >= end && !hasCommits) return start
     if (beginning !== undefined) {
       // A reader that has never committed and has left, such as a console consumer, is not behind.
-      const hasLeft = members.length === 0 && departures.length <= 1 && !departures[0]?.limitMs
+      const isOneStop = departures.length <= (departures[0]?.groupSize ?? 0)
+      const hasLeft = members.length === 0 && isOneStop && departures.every(each => each.limitMs === 0)
       return hasLeft && !hasCommits ? end : Math.max(start, beginning.offset)
     }
     if (owner) evidence.beginnings.set(this.groupId, key, { offset: end, isExact: false })
@@ -171,7 +220,7 @@ export class Examination {
       seenAtMs: this.#nowMs,
       records: bounds.end - position,
       start,
-      emptyUntil: known?.emptyUntil ?? position,
+      emptyUntil: known?.emptyUntil ?? Math.max(position, place.emptyUntil <= bounds.end ? place.emptyUntil : 0),
       next: known?.next ?? null
     }
   }

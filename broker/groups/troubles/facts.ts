@@ -115,4 +115,8 @@ export interface Verdict {
   readonly troubles: readonly Trouble[]
   /** The partitions without a commit in which the group is behind, with the offset from which its lag counts. */
   readonly uncommitted: readonly (TopicPartition & { readonly offset: Offset; readonly records: number })[]
+  /** The group has `moldau.alerts.enable=false`. */
+  readonly isExcused?: boolean
+  /** Lag in these topics is no delay: the group does not read them, or a setting says so. */
+  readonly ignoredTopics?: readonly string[]
 }

@@ -9,6 +9,7 @@ import type { ClassicGroup, Member } from '../classic/group.ts'
 import type { Input } from '../classic/step-context.ts'
 import { isStart, offsetOfStart } from '../start-offsets.ts'
 import { type CommitRequest, isFromOutside } from '../state/offset-requests.ts'
+import type { GroupRecord } from '../state/records.ts'
 import type { GroupsState } from '../state/state.ts'
 import { type Evidence, isOvertaken, noteKey, type Reset } from './evidence.ts'
 import type { Bounds, Departure, MemberFacts } from './facts.ts'
@@ -18,10 +19,11 @@ import { readBy } from './owners.ts'
 
 export interface WatchParts {
   readonly evidence: Evidence
-  readonly state: Pick<GroupsState, 'offset' | 'offsets'>
+  readonly state: Pick<GroupsState, 'offset' | 'offsets' | 'isUnstable'>
   readonly topics: Topics
   readonly logger: CoordinatorLogger
   nowMs(): TimestampMs
+  append(groupId: string, records: readonly GroupRecord[]): void
   /** Null if this broker has no replica of the partition. */
   localBounds(partition: TopicPartition): Bounds | null
 }
@@ -128,7 +130,8 @@ export class GroupWatch {
     const { from } = reset
     const resumedAt = reset.resumedAt === LATEST ? end : start
     const hasSkipped = from < start && resumedAt > start
-    if (!hasSkipped && !isOvertaken(from, start, evidence.sightings.of(groupId).get(key))) {
+    const hasLost = start > reset.emptyUntil && isOvertaken(from, start, evidence.sightings.of(groupId).get(key))
+    if (!hasSkipped && !hasLost) {
       if (evidence.resets.of(groupId).get(key) === reset) evidence.resets.delete(groupId, key)
       return
     }
@@ -143,11 +146,12 @@ export class GroupWatch {
    * an assignment, or if an examination has found the group overtaken.
    */
   #moved(groupId: string, place: TopicPartition & { key: string }, from: Offset, to: Offset, isFirst: boolean): void {
-    const { evidence, localBounds, nowMs } = this.parts
+    const { evidence, localBounds, nowMs, state } = this.parts
     const seen = evidence.sightings.of(groupId).get(place.key)
     const overtaken = seen?.position === from && seen.start > from ? { start: seen.start, end: to } : null
     if (to >= 0 && !isFirst && overtaken === null) return
-    const reset = { atMs: nowMs(), from, start: null, resumedAt: to === LATEST ? LATEST : EARLIEST }
+    const emptyUntil = state.offset(groupId, place.topic, place.partition)?.emptyUntil ?? from
+    const reset = { atMs: nowMs(), from, emptyUntil, start: null, resumedAt: to === LATEST ? LATEST : EARLIEST }
     const bounds = localBounds(place) ?? (to >= 0 ? overtaken : null)
     // A follower may not know the new log start offset yet.
     if (to < 0 && (bounds === null || bounds.start <= from)) evidence.resets.set(groupId, place.key, reset)

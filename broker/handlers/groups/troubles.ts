@@ -7,15 +7,18 @@ type Entry = NonNullable<ResponseDraft<typeof describeGroups>['groups']>[number]
 
 export const NO_TROUBLES: Verdict = { troubles: [], uncommitted: [] }
 
-export function entriesIn({ troubles, uncommitted }: Verdict): number {
-  return troubles.reduce((sum, each) => sum + each.partitions.length + each.clients.length, uncommitted.length)
+export function entriesIn({ troubles, uncommitted, ignoredTopics = [] }: Verdict): number {
+  const others = uncommitted.length + ignoredTopics.length
+  return troubles.reduce((sum, each) => sum + each.partitions.length + each.clients.length, others)
 }
 
 /** Removes the topics that the caller may not describe, and the troubles that concern only such topics. */
 export function withVisibleTopics(entry: Entry, isVisible: (topic: string) => boolean): Entry {
   const visible = <T extends { readonly topic?: string | undefined }>(all: readonly T[] = []): T[] =>
     all.filter(({ topic = '' }) => isVisible(topic))
-  const verdict = entry.verdict?.map(({ troubles = [], uncommitted }) => ({
+  const verdict = entry.verdict?.map(({ troubles = [], uncommitted, isExcused, ignoredTopics }) => ({
+    isExcused,
+    ignoredTopics: ignoredTopics?.filter(isVisible),
     uncommitted: visible(uncommitted),
     troubles: troubles.flatMap(trouble => {
       const partitions = visible(trouble.partitions)

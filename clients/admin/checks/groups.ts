@@ -8,6 +8,7 @@ import { boundsOf, offsetsOf } from '../../remote/places.ts'
 import { readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
+import { isExcused } from '../group-troubles/verdicts.ts'
 import { plural } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 import { type MemberChange, returningClients } from './returning-members.ts'
@@ -15,6 +16,7 @@ import { type MemberChange, returningClients } from './returning-members.ts'
 export interface Generation {
   readonly group: string
   readonly generation: number
+  readonly protocolType?: string
   readonly members: readonly GroupMember[]
 }
 
@@ -58,18 +60,27 @@ export async function checkGroups(remote: Remote): Promise<readonly Finding[]> {
         changes.push({ group, memberId, client: record.value === null ? null : nameOf(record.value) })
       }
       if (record?.type !== 'GroupMetadata' || record.value === null) continue
-      const { generation, members } = record.value
-      generations.push({ group: record.key.group, generation, members })
+      const { generation, protocolType, members } = record.value
+      generations.push({ group: record.key.group, generation, protocolType, members })
     }
   }
-  return groupFindings(generations, changes)
+  const excused = new Set<string>()
+  for (const group of warningsByGroup(generations, changes).keys())
+    if (await isExcused(remote, group)) excused.add(group)
+  return groupFindings(generations, changes, excused)
 }
 
 /** Reports the groups with many rebalances. The generations of each group must be in ascending order. */
 export function groupFindings(
   generations: readonly Generation[],
-  changes: readonly MemberChange[] = []
+  changes: readonly MemberChange[] = [],
+  excused: ReadonlySet<string> = new Set()
 ): readonly Finding[] {
+  const findings = [...warningsByGroup(generations, changes)].flatMap(([group, all]) => (excused.has(group) ? [] : all))
+  return findings.length > 0 ? findings : [{ level: 'ok', text: 'no group rebalances repeatedly' }]
+}
+
+function warningsByGroup(generations: readonly Generation[], changes: readonly MemberChange[]): Map<string, Finding[]> {
   const byGroup = new Map<string, Generation[]>()
   for (const each of generations) {
     const known = byGroup.get(each.group) ?? []
@@ -77,11 +88,12 @@ export function groupFindings(
     if (known.at(-1)?.generation === each.generation) known.pop()
     byGroup.set(each.group, [...known, each])
   }
-  const findings: Finding[] = []
+  const findings = new Map<string, Finding[]>()
+  const add = (group: string, finding: Finding) => findings.set(group, [...(findings.get(group) ?? []), finding])
   for (const [group, stored] of byGroup) {
     const rebalances = stored.length - 1
-    if (rebalances <= TOLERATED) continue
-    findings.push({
+    if (rebalances <= TOLERATED || unexplainedAmong(stored) <= TOLERATED) continue
+    add(group, {
       level: 'warning',
       text: `group ${group} rebalanced ${rebalances} times in the last ${MINUTES} minutes; ${reasonFor(stored)}`,
       advice: adviceFor(stored)
@@ -90,10 +102,36 @@ export function groupFindings(
   for (const { group, client, returns } of returningClients(changes)) {
     if (returns <= TOLERATED) continue
     const text = `${client} left group ${group} and joined it again ${returns} times in the last ${MINUTES} minutes`
-    findings.push({ level: 'warning', text, advice: CLIENT_ADVICE })
+    add(group, { level: 'warning', text, advice: CLIENT_ADVICE })
   }
-  if (findings.length > 0) return findings
-  return [{ level: 'ok', text: 'no group rebalances repeatedly' }]
+  return findings
+}
+
+/**
+ * Counts the rebalances that neither scaling nor one rolling deployment explains, however large the group is: those of a
+ * replacement that leaves again, and those without a change of members, except for the second round after a change.
+ */
+function unexplainedAmong(stored: readonly Generation[]): number {
+  const [first = new Set<string>(), ...later] = stored.map(({ members }) => new Set(members.map(each => each.memberId)))
+  const replacements = new Set<string>()
+  // The workers of Kafka Connect rebalance for every change of a connector.
+  const isConnect = stored.some(each => each.protocolType === 'connect')
+  let before = first
+  let hasAnyLeft = first.size === 0
+  let wasChanged = false
+  let count = 0
+  for (const ids of later) {
+    const left = [...before].filter(id => !ids.has(id))
+    const joined = [...ids].filter(id => !before.has(id))
+    const isChanged = left.length + joined.length > 0
+    if (left.some(id => replacements.has(id))) count += 2
+    if (!isChanged && !wasChanged && !isConnect) count++
+    hasAnyLeft ||= left.length > 0
+    if (hasAnyLeft) for (const id of joined) replacements.add(id)
+    before = ids
+    wasChanged = isChanged
+  }
+  return count
 }
 
 const nameOf = ({ clientId, clientHost }: Pick<GroupMember, 'clientId' | 'clientHost'>): string =>

@@ -7,6 +7,7 @@ import { shareOffsets } from '../../remote/share-offsets.ts'
 import { offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
 import { deadLetterTopicOf, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
+import { isExcused } from '../group-troubles/verdicts.ts'
 import { plural } from '../quantities.ts'
 import { brokerViews, configuredQueue, ORDER, PAUSED } from '../queue-settings.ts'
 import type { QueueStatus } from '../queue-status.ts'
@@ -25,11 +26,14 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   const findings: Finding[] = []
   for (const group of groups.toSorted()) {
     const queue = await configuredQueue(remote, group, await unlessDenied(shareOffsets(remote, group), []))
+    const warnings = [
+      ...queueFindings(group, queue, Date.now(), 'lasting'),
+      ...(await unlessDenied(piledUp(remote, group, topics), []))
+    ]
     findings.push(
       ...ignoredSettings(group, await unlessDenied(brokerViews(remote, group, [ORDER, PAUSED]), [])),
       ...unwritten(group, queue),
-      ...queueFindings(group, queue, Date.now(), 'lasting'),
-      ...(await unlessDenied(piledUp(remote, group, topics), []))
+      ...(warnings.length > 0 && (await isExcused(remote, group)) ? [] : warnings)
     )
   }
   return findings

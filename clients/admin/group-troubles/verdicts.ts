@@ -1,17 +1,18 @@
 // Asks coordinators for the troubles of their groups.
 import { TROUBLE_KINDS, type Trouble, type Verdict } from '../../../broker/groups/troubles/facts.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
+import { unlessDenied } from '../../remote/denied.ts'
 import { firstCode, groupsByBroker, type ListedGroup, listedGroups } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { keyOf } from '../../remote/topics.ts'
 import { type DescribedEntry, judgeFromOutside } from './from-outside.ts'
 import { type NamedTrouble, worded } from './wording.ts'
 
-export interface GroupVerdict extends Pick<Verdict, 'uncommitted'> {
+export interface GroupVerdict extends Omit<Verdict, 'troubles'> {
   readonly troubles: readonly NamedTrouble[]
 }
 
-export interface ExaminedGroup extends ListedGroup {
+export interface ExaminedGroup extends ListedGroup, Pick<Verdict, 'isExcused' | 'ignoredTopics'> {
   readonly troubles?: readonly NamedTrouble[]
 }
 
@@ -23,6 +24,11 @@ export async function verdictOf(remote: Remote, group: string): Promise<GroupVer
   const request = { groups: [group], includeVerdict: true }
   const { groups } = await remote.toCoordinator(group, describeGroups, request, firstCode)
   return (await verdictsIn(remote, groups)).get(group) ?? HEALTHY
+}
+
+/** Whether the group has `moldau.alerts.enable=false`. Unlike reading the setting, this needs only Describe. */
+export async function isExcused(remote: Remote, group: string): Promise<boolean> {
+  return (await unlessDenied(verdictOf(remote, group), HEALTHY)).isExcused === true
 }
 
 /** The verdicts on all groups that the user may describe. */
@@ -45,9 +51,9 @@ export async function allVerdicts(remote: Remote): Promise<ReadonlyMap<string, G
 export async function examinedGroups(remote: Remote): Promise<readonly ExaminedGroup[]> {
   const [listed, verdicts] = await Promise.all([listedGroups(remote), allVerdicts(remote)])
   return listed.map(each => {
-    const { troubles, uncommitted } = verdicts.get(each.group) ?? HEALTHY
+    const { uncommitted, ...verdict } = verdicts.get(each.group) ?? HEALTHY
     const known = new Set(each.committed.map(keyOf))
-    return { ...each, troubles, committed: [...each.committed, ...uncommitted.filter(one => !known.has(keyOf(one)))] }
+    return { ...each, ...verdict, committed: [...each.committed, ...uncommitted.filter(one => !known.has(keyOf(one)))] }
   })
 }
 
@@ -59,7 +65,7 @@ async function verdictsIn(remote: Remote, entries: readonly DescribedEntry[]): P
     const found = verdict[0] ?? fromOutside.get(groupId)
     if (found === undefined) continue
     const troubles = found.troubles.flatMap(each => (isKnown(each) ? worded(groupId, each) : []))
-    verdicts.set(groupId, { troubles, uncommitted: found.uncommitted })
+    verdicts.set(groupId, { ...found, troubles })
   }
   return verdicts
 }

@@ -49,6 +49,8 @@ function seekFirst(group: string, { partitions }: Trouble, by: number): string {
   return seek(group, partitions.slice(0, 1), (partitions[0]?.offset ?? 0) + by)
 }
 
+const excuse = (group: string): string => `if this is intended, set moldau.alerts.enable=false on group ${group}`
+
 const WORDS: Record<TroubleKind, (trouble: Trouble, group: string) => Words> = {
   'different-subscriptions': trouble => {
     const each = trouble.clients.map(({ name, topics }) => `${name} reads ${listed(topics) || 'other topics'}`)
@@ -68,15 +70,14 @@ const WORDS: Record<TroubleKind, (trouble: Trouble, group: string) => Words> = {
     text: `keeps failing in ${places(trouble)}: ${clients(trouble)} has given up at least ${plural(trouble.times, 'time')} without committing that record; ${waiting(trouble)}`,
     advice: `find the error or poll timeout in the client's log, and let the handler catch it and put the record aside; if the client commits whole batches, the bad record may be a later one; to skip one record, run ${seekFirst(group, trouble, 1)}`
   }),
-  stalled: trouble => ({
+  stalled: (trouble, group) => ({
     text: `does not advance in ${places(trouble)}: ${clients(trouble)} is still a member, but has not moved on for ${ageText(trouble.forMs)}; ${waiting(trouble)}`,
-    advice:
-      'look for a handler that hangs (give its calls a timeout), a pause() without resume(), or autoCommit: false without commitOffsets(); if it only works through a long batch, set autoCommitInterval'
+    advice: `look for a handler that hangs (give its calls a timeout), a pause() without resume(), or autoCommit: false without commitOffsets(); if it only works through a long batch, set autoCommitInterval; ${excuse(group)}`
   }),
   'deleted-unread': deletedUnread,
   uncommitted: (trouble, group) => ({
     text: `has committed nothing and does not advance in ${places(trouble)}, where it lags by ${plural(sum(trouble, 'records'), 'record')}${holder(trouble)}`,
-    advice: `check that the handler returns and that its offsets are committed (autoCommit or commitOffsets()), and subscribe with fromBeginning: true (auto.offset.reset=earliest); to store the position of a partition, run ${seekFirst(group, trouble, 0)}`
+    advice: `check that the handler returns and that its offsets are committed (autoCommit or commitOffsets()), and subscribe with fromBeginning: true (auto.offset.reset=earliest); ${excuse(group)}; to store the position of a partition, run ${seekFirst(group, trouble, 0)}`
   })
 }
 

@@ -177,6 +177,20 @@ test('metrics count open and finished transactions, and a transaction marker add
   })
 })
 
+test('a group is up to date before aborted records, unless a committed one follows', async t => {
+  const world = await worldWithTopics(t)
+  const producer = await producerOn(world, 'billing', 2)
+  await producer.commitOffset('g', 'a', 0)
+  await producer.finish(true)
+  for (const isCommitted of [false, true]) {
+    await producer.write('a', 'x')
+    await producer.finish(isCommitted)
+    world.clock.advance(2000)
+    const seconds = (await metricsOf(world)).get('moldau_group_lag_seconds{consumergroup="g",topic="a",partition="0"}')
+    t.equal(seconds === 0, !isCommitted)
+  }
+})
+
 test('for lag metrics, a broker gets the end offsets of remote partitions with one request per leader', async t => {
   const asked: string[] = []
   const openLink: OpenLink = brokerId => ({

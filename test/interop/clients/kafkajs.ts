@@ -1,7 +1,9 @@
 // Uses kafkajs: producers, a single consumer, and a group of three. Old records are read again after a seek, after a
 // reset of offsets, and from a given time. The functions of the admin client are in kafkajs-admin.ts.
+
 import assert from 'node:assert/strict'
 import { CompressionTypes, type Consumer, type Kafka, type Message } from 'kafkajs'
+import { excuseGroups } from '../frame/health.ts'
 import { createTopic, kafkaOf, type Read, read, send } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { until } from '../frame/suite.ts'
@@ -13,6 +15,8 @@ export const kafkajs: Suite = {
   async run(target, checks) {
     const kafka = kafkaOf(target)
     await checkProducers(kafka, target, checks)
+    // Its only member is restarted five times within seconds.
+    await excuseGroups(target, `${target.tag}-replay-reset`)
     await checkGroups(kafka, target, checks)
     await checkReplay(kafka, target, checks)
     await checkAdmin(kafka, target, checks)

@@ -45,6 +45,8 @@ async function checkThrottle(target: Target, tools: Tools): Promise<void> {
   for (const entity of ['--broker 1', '--broker 2', `--topic ${topic}`]) {
     assert.doesNotMatch(await call('kafka-configs', `--describe ${entity}`), /replication\.throttled/)
   }
+  // `doctor` warns of a topic with one replica.
+  await call('kafka-topics', `--delete --topic ${topic}`)
 }
 
 async function checkNearest(target: Target, tools: Tools, checks: Checks): Promise<void> {

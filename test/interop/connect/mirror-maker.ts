@@ -1,10 +1,12 @@
 // MirrorMaker 2 copies a topic from the cluster `east` to the cluster `west`, where it is called `east.TOPIC`. Its
 // records get other offsets there, so the offsets of groups must be translated.
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import kafkajs, { type Admin, type Kafka } from 'kafkajs'
 import { classPathOf } from '../../../scripts/kafka/downloads.ts'
 import { createTopics } from '../frame/cluster-requests.ts'
+import { checkHealth } from '../frame/health.ts'
 import { JavaServer, writeProperties } from '../frame/java-server.ts'
 import { type Read, read, send } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
@@ -33,6 +35,7 @@ export const mirrorMaker: Suite = {
     try {
       await Promise.all([from.admin.connect(), to.admin.connect()])
       await checkCopy({ from, to, program, topic: `${target.tag}-orders` }, checks)
+      await checkHealth(west, target.scratch, checks)
     } finally {
       await program.stop('SIGKILL')
       await Promise.all([from.admin.disconnect(), to.admin.disconnect()])

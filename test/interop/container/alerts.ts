@@ -40,6 +40,7 @@ const FAILED_LOGINS = 'kafka_server_socket_server_metrics_failed_authentication_
 const FAILED_HTTP_LOGINS = 'moldau_http_logins_total{result="failed"}'
 const STALLED = 'moldau_group_trouble{consumergroup="g",trouble="stalled"}'
 const DELETED_UNREAD = 'moldau_group_trouble{consumergroup="g",trouble="deleted-unread"}'
+const EXCUSED = 'moldau_group_alerts_disabled{consumergroup="mail"}'
 const LAG = 'moldau_group_lag_seconds{consumergroup="billing",topic="orders"}'
 const DEAD_LETTER_FAILURES = 'moldau_share_dead_letter_failures_total{consumergroup="mail",topic="jobs"}'
 const EXHAUSTED = 'moldau_share_events_total{consumergroup="mail",topic="jobs",event="exhausted"}'
@@ -191,6 +192,16 @@ const SCENES: readonly Scene[] = [
     fires: []
   },
   { name: 'a long pause of a queue', first: { [stall('paused')]: always(3601) }, fires: ['MoldauQueuePaused'] },
+  {
+    name: 'an excused queue that lags and fails',
+    first: { [QUEUE_LAG]: always(601), [EXHAUSTED]: perSecond(1), [EXCUSED]: always(1) },
+    fires: []
+  },
+  {
+    name: 'lag beside an excused group',
+    first: { [LAG]: always(601), [EXCUSED]: always(1) },
+    fires: ['MoldauGroupBehind']
+  },
   {
     name: 'a delayed job in a busy queue',
     first: { [QUEUE_LAG]: always(601), [jobs('delayed')]: always(1), [jobs('waiting')]: always(100) },

@@ -52,6 +52,7 @@ const scenarios: Scenario[] = [
 
 export const differential: Suite = {
   name: 'differential',
+  unhealthy: 'single requests leave transactions open, jobs rejected and members silent',
   settings,
   async run(target, checks) {
     if (target.tools === undefined) return checks.skip('all', noTools)

@@ -40,6 +40,8 @@ export interface Suite {
   nodes?: number
   /** Clients reach moldau through a proxy that holds each response back for this time. */
   responseDelayMs?: number
+  /** Why the suite leaves its cluster unhealthy. Without a reason, it ends with the checks of health.ts. */
+  unhealthy?: string
   run(target: Target, checks: Checks): Promise<void>
 }
 

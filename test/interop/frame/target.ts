@@ -12,10 +12,14 @@ import { CLI } from '../../harness/processes.ts'
 import { Links } from './links.ts'
 import { type Node, until } from './suite.ts'
 
+const HTTP_LISTENER = 'moldau.http.listener'
+
 export interface RunningBroker {
   /** The addresses of all nodes. */
   bootstrap: string
   controllers: string | undefined
+  /** The HTTP listeners of the moldau nodes. */
+  httpAddresses: string[]
   /** The data directory of the first node. */
   dataDirectory: string | undefined
   nodes: Node[]
@@ -43,6 +47,7 @@ export async function startBroker(
       return {
         bootstrap: which.bootstrap,
         controllers: undefined,
+        httpAddresses: [],
         dataDirectory: process.env.MOLDAU_INTEROP_DATA,
         nodes: [],
         stop: async () => {},
@@ -107,7 +112,8 @@ async function startMoldau(
   count: number,
   responseDelayMs: number
 ): Promise<RunningBroker> {
-  const ports = await freePorts(2 * count)
+  const ports = await freePorts(3 * count)
+  const httpAddresses = ports.splice(2 * count).map(port => settings[HTTP_LISTENER] ?? `127.0.0.1:${port}`)
   const clientPorts = ports.slice(0, count)
   const links = new Links(responseDelayMs)
   const advertisedPorts =
@@ -122,6 +128,7 @@ async function startMoldau(
       'controller.quorum.voters': voters.join(','),
       listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${ports[count + index]}`,
       'advertised.listeners': `PLAINTEXT://127.0.0.1:${advertisedPorts[index]}`,
+      [HTTP_LISTENER]: httpAddresses[index]!,
       'controller.listener.names': 'CONTROLLER',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
       'offsets.topic.replication.factor': String(count),
@@ -136,6 +143,7 @@ async function startMoldau(
       .slice(count)
       .map(port => `127.0.0.1:${port}`)
       .join(','),
+    httpAddresses,
     dataDirectory: nodes[0]?.dataDirectory,
     nodes,
     stop: async () => {
@@ -176,6 +184,7 @@ async function startKafka(
   return {
     bootstrap: ids.map((_, index) => `127.0.0.1:${port + index}`).join(','),
     controllers: ids.map((_, index) => `127.0.0.1:${port + CONTROLLER_STEP + index}`).join(','),
+    httpAddresses: [],
     dataDirectory: join(folder, 'data-1'),
     nodes: ids.map(id => ({
       dataDirectory: join(folder, `data-${id}`),

@@ -1,6 +1,7 @@
 // `moldau group seek` on running groups: after each of many seeks, every member continues from the new offset, and no
 // commit of a member undoes the seek. The members read and commit all the time, because records are produced all the
 // time. Only the members of the idle group have read everything when the next seek comes.
+
 import assert from 'node:assert/strict'
 import { partitionFor } from '../../../broker/coordination/placement.ts'
 import { decodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
@@ -12,6 +13,7 @@ import { readSpans } from '../../../clients/remote/reader.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { excuseGroups } from '../frame/health.ts'
 import { createTopic, kafkaOf } from '../frame/kafkajs-client.ts'
 import { type Checks, type Target, until } from '../frame/suite.ts'
 import { type Group, groupIdOf, missing, startMembers } from './group-members.ts'
@@ -45,6 +47,8 @@ export async function checkSeeks(target: Target, checks: Checks): Promise<void> 
     else checks.skip(nameOf(group), why)
   }
   if (wanted.length === 0) return
+  // Each seek replaces all members, and there are several within seconds.
+  await excuseGroups(target, ...wanted.map(each => `${target.tag}-${each.name}`))
   const remote = await Remote.connect({ addresses: parseAddresses(target.bootstrap, 'bootstrap') })
   const members = target.fast ? 2 : 3
   const load = await Load.start(target, remote, members)

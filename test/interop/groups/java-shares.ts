@@ -1,4 +1,5 @@
 // KafkaShareConsumer, kafka-share-groups, and Kafka's readers of __share_group_state (KIP-932).
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,6 +7,7 @@ import kafkajs from 'kafkajs'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { createTopics, sendToFirst } from '../frame/cluster-requests.ts'
+import { excuseGroups } from '../frame/health.ts'
 import { read, send } from '../frame/kafkajs-client.ts'
 import { patientKafka } from '../frame/transaction-clients.ts'
 import { killEachBroker, PARTITIONS, type Plays, type Scene } from './group-clients.ts'
@@ -80,6 +82,8 @@ async function acknowledgeInEachWay(scene: Scene): Promise<void> {
     `errors.deadletterqueue.topic.name=${deadLetters}`,
     'errors.deadletterqueue.copy.record.enable=true'
   )
+  // Its dead letters are never redriven.
+  await excuseGroups(scene.target, scene.name)
   await enqueue(scene, 'accept', 'reject', 'release', 'renew')
   const worker = scene.start('work')
   const expected = ['accept 1', 'reject 1', 'release 1', 'release 2', 'release 3', 'renew 1', 'renew 1']

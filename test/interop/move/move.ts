@@ -175,6 +175,7 @@ async function startKafkaOn(program: string, home: string): Promise<RunningBroke
   return {
     bootstrap,
     controllers: undefined,
+    httpAddresses: [],
     dataDirectory: join(home, 'data'),
     nodes: [],
     stop: end('stop'),

@@ -101,6 +101,7 @@ def consuming():
     equal(read(consumer, 1)[0].offset(), 500)
     consumer.seek(TopicPartition(topic, 0, 7))
     equal(read(consumer, 1)[0].offset(), 7)
+    consumer.commit(offsets=[TopicPartition(topic, 0, 600)], asynchronous=False)
     consumer.close()
 
 

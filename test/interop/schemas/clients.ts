@@ -11,6 +11,7 @@ import { freePorts } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
 import { notBuilt } from '../../missing-tools.ts'
 import { schemaClients } from '../frame/cache.ts'
+import { checkHealth } from '../frame/health.ts'
 import { createTopic, kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
@@ -116,6 +117,7 @@ export const schemas: Suite = {
     const broker = await startBroker({ kind: 'moldau' }, scratch, settings)
     try {
       await exchange(broker.bootstrap, `http://${address}`, checks)
+      await checkHealth(broker, scratch, checks)
     } finally {
       await broker.stop()
     }

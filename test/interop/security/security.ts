@@ -1,12 +1,15 @@
 // Four real clients log in with every mechanism, and Kafka's tools manage the secured cluster. The full run does this
 // on one node and on three. The fast run uses one node, tests refusals with one mechanism, and leaves out `toolChecks`.
+
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { connect } from 'node:tls'
 import type { ISocketFactory } from 'kafkajs'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
-import { identityProvider } from '../../broker/security/login-fixture.ts'
+import { identityProvider, networkOf, PLAIN_MODULE } from '../../broker/security/login-fixture.ts'
 import { missingTool } from '../../missing-tools.ts'
+import { checkHealth } from '../frame/health.ts'
 import { type Checks, type Suite, until } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
 import { ADMIN, ALICE, type Client, clients, kafkajsOf, type Login, PYTHON, VALUE } from './clients.ts'
@@ -73,8 +76,21 @@ async function checkCluster(cluster: Cluster, token: string, checks: Checks): Pr
     checks.check(titleOf(cluster, 'kafkajs logs in again on an open connection'), () => kafkajsLogsInAgain(cluster)),
     checks.check(titleOf(cluster, 'Java logs in again on an open connection'), () => javaLogsInAgain(cluster))
   ])
+  if (!cluster.isKafka) await checkHealthAsAdmin(cluster, checks)
   if (cluster.fast) return
   for (const [text, body] of Object.entries(toolChecks)) await checks.check(titleOf(cluster, text), () => body(cluster))
+}
+
+/** The settings are those of Kafka, so there is no HTTP listener. */
+async function checkHealthAsAdmin({ addresses, folder }: Cluster, checks: Checks): Promise<void> {
+  const network = await networkOf({
+    'security.protocol': 'SASL_SSL',
+    'sasl.mechanism': 'PLAIN',
+    'sasl.jaas.config': `${PLAIN_MODULE} username="${ADMIN.user}" password="${ADMIN.secret}";`,
+    'ssl.truststore.type': 'PEM',
+    'ssl.truststore.location': join(folder, 'ca.pem')
+  })
+  await checkHealth({ bootstrap: addresses('LOGIN').join(), httpAddresses: [], network }, folder, checks)
 }
 
 async function checkClient(cluster: Cluster, client: Client, logins: Login[], checks: Checks): Promise<void> {

@@ -1,5 +1,6 @@
 // Real clients and Kafka's tools on a topic whose records are only in MinIO or SeaweedFS, while the store and brokers are
 // killed.
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -19,6 +20,7 @@ import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { checkContract } from '../../storage/store/contract.ts'
+import { checkHealth } from '../frame/health.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { type Checks, type Suite, type Target, until } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
@@ -106,6 +108,7 @@ async function runOn(kind: ServerKind, nodes: number, outer: Target, checks: Che
       await purgeTopic(remote, { name: TOPIC })
       await until('no object is left', 60_000, async () => (await objectsOf(server)).length === 0 || undefined)
     })
+    await checkHealth(cluster, folder, checks)
   } finally {
     remote.close()
     await admin.disconnect()

@@ -13,6 +13,7 @@ type Producers = Record<'committed' | 'aborted' | 'open' | 'hanging' | 'terminat
 
 export const javaTransactions: Suite = {
   name: 'java-transactions',
+  unhealthy: 'the broker is stopped with an open transaction, to read its files',
   settings: {
     'offsets.topic.num.partitions': '1',
     'transaction.state.log.num.partitions': '1',

@@ -90,7 +90,7 @@ export class Lags {
         const known = topics.get(each.topic) ?? { lag: 0, behindMs: null }
         topics.set(each.topic, {
           lag: known.lag + lagOf(each, end),
-          behindMs: largest(known.behindMs, behindMs)
+          behindMs: group.ignoredTopics?.includes(each.topic) ? 0 : largest(known.behindMs, behindMs)
         })
       }
       const parts = [...topics.values()]

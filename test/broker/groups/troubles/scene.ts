@@ -10,6 +10,8 @@ const JOINING = { ...GROUP, memberId: '', sessionTimeoutMs: 30_000, rebalanceTim
 export class TroubleScene extends Scene {
   /** Of partition 0. */
   logStart = 0
+  /** Of the topic `side`, which a test may add. Its only partition has the records of partition 0. */
+  isSideCompacted = false
   /** Null stands for a transaction marker. */
   readonly #timestamps: (number | null)[][] = [[], []]
   #assignor = ''
@@ -52,9 +54,14 @@ export class TroubleScene extends Scene {
     const joining = members.map(each => this.sendJoin(each.topics))
     await this.clock.advance(300)
     this.#members = await Promise.all(joining)
-    const assignments = members.map(({ owns: partitions = [0, 1] }, index) => ({
+    const assignments = members.map(({ topics, owns: partitions = [0, 1] }, index) => ({
       memberId: this.#members[index]!.memberId,
-      assignment: encodeAssignment(0, { assignedPartitions: [{ topic: 't', partitions }] })
+      assignment: encodeAssignment(0, {
+        assignedPartitions: [
+          { topic: 't', partitions },
+          ...(topics?.includes('side') ? [{ topic: 'side', partitions: [0] }] : [])
+        ]
+      })
     }))
     for (const each of this.#members) {
       await this.done(
@@ -91,7 +98,8 @@ export class TroubleScene extends Scene {
 
   verdict(): Verdict {
     const examination = this.coordinator.examine('g')!
-    for (const { partition, from, end, found } of examination.searches(each => this.#boundsOf(each))) {
+    const isCompacted = (topic: string): boolean => topic === 'side' && this.isSideCompacted
+    for (const { partition, from, end, found } of examination.searches(each => this.#boundsOf(each), isCompacted)) {
       const log = this.#timestamps[partition]!
       const offset = log.findIndex((each, index) => index >= from && each !== null)
       found(offset < 0 ? end : { offset, timestamp: log[offset]! })

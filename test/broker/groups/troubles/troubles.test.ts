@@ -199,6 +199,51 @@ test("a deleted marker and a member's own jump to the end are no loss", async t 
   t.equal(scene.troubles(), '')
 })
 
+test('the next coordinator knows that a deleted range had only markers', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.commitAt(0, 5)
+  await scene.leave()
+  for (let markers = 0; markers < 3; markers++) scene.writeMarker(0)
+  t.equal(scene.troubles(), '')
+  await scene.clock.advance(100)
+  scene.logStart = 8
+  await scene.restart('clean')
+  t.equal(scene.troubles(), '')
+  scene.write(0, 2)
+  scene.logStart = 10
+  t.equal(scene.troubles(), 'deleted-unread 0@5+5')
+})
+
+test('restarts beside a paused topic are no failures, unless the group stops advancing', async t => {
+  for (const isCompacted of [true, false]) {
+    const scene = await TroubleScene.empty()
+    scene.surroundings.setTopic('side', 1)
+    scene.isSideCompacted = isCompacted
+    for (const offset of [1, 2, 3]) {
+      await scene.join({ topics: ['t', 'side'] })
+      scene.write(0, 1)
+      await scene.commitAt(0, offset)
+      await scene.pass(70)
+      t.equal(scene.troubles(), isCompacted ? '' : `uncommitted 0@0+${offset}`)
+      await scene.leave()
+      shows(t, scene.verdict(), { troubles: [], uncommitted: [] })
+    }
+    for (let restarts = 0; restarts < 4; restarts++) {
+      await scene.join({ topics: ['t', 'side'] })
+      await scene.leave()
+    }
+    t.equal(scene.troubles(), 'failing-record 0@0+3')
+  }
+})
+
+test('a topic is ignored while the members read only others', async t => {
+  const scene = await TroubleScene.behind()
+  await scene.leave()
+  t.strictSame(scene.verdict().ignoredTopics, [])
+  await scene.join({ topics: ['other'], owns: [] })
+  t.strictSame(scene.verdict().ignoredTopics, ['t'])
+})
+
 test('members of the consumer protocol can stall, and fail at a record', async t => {
   const scene = await TroubleScene.empty()
   scene.write(0, 5)
