@@ -121,6 +121,7 @@ const ORDERS: Record<string, readonly string[]> = {
     'backup',
     'mirror',
     'kafkajs',
+    'rollback',
     'handlers',
     'startup',
     'broker.ts',

@@ -26,11 +26,12 @@ import {
   openCut
 } from './restore/chosen-cut.ts'
 import { CLUSTER } from './stored/cluster.ts'
-import { listCuts, packsFolder } from './stored/cuts.ts'
+import { cutKey, listCuts, packsFolder } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
 import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
 import { ALIVE } from './stored/sign-of-life.ts'
 import { listVersions, readNewest, versionKey } from './stored/versions.ts'
+import { HistoryCheck } from './verify-history.ts'
 
 const AT_ONCE = 8
 const PROBLEMS_MAX = 1000
@@ -77,6 +78,7 @@ class Verification {
       this.#job.reached(`checking partition ${++count} of ${places.length}`)
       return this.#checkPartition(place)
     })
+    if (isOwned) await this.#checkHistory()
     const problems = this.#problems.sort(
       (a, b) => (a.partition ?? '').localeCompare(b.partition ?? '') || a.message.localeCompare(b.message)
     )
@@ -146,12 +148,29 @@ class Verification {
     const history = await cutsUpTo(store, undefined, each => isInHistory(each, claim))
     const newest = last && history.find(each => leadsUpTo(each, last))
     const oldest = history.at(-1)
+    // The metadata names a cut before its document is written, so only a second cut shows that there was a document.
+    if (
+      newest === undefined &&
+      last?.writer === claim.writer &&
+      last.generation === claim.generation &&
+      last.number > 1
+    )
+      this.#note('missing', `the snapshot ${cutKey(last)} in ${store.url} is missing${REMEDY}`)
     if (oldest === undefined || newest === undefined) return null
     const cut = await this.#read(() => openCut(store, newest))
     const faults = 'fault' in cut ? [{ ...cut.fault, partition: null }] : await this.#faultsOfTails(cut.value)
     const isKept = faults.length > 0 && (await listCuts(store, newest)).some(each => each.number === newest.number)
     for (const fault of isKept ? faults : []) this.#problems.push({ ...fault, message: `${fault.message}${REMEDY}` })
     return { oldestMs: oldest.takenMs, newestMs: newest.takenMs }
+  }
+
+  /** A partition whose present objects have a fault is not reported a second time. */
+  async #checkHistory(): Promise<void> {
+    const claim = this.#o.tiering.access.claim!
+    const history = await cutsUpTo(this.#store, undefined, each => isInHistory(each, claim))
+    const reported = new Set(this.#problems.filter(each => each.kind !== 'backup').map(each => each.partition))
+    for (const problem of await new HistoryCheck(this.#store).problemsOf(history, this.#job))
+      if (!reported.has(problem.partition)) this.#problems.push(problem)
   }
 
   async #faultsOfTails(cut: ChosenCut): Promise<Problem[]> {

@@ -326,6 +326,10 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#snapshots.maybe()
   }
 
+  get awaitsSnapshot(): boolean {
+    return this.#snapshots.lacksUndelete
+  }
+
   #leaderChanged(): void {
     for (const listener of [...this.#leaderListeners]) listener()
   }

@@ -92,6 +92,8 @@ export const describeCluster = api({
     }).tag(1060, 0),
     /** At most one replica of the responding broker that is to be copied again. A query only asks for its state. */
     rebuildRequest: array({ topic: text, partition: i32, isQuery: bool }).tag(1065, 0),
+    /** Asks what stands in the way of a rollback to this release. */
+    rollbackTo: text.orNull().tag(1080, 0).default(null),
     /** Asks for `programs` and `ownFeatures`. */
     includePrograms: bool.tag(1040, 0),
     /** At most one request to the schema registry, as it would be sent over HTTP. */
@@ -236,6 +238,8 @@ export const describeCluster = api({
       endOffset: i64,
       brokerEpoch: i64
     }).tag(1065, 0),
+    /** JSON (broker/rollback/releases.ts). No entry if the broker does not know the release. */
+    rollbackResponse: array({ findings: bytes }).tag(1080, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */
     programs: array({ nodeId: i32, isBroker: bool, runsKafka: bool, newestLevel: i16 }).tag(1040, 0),
     ownFeatures: array({ kind: text, name: text, text }).tag(1041, 0),

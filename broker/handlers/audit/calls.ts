@@ -32,6 +32,7 @@ const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
   lagHistoryOf: null,
   includeMeasures: null,
   includePrograms: null,
+  rollbackTo: null,
   includePlacement: null
 }
 

@@ -13,7 +13,7 @@ export const CALL_RIGHTS = {
   describe: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
-  describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store` and `moldau restore`'),
+  describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store`, `restore` and `cluster can-roll-back`'),
   alter: on(
     'CLUSTER',
     'ALTER',

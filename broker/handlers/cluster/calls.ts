@@ -1,5 +1,6 @@
 // The table of moldau's own calls (call.ts), by their field in the request of DescribeCluster. The compiler refuses a
 // field without an entry. Only this file reads those fields, and it gives each call nothing but its own.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
@@ -9,6 +10,7 @@ import { mirrorResponseTo, mirrorRightsFor } from './mirror-requests.ts'
 import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './node-details.ts'
 import { statusOf } from './node-status.ts'
 import { rebuildResponseTo } from './rebuild-requests.ts'
+import { rollbackResponseTo, visibleFindings } from './rollback-requests.ts'
 import { schemaResponseTo } from './schema-requests.ts'
 import { storeResponseTo, storeRightsFor } from './store-requests.ts'
 
@@ -50,6 +52,13 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
     kind: 'command',
     rights: ['alter'],
     handle: (request, { services }) => rebuildResponseTo(request, services)
+  }),
+  rollbackTo: call({
+    name: 'rollback',
+    kind: 'command',
+    rights: ['describe', 'describeConfigs'],
+    handle: (release, { services }) => rollbackResponseTo(release, services),
+    visible: visibleFindings
   }),
   schemaRequest: call({
     name: 'schemas',

@@ -107,6 +107,11 @@ export class SnapshotSchedule {
     }
   }
 
+  /** Whether an undelete may not be covered by a complete snapshot yet. */
+  get lacksUndelete(): boolean {
+    return this.#undeleteEnd > (this.#writing === null ? this.#endOffset : 0)
+  }
+
   async #write(): Promise<void> {
     const { cache, clock, highWatermark, log, logger } = this.#o
     const began = clock.monotonicMs()

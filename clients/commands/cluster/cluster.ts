@@ -1,4 +1,5 @@
 // moldau cluster: the brokers, the controller, and partitions that need attention.
+
 import type { Command } from 'commander'
 import { type ClusterState, clusterState } from '../../admin/checks/cluster-state.ts'
 import { type NamedFinding, ordered } from '../../admin/checks/finding.ts'
@@ -9,6 +10,7 @@ import { afterWaiting } from '../../remote/what-answers.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type PatienceFlags, printFinding, withImpatientRemote, withPatience } from '../base/findings.ts'
 import { printJson, printLine, printTable } from '../base/print.ts'
+import { defineCanRollBack } from './can-roll-back.ts'
 import { defineCanStop } from './can-stop.ts'
 import { defineMoves } from './moves.ts'
 
@@ -18,6 +20,7 @@ export function define(command: Command): void {
   withPatience(withOutput(withConnection(command))).action(show)
   defineMoves(command)
   defineCanStop(command)
+  defineCanRollBack(command)
 }
 
 async function show(flags: ConnectionFlags & OutputFlags & PatienceFlags): Promise<void> {

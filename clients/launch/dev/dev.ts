@@ -32,8 +32,9 @@ export interface DevOptions {
 
 /** Runs the cluster. Resolves when it has stopped. */
 export async function dev(options: DevOptions): Promise<void> {
-  const { brokers, data, port, secure = false } = options
-  const set = ['moldau.disk.shared=true', ...options.set]
+  const { brokers, data, port, set, secure = false } = options
+  // The nodes inherit it. As a --set, it would count against a rollback.
+  process.env.MOLDAU_DISK_SHARED ??= 'true'
   const secrets = join(data, 'secrets')
   if (!secure && existsSync(secrets)) {
     const advice = 'start it with --secure, or use another --data directory'

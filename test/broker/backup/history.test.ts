@@ -169,10 +169,15 @@ test('a missing pack or cut is a loss, and the next back-up that is asked for re
     'plain-0: objects are missing or corrupt, so offsets 0 to 1 are lost'
   ])
   shows(t, (await verify(site.remote, false)).problems, [
+    { kind: 'missing', partition: null, message: /the snapshot of .* cannot be restored/ },
     { kind: 'missing', partition: 'plain-0', message: /backup --full/ }
   ])
   await site.cut()
-  t.strictSame([(await drill.preview(bucket)).losses, (await verify(site.remote, true)).problems], [[], []])
+  t.strictSame((await drill.preview(bucket)).losses, [])
+  shows(t, (await verify(site.remote, true)).problems, [
+    { partition: null },
+    { partition: 'plain-0', message: /cannot be restored/ }
+  ])
   await site.lose()
   rmSync(bucket.path('cuts'), { recursive: true })
   await t.rejects(drill.restore(bucket), /add --accept-losses/)
@@ -206,6 +211,19 @@ test('a cluster of 0.3.0 keeps its scope until it is told, and says what it leav
     ['plain', 'table'],
     ['late late-uploads', 'scratch excluded']
   ])
+})
+
+test('verify reports missing segments that only earlier snapshots need', longOnly, async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket)
+  await site.create('orders', {})
+  await site.writeSegments('orders', ['a=erased'])
+  await site.cut()
+  await deleteEach(site.remote, ['orders'])
+  await site.cut()
+  t.strictSame((await verify(site.remote, false)).problems, [])
+  rmSync(bucket.path('compacted'), { recursive: true })
+  shows(t, (await verify(site.remote, false)).problems, [{ kind: 'missing', partition: 'orders-0' }])
 })
 
 test('a full back-up replaces a damaged copy, and no other', longOnly, async t => {

@@ -23,7 +23,7 @@ const NAME = 'present'
 const LOOK: Need[] = ['DESCRIBE CLUSTER']
 const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
 const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
-const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest', 'rebuildRequest']
+const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest', 'rebuildRequest', 'rollbackTo']
 
 const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
   // A job that has begun would be open to its owner without rights.
@@ -69,6 +69,7 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
       isServed: response => response.rebuildResponse.length > 0
     }
   ],
+  rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],
   schemaRequest: [
     {
       value: [{ method: 'GET', url: `/subjects/${NAME}-value/versions` }],

@@ -1,5 +1,6 @@
 // Release 0.4.0 opens the state of an ordered queue, whose pages and settings it does not know. It repeats jobs, but loses
 // none. Neither does this version when it returns, and finds its pages followed by the release's writes.
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
@@ -11,6 +12,7 @@ import { createTopics } from '../frame/cluster-requests.ts'
 import { send } from '../frame/kafkajs-client.ts'
 import type { Checks } from '../frame/suite.ts'
 import { patientKafka } from '../frame/transaction-clients.ts'
+import { obstaclesTo } from './rollback.ts'
 
 const NAME = 'orders'
 const RELEASED = programOf(RELEASES['0.4.0'])
@@ -36,6 +38,8 @@ async function rollBackAndReturn(current: LocalCluster, released: LocalCluster, 
   await send(patientKafka(bootstrap), NAME, messages)
   const first = OFFSETS.filter(offset => offset < 10 || isOdd(offset))
   await work({ bootstrap, order: 'key' }, first, first)
+  const obstacles = (await obstaclesTo('0.4.0', bootstrap)).map(each => each.text)
+  assert.match(obstacles.join(), /would repeat finished ones.*delayed jobs at once.*sets moldau.share.order/)
   await current.process(1).stop()
 
   await released.start()

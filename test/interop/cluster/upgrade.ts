@@ -2,8 +2,12 @@
 // while, both versions run together. No acknowledged record is lost or stored twice, and a node that stops has handed
 // over its partitions. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then the
 // transaction.version. Release 0.1.0 has no transactions; with later ones they work while the versions are mixed.
+// The newest release is also rolled back to, and then restores the backup that both versions have written.
+
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { VERSION } from '../../../broker/version.ts'
 import { connect } from '../../../clients/connection.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
@@ -17,9 +21,11 @@ import { eventually } from '../../harness/waiting.ts'
 import { missingTool } from '../../missing-tools.ts'
 import { NEWEST_RELEASE, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
+import { checkHealth } from '../frame/health.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
+import { expectRestored, moldau, newStore, obstaclesTo, prepareRollback } from './rollback.ts'
 import { checkQueueRollback } from './rollback-queue.ts'
 import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions } from './upgrade-transactions.ts'
 
@@ -61,6 +67,8 @@ function upgradeFrom(release: Release, name: string): Suite {
 interface Stage {
   readonly release: Release
   readonly layout: readonly NodeLayout[]
+  /** The URL of the object store, if the cluster is rolled back. */
+  readonly store: string | null
   /** There are two clusters with the same nodes, ports and directories. `released` runs the released program, and
    *  `current` runs this one. */
   readonly released: LocalCluster
@@ -70,7 +78,9 @@ interface Stage {
 }
 
 async function setUp(directory: string, release: Release, nodeOptions: readonly string[]): Promise<Stage> {
-  const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length })
+  const store = release === NEWEST_RELEASE ? newStore(join(directory, 'store')) : null
+  const set = store === null ? [] : [`moldau.remote.store=${store}`, 'moldau.remote.backup.interval.ms=5000']
+  const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length, set, withConsole: release !== '0.1.0' })
   const notes = new Notes(PARTITIONS)
   const onFailed = (nodeId: number, reason: string): void => {
     notes.wrong.push(`node ${nodeId} ended by itself: ${reason}`)
@@ -78,6 +88,7 @@ async function setUp(directory: string, release: Release, nodeOptions: readonly 
   return {
     release,
     layout,
+    store,
     released: new LocalCluster({ nodes: layout, command: [process.execPath, programOf(RELEASES[release])], onFailed }),
     current: new LocalCluster({ nodes: layout, command: [process.execPath, ...nodeOptions, CLI], onFailed }),
     notes,
@@ -85,7 +96,7 @@ async function setUp(directory: string, release: Release, nodeOptions: readonly 
   }
 }
 
-async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: Target): Promise<void> {
+async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scratch }: Target): Promise<void> {
   const { layout, released, current, notes, silences } = stage
   const hasTransactions = stage.release !== '0.1.0'
   await released.start()
@@ -127,38 +138,90 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
   const java = fast ? undefined : tools
   if (!fast && tools === undefined) checks.skip('Java', noTools)
   if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
-  await checks.check('metadata.version is raised under load, and kept after a restart of each node', async () => {
-    const highest = (await levelsOf(layout[0]!)).supported.get(METADATA_VERSION) ?? 0
-    await setLevel(addressesOf(layout), METADATA_VERSION, highest)
-    for (const nodeId of NODE_IDS) {
-      await current.process(nodeId).stop()
-      await current.process(nodeId).start()
-      await inSync(current)
-    }
-    for (const node of layout) {
-      const { finalized, supported } = await levelsOf(node)
-      assert.equal(finalized.get(METADATA_VERSION), supported.get(METADATA_VERSION))
-    }
-  })
-
+  // A cluster of the newest release is at the highest level already, and its nodes restart in the rollback.
+  if (stage.store === null) {
+    await checks.check('metadata.version is raised under load, and kept after a restart of each node', () =>
+      raiseLevel(stage)
+    )
+  }
   await checkTransactionsAfterUpgrade(addressesOf(layout), 2, java, checks)
+  const httpAddresses = layout.flatMap(({ consolePort }) => (consolePort ? `localhost:${consolePort}` : []))
+  await checkHealth({ bootstrap: addressesOf(layout), httpAddresses }, scratch, checks)
+  if (stage.store !== null && !(await rollBack(stage, checks))) return
+
+  const running = stage.store === null ? current : released
   await checks.check('no acknowledged record is lost or stored twice, and the group reads everything', async () => {
     for (const each of producers) each.stop()
     await producing
-    const isRead = async (): Promise<boolean> => (await groupLag(current, PARTITIONS).catch(() => 1)) === 0
+    const isRead = async (): Promise<boolean> => (await groupLag(running, PARTITIONS).catch(() => 1)) === 0
     await eventually(isRead, Boolean, { what: 'the group to finish', limitMs: HEAL_LIMIT_MS, pauseMs: 20 })
     for (const each of consumers) await each.stop()
-    const wrong = [...notes.wrong]
-    for (let partition = 0; partition < PARTITIONS; partition++) {
-      wrong.push(...checkPartition(partition, await readPartition(current, partition), notes))
-    }
-    await current.stop()
-    const directories = layout.map(each => each.directory)
-    for (let partition = 0; partition < PARTITIONS; partition++) wrong.push(...checkCopies(directories, partition))
-    console.log(`        ${notes.ackedRecords} records acknowledged, ${notes.consumedRecords} consumed`)
-    assert.ok(notes.ackedRecords > 0)
-    assert.deepEqual(wrong.slice(0, 20), [])
+    if (stage.store !== null) await moldau(addressesOf(layout), 'store backup')
+    await stopAndCompare(running, stage)
   })
+  await checkRestores(stage, scratch, fast, checks)
+}
+
+async function raiseLevel({ layout, current }: Stage): Promise<void> {
+  const highest = (await levelsOf(layout[0]!)).supported.get(METADATA_VERSION) ?? 0
+  await setLevel(addressesOf(layout), METADATA_VERSION, highest)
+  for (const nodeId of NODE_IDS) {
+    await current.process(nodeId).stop()
+    await current.process(nodeId).start()
+    await inSync(current)
+  }
+  for (const node of layout) {
+    const { finalized, supported } = await levelsOf(node)
+    assert.equal(finalized.get(METADATA_VERSION), supported.get(METADATA_VERSION))
+  }
+}
+
+async function rollBack({ release, layout, released, current, silences }: Stage, checks: Checks): Promise<boolean> {
+  const bootstrap = addressesOf(layout)
+  await checks.check('the printed commands make a rollback safe', () => prepareRollback(release, bootstrap))
+  await checks.check('the snapshots of both versions are complete', () => moldau(bootstrap, 'store verify'))
+  for (const nodeId of NODE_IDS) {
+    const isRolledBack = await checks.check(`node ${nodeId} is rolled back under load`, async () => {
+      if (nodeId === 2) assert.deepEqual(await obstaclesTo(release, bootstrap), [], 'with mixed versions')
+      await current.process(nodeId).stop()
+      await expectHandedOver(nodeId, [released, current])
+      if (nodeId === 1)
+        assert.ok((await obstaclesTo(release, bootstrap)).some(each => each.text.startsWith('node 1 is')))
+      await released.process(nodeId).start()
+      await inSync(released)
+      await everyPartitionWorks(silences)
+    })
+    if (!isRolledBack) return false
+  }
+  return true
+}
+
+async function stopAndCompare(running: LocalCluster, { layout, notes }: Stage): Promise<void> {
+  const wrong = [...notes.wrong]
+  for (let partition = 0; partition < PARTITIONS; partition++) {
+    wrong.push(...checkPartition(partition, await readPartition(running, partition), notes))
+  }
+  await running.stop()
+  const directories = layout.map(each => each.directory)
+  for (let partition = 0; partition < PARTITIONS; partition++) wrong.push(...checkCopies(directories, partition))
+  console.log(`        ${notes.ackedRecords} records acknowledged, ${notes.consumedRecords} consumed`)
+  assert.ok(notes.ackedRecords > 0)
+  assert.deepEqual(wrong.slice(0, 20), [])
+}
+
+async function checkRestores(
+  { release, store, notes }: Stage,
+  scratch: string,
+  isFast: boolean,
+  checks: Checks
+): Promise<void> {
+  if (store === null) return
+  const programs = { [release]: programOf(RELEASES[release]), ...(!isFast && { [VERSION]: CLI }) }
+  for (const [version, program] of Object.entries(programs)) {
+    await checks.check(`${version} restores every record and the group's offsets from the backup`, () =>
+      expectRestored(program, join(scratch, `restored-${version}`), store, notes)
+    )
+  }
 }
 
 /** The controller lets a broker exit only when all others know its successors (decideHeartbeat). So there is nothing

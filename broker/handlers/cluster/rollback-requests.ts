@@ -1,0 +1,40 @@
+// One broker's part of `moldau cluster can-roll-back`.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isRelease, type RollbackFinding } from '../../rollback/releases.ts'
+import type { Services } from '../base/services.ts'
+import type { CallCheck, Part } from './call.ts'
+import { measuresOf } from './node-details.ts'
+
+export async function rollbackResponseTo(target: string, services: Services): Promise<Part> {
+  if (!isRelease(target)) return { measures: [measuresOf(services)] }
+  const { rollbackFindings } = await import('../../rollback/rules.ts')
+  const { metadata, config, clusterId, groups, shareState, controller } = services
+  const listed = groups.listGroups({ statesFilter: [], typesFilter: ['share'] })
+  const facts = {
+    image: metadata.image,
+    config,
+    clusterId,
+    kraftVersion: controller.metadataLog.kraftVersion,
+    queues: listed.errorCode === ErrorCode.NONE ? listed.groups.map(each => each.groupId) : null,
+    pagedQueues: shareState.coordinator.pagedGroups(),
+    awaitsSnapshot: controller.metadataLog.awaitsSnapshot
+  }
+  return responseWith(rollbackFindings(facts, target))
+}
+
+/** A finding about a hidden topic or group loses its details, but still makes the rollback unsafe. */
+export function visibleFindings({ rollbackResponse }: Part, check: CallCheck): Part {
+  const json = rollbackResponse?.[0]?.findings
+  if (json === undefined) return {}
+  const visible = (finding: RollbackFinding): RollbackFinding => {
+    const { subject, level } = finding
+    if (subject === undefined || check.has(subject.kind, subject.name)) return finding
+    const text = `a ${subject.kind} that you are not authorized to describe needs a change`
+    return { level, text, advice: `repeat the check with Describe on all ${subject.kind}s` }
+  }
+  return responseWith(JSON.parse(json.toString()).map(visible))
+}
+
+function responseWith(findings: readonly RollbackFinding[]): Part {
+  return { rollbackResponse: [{ findings: Buffer.from(JSON.stringify(findings)) }] }
+}
