@@ -120,7 +120,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
         await expectHandedOver(nodeId, [released, current])
         await current.process(nodeId).start()
         await inSync(current)
-        await pause(TOGETHER_MS)
+        await pause(fast ? TOGETHER_MS / 4 : TOGETHER_MS)
         await everyPartitionWorks(silences)
         const longestMs = Math.round(silences.longestMs)
         console.log(`        longest time without an acknowledgement in any partition: ${longestMs} ms`)

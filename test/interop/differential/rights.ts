@@ -69,6 +69,7 @@ const ON_PURPOSE: [path: RegExp, why: string][] = [
 export const differentialRights: Suite = {
   name: 'differential-rights',
   settings: SECURED,
+  unhealthy: 'single requests leave partial state, and the checks of health have no login here',
   async run(target, checks) {
     if (target.tools === undefined) return checks.skip('all', noTools)
     const kafka = await startBroker(
