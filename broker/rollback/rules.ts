@@ -5,6 +5,7 @@ import { isTiered } from '../../replication/controller/object-store/tiering-chec
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { keptTopics } from '../../replication/metadata/kept-topics.ts'
 import { isPromoted, mirrorsOf, promotedTopicsOf } from '../../replication/metadata/mirror-state.ts'
+import { clientRulesOf } from '../../replication/metadata/replacements.ts'
 import { isRestoring } from '../../replication/metadata/store-state.ts'
 import { BACKUP_INTERVAL } from '../backup/coverage.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -52,7 +53,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.2.0': [transactions, logDirectories],
   '0.3.0': [tiering, schemas, clusterId],
   '0.4.0': [deletedTopics, mirrors],
-  '0.5.0': [queues, uncleanStart]
+  '0.5.0': [replacements, queues, uncleanStart]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -171,6 +172,19 @@ function* mirrors({ image }: RollbackFacts, target: Release): Iterable<RollbackF
       level: 'blocker',
       text: `${target} does not support the ${isPartlyPromoted ? 'partly promoted ' : ''}${isReversed ? 'reversed ' : ''}mirror ${name}`,
       commands: isPromoted(mirror) ? [deletion] : [['mirror promote', [name]], deletion]
+    }
+  }
+}
+
+function* replacements({ image }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  for (const { topicId, name } of image.topicsById.values()) {
+    const { pausesReads, pausesWrites } = clientRulesOf(image, topicId, name)
+    if (!pausesReads && !pausesWrites) continue
+    yield {
+      level: 'blocker',
+      subject: { kind: 'topic', name },
+      text: `topic ${name} is part of an unfinished undelete or restore, which ${target} cannot complete`,
+      advice: 'wait for that command, or repeat it if it was interrupted'
     }
   }
 }

@@ -216,7 +216,7 @@ test('a cluster of 0.3.0 keeps its scope until it is told, and says what it leav
 test('verify reports missing segments that only earlier snapshots need', longOnly, async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket)
-  await site.create('orders', {})
+  await site.create('orders', COMPACTED)
   await site.writeSegments('orders', ['a=erased'])
   await site.cut()
   await deleteEach(site.remote, ['orders'])
