@@ -460,7 +460,9 @@ export class Partitions {
       ...delta.deletedTopics.values(),
       ...noLongerKept(image, delta).map(topicId => ({ name: '', topicId }))
     ]
-    this.#roles.deleted(ended.filter(each => !existsOrIsKept(image, each.topicId)))
+    const gone = ended.filter(each => !existsOrIsKept(image, each.topicId))
+    this.#roles.deleted(gone)
+    if (gone.length > 0) for (const { parts } of this.#options.catalog.online) parts.journal?.erase()
   }
 
   #assignRole(partition: Partition, topic: Topic, registered: Topic['partitions'][number]): Promise<void> | undefined {

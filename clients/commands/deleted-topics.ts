@@ -19,6 +19,9 @@ import { note, printJson, printLine, printTable } from './base/print.ts'
 import { printReplaced } from './store/restore-output.ts'
 import { watchedUntilSignal } from './store/watch.ts'
 
+export const PURGE_NOTE =
+  'running brokers erase the copies in their journals within 30 s, and those in the object store in the background'
+
 interface UndeleteFlags extends ConnectionFlags {
   readonly as?: string
   readonly id?: string
@@ -101,6 +104,7 @@ async function purge(
       if (count === 0) unknown.push(name)
       else printLine(`purged ${name}${count > 1 ? ` (${count} deleted topics of that name)` : ''}`)
     }
+    if (unknown.length < new Set(names).size) note(PURGE_NOTE)
     if (unknown.length > 0)
       throw new MoldauError(
         'ERR_UNKNOWN_NAME',

@@ -27,7 +27,7 @@ import { topicLosses } from './base/losses.ts'
 import { printJson, printLine, printTable } from './base/print.ts'
 import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
 import { defineTopicMove } from './cluster/moves.ts'
-import { definePurge, defineUndelete, listDeleted, purgeJustDeleted } from './deleted-topics.ts'
+import { definePurge, defineUndelete, listDeleted, PURGE_NOTE, purgeJustDeleted } from './deleted-topics.ts'
 import { defineElect } from './partitions/elect.ts'
 import { defineRebuild } from './partitions/rebuild.ts'
 import { defineTrim } from './partitions/trim.ts'
@@ -269,6 +269,7 @@ async function remove(typed: readonly string[], flags: DeleteFlags): Promise<voi
       const topicId = toPurge.find(each => each.name === name)?.topicId
       if (error === null && topicId) await purgeJustDeleted(remote, name, topicId).catch(each => failures.push(each))
     }
+    if (toPurge.length > failures.length) note(PURGE_NOTE)
     throwAll(failures)
   })
 }

@@ -119,6 +119,15 @@ export class JournalFile {
     this.position = 0
   }
 
+  /** Durably removes the commits of all earlier uses. */
+  async erase(): Promise<void> {
+    assert(!this.isInUse)
+    if (this.#sizeInBytes === 0) return
+    this.#files.ftruncate(this.#fd, HEADER_BYTES + this.#owner.length)
+    this.#sizeInBytes = 0
+    await this.sync()
+  }
+
   close(): void {
     for (const fd of this.#syncFds) this.#files.close(fd, true)
   }

@@ -3,7 +3,6 @@
 // quick disk one commit runs at a time; on a slow disk several may, and they are acknowledged in order. When a file is
 // full, the commits continue in the other file, and the logs with entries in the full file sync their segments. The
 // journal may decline any append; the log then syncs its segment itself.
-import assert from 'node:assert/strict'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
@@ -35,6 +34,8 @@ const SLOW_EARLY_SYNC = { entries: 64, bytes: 2 * 1024 * 1024 }
 const OVERLAP_LOGS_MAX = 2000
 /** Number of logs that sync their segments concurrently for a full file. More would delay the commits. */
 const RETIRED_AT_ONCE = 4
+/** An erasure syncs all logs that have entries, so the requests of this time share one. */
+const ERASE_DELAY_MS = 5000
 
 /** One log, as the journal sees it (feed.ts). */
 export interface Source {
@@ -115,6 +116,9 @@ export class Journal {
   #background: Promise<void> | null = null
   #failure: { readonly error: unknown } | null = null
   #isSyncingEarly = false
+  #eraseTimer: { cancel(): void } | null = null
+  /** The files with bytes that have to be erased. The current file is switched for that, even if it is not full. */
+  readonly #toErase = new Set<JournalFile>()
   /** Whether the scheduled commit may block. */
   #mayBlock = false
   #isClosed = false
@@ -179,10 +183,38 @@ export class Journal {
     this.#sources.delete(source)
   }
 
+  /** Soon removes all batches that the files have now, including released ones. */
+  erase(): void {
+    if (this.#files === null || this.#isClosed) return
+    this.#eraseTimer ??= this.#o.clock.after(ERASE_DELAY_MS, () => {
+      this.#eraseTimer = null
+      for (const file of this.#files ?? []) this.#toErase.add(file)
+      this.#continueErasure()
+    })
+  }
+
+  /** The other file is erased first, because the commits then continue in it. */
+  #continueErasure(): void {
+    if (this.#toErase.size === 0 || !this.#maySwitch) return
+    const other = this.#files![1]
+    if (this.#toErase.delete(other)) this.#background = this.#inBackground(other.erase())
+    else this.#schedule()
+  }
+
+  get #maySwitch(): boolean {
+    return this.#background === null && this.#failure === null && !this.#isClosed && !this.#files![1].isInUse
+  }
+
+  get #isSwitchDue(): boolean {
+    const current = this.#files![0]
+    return (current.position >= this.#fileBytes || this.#toErase.has(current)) && this.#maySwitch
+  }
+
   /** Waits for running work and closes the files. `isDrained`: all logs have synced their segments, so the files are
    *  deleted. */
   async close(isDrained: boolean): Promise<void> {
     this.#isClosed = true
+    this.#eraseTimer?.cancel()
     await this.#background
     while (this.#isBusy) await new Promise<void>(resolve => this.#onIdle.push(resolve))
     const olderFirst = this.#files?.toReversed() ?? []
@@ -222,6 +254,7 @@ export class Journal {
   async #inBackground(work: Promise<void>): Promise<void> {
     await work.catch(error => this.#fail(error))
     this.#background = null
+    this.#continueErasure()
   }
 
   get #isBusy(): boolean {
@@ -236,7 +269,7 @@ export class Journal {
     const [current, other] = this.#files as [JournalFile, JournalFile]
     // Space is saved if the retirement of the other file is late.
     const limit = other.isInUse ? this.#fileBytes / 2 : this.#fileBytes
-    if (current.position >= limit || !files.overlappingSyncs?.hasThread()) return null
+    if (current.position >= limit || this.#isSwitchDue || !files.overlappingSyncs?.hasThread()) return null
     return this.#overlap.waitMs(this.#open.size, clock.monotonicMs() - this.#newestSyncFromMs)
   }
 
@@ -357,7 +390,8 @@ export class Journal {
 
   /** The next commit starts at the end of the turn, so that it includes the appends of this turn. */
   #next(): void {
-    if (this.#waiting.length > 0 || this.#releases.length > 0) this.#schedule()
+    if (this.#waiting.length > 0 || this.#releases.length > 0 || (this.#toErase.size > 0 && this.#isSwitchDue))
+      this.#schedule()
     else if (!this.#isBusy) for (const resume of this.#onIdle.splice(0)) resume()
   }
 
@@ -365,9 +399,8 @@ export class Journal {
    *  beyond its size, but only by releases. */
   #fileForCommit(): JournalFile {
     const [current, other] = this.#files as [JournalFile, JournalFile]
-    const mayContinue = this.#background === null && this.#failure === null && !this.#isClosed
-    if (current.position < this.#fileBytes || other.isInUse || !mayContinue) return current
-    assert(this.#open.size === 0, 'a replay finds a missing commit only within one file')
+    // A replay finds a missing commit only within one file.
+    if (!this.#isSwitchDue || this.#open.size > 0) return current
     this.#files = [other, current]
     this.#begin(other)
     this.#background = this.#inBackground(this.#retire(current, this.#sources))

@@ -1,5 +1,6 @@
 // kafkajs deletes a topic of three broker processes, and the commands bring it back or erase it.
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
+import path from 'node:path'
 import { test } from 'tap'
 import { run } from '../clients/commands/command-process.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
@@ -40,10 +41,14 @@ test('a deleted topic comes back after a kill of all nodes, beside a new one of 
   t.equal((await moldau('consume orders --exit -g billing')).out, 'new\n')
   t.match((await moldau('topic describe old')).out, /^old: retention.ms=-1\n/)
 
+  const journals = () => readdirSync(directory, { recursive: true }).filter(each => /journal-[ab]$/.test(String(each)))
+  const hasCopies = () => journals().some(each => readFileSync(path.join(directory, String(each))).includes('secret'))
+  await until(async () => (await moldau('produce orders', 'secret\n')).code === 0 && hasCopies(), 'a copy in a journal')
   await moldau('topic delete old')
   shows(t, await moldau('topic purge old'), { code: 0, out: 'purged old\n' })
   shows(t, await moldau('topic delete orders --purge'), { code: 0, out: 'deleted orders\n' })
   t.match((await moldau('topic undelete orders')).err, /no such soft-deleted topic/)
   const hasFiles = () => readdirSync(directory, { recursive: true }).some(each => /(orders|old)-\d/.test(String(each)))
   await until(async () => !hasFiles(), 'the files to be deleted')
+  await until(() => !hasCopies(), 'the journals to be erased')
 })

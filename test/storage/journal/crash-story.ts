@@ -125,6 +125,7 @@ export class Story {
     expected.log = null
     expected.isRemoving = true
     await this.#machine.catalog.remove({ topic: 't', partition: expected.partition })
+    this.#machine.catalog.parts.journal?.erase()
     Object.assign(expected, { values: [], published: 0, isRemoving: false })
     await this.#check(expected)
   }

@@ -42,6 +42,23 @@ test('the journal does not keep the memory of a deleted log', async t => {
   t.not(machine.journalFiles.length, 0)
 })
 
+test('an erasure removes the batches from both files of an idle journal, and loses none', async t => {
+  const [machine, log] = (await Machine.withLogs(1, { journalBytes: 2000 })) as [Machine, Log]
+  const filesWithCopies = () =>
+    machine.journalFiles.filter(each => machine.files.readFileSync(each)?.includes('secret'))
+  for (let count = 0; count < 10; count++) await machine.append([log], 'secret')
+  t.equal(filesWithCopies().length, 2)
+  machine.catalog.parts.journal?.erase()
+  machine.clock.advance(5000)
+  await machine.agenda.drain()
+  machine.synced.length = 0
+  await machine.append([log], 'later')
+  t.match(machine.synced.join(), /^[^,]*journal-[ab]$/, 'the journal is still used')
+  machine.end('drop')
+  t.strictSame(filesWithCopies(), [])
+  t.equal((await machine.valuesAfter('drop')).length, 13)
+})
+
 test('an append is published only after the sync of the journal', async t => {
   const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
   const seen: string[][] = []
