@@ -23,6 +23,8 @@ interface Part {
   /** The position of this part's result among those of the send. */
   readonly index: number
   readonly count: number
+  /** In case that the partition ceases to exist. */
+  readonly messages: readonly CheckedMessage[]
 }
 
 export interface Stamp {
@@ -71,7 +73,7 @@ export class Batch {
   append(send: Send, index: number, messages: readonly CheckedMessage[]): void {
     const nowMs = Date.now()
     for (const each of messages) this.#writer.record(this.#deltaOf(each.timestamp ?? nowMs), this.recordCount++, each)
-    this.parts.push({ send, index, count: messages.length })
+    this.parts.push({ send, index, count: messages.length, messages })
     // Differences to such a base would round the timestamps of other sends.
     if (!Number.isSafeInteger(this.#baseTimestamp)) this.isOpen = false
   }

@@ -1,8 +1,10 @@
 // Sends each batch to the leader of its partition, and retries exactly those that were not acknowledged. kafkajs keeps
 // account by broker: it omits a partition that has moved to a broker which has responded, and after any error it reuses
 // the sequence numbers of batches that are stored.
+
 import type { Logger } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { pause } from '../../pause.ts'
@@ -16,6 +18,7 @@ import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
 import type { CheckedMessage } from './messages.ts'
 import type { OpenSends, Send } from './open-sends.ts'
 import { PartitionQueue, type PartitionResponse } from './partition-queue.ts'
+import type { Partitioner } from './partitioner.ts'
 
 /** Where an idempotent producer gets its id. */
 export interface Identities {
@@ -52,7 +55,11 @@ export class Delivery {
   readonly #queues = new Map<string, Map<number, PartitionQueue>>()
   readonly #backoffs = new Shared<number | undefined, void>()
 
-  constructor(surroundings: Surroundings, sends: OpenSends, identities: Identities | undefined) {
+  constructor(
+    surroundings: Surroundings & { readonly partitioner: Partitioner },
+    sends: OpenSends,
+    identities: Identities | undefined
+  ) {
     this.#with = surroundings
     this.#sends = sends
     this.#identities = identities
@@ -61,7 +68,11 @@ export class Delivery {
       leaderOf: place => surroundings.cluster.leaderOf(place),
       deliver: request => this.#deliver(request)
     })
-    surroundings.cluster.onMetadata.add(() => this.#dispatcher.followLeaders())
+    surroundings.cluster.onMetadata.add(() => {
+      // A transaction cannot continue without a batch that may be stored.
+      if (identities?.transactionalId === undefined) this.#leaveMissingPartitions(surroundings.partitioner)
+      this.#dispatcher.followLeaders()
+    })
   }
 
   add({ topic, partition }: Place, send: Send, index: number, messages: readonly CheckedMessage[]): void {
@@ -73,6 +84,40 @@ export class Delivery {
     const batches = queue.waiting.length
     queue.add(send, index, messages)
     if (queue.waiting.length > batches) this.#dispatcher.wake(queue)
+  }
+
+  /** A topic that is created again or replaced may have fewer partitions. */
+  #leaveMissingPartitions(partitioner: Partitioner): void {
+    for (const [topic, queues] of this.#queues) {
+      const { length } = this.#with.cluster.partitionsOf(topic)
+      for (const queue of queues.values()) {
+        if (length === 0 || queue.partition < length || queue.inFlight > 0) continue
+        queue.waiting = queue.waiting.filter(batch => !this.#repartition(topic, batch, partitioner))
+      }
+    }
+  }
+
+  /** Returns false, and changes nothing, unless the partitioner finds an existing partition for each message. */
+  #repartition(topic: string, { parts, stamp, isInDoubt }: Batch, partitioner: Partitioner): boolean {
+    const partitions = this.#with.cluster.partitionsOf(topic)
+    const choose = (message: CheckedMessage): number => {
+      try {
+        return partitioner(topic, partitions, message)
+      } catch {
+        return partitions.length
+      }
+    }
+    const open = parts.filter(each => !each.send.hasEnded)
+    const divided = open.map(part => ({ ...part, groups: [...groupedBy(part.messages, choose)] }))
+    if (divided.some(({ groups }) => groups.some(([partition]) => partition >= partitions.length))) return false
+    // The partition comes back with an undelete, and then knows the sequence numbers of this batch.
+    if (stamp !== undefined && isInDoubt)
+      this.#identities?.retire(stamp.identity, errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+    for (const { send, index, groups } of divided) {
+      for (const [at, [partition, messages]] of groups.entries())
+        this.add({ topic, partition }, send, at === 0 ? index : send.addPart(), messages)
+    }
+    return true
   }
 
   /** Frees the waiting batches whose sends have missed their deadlines. */

@@ -28,6 +28,7 @@ export class Send {
   hasEnded = false
   readonly #owner: OpenSends
   readonly #results: RecordMetadata[] = []
+  #parts = 0
   #openParts = 0
   #error: Error | undefined
   #resolve!: (results: RecordMetadata[]) => void
@@ -45,6 +46,17 @@ export class Send {
 
   /** A send has one part for each of its partitions, and ends when all of them have ended. */
   expectParts(count: number): void {
+    this.#parts = count
+    this.#setOpenParts(count)
+  }
+
+  /** For an open part that is divided. Returns the index of the new part. */
+  addPart(): number {
+    this.#openParts++
+    return this.#parts++
+  }
+
+  #setOpenParts(count: number): void {
     this.#openParts = count
     if (count > 0) return
     this.#owner.remove(this)
@@ -55,12 +67,12 @@ export class Send {
   /** There is no result with acks 0. */
   confirmPart(index: number, result: RecordMetadata | undefined): void {
     if (result !== undefined) this.#results[index] = result
-    this.expectParts(this.#openParts - 1)
+    this.#setOpenParts(this.#openParts - 1)
   }
 
   failPart(error: Error): void {
     this.#error ??= error
-    this.expectParts(this.#openParts - 1)
+    this.#setOpenParts(this.#openParts - 1)
   }
 
   fail(error: unknown): void {
