@@ -100,7 +100,12 @@ export class Backup {
   }
 
   get report(): BrokerReport {
-    return { nowMs: this.parts.clock.nowMs(), backup: this.status, damagedCopies: this.#filling.damages }
+    return {
+      nowMs: this.parts.clock.nowMs(),
+      backup: this.status,
+      damagedCopies: this.#filling.damages,
+      delay: this.parts.partitions.preparationFailure
+    }
   }
 
   /** Called when the broker has started. */

@@ -23,6 +23,8 @@ export interface BrokerReport {
   readonly backup: BackupStatus | null
   /** Why restored compacted partitions cannot be filled from damaged objects. */
   readonly damagedCopies: readonly string[]
+  /** Why a partition is not led yet, or null. Brokers of 0.4.0 do not report it. */
+  readonly delay?: string | null
 }
 
 export interface RestoreOptions {

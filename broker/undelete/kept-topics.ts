@@ -65,6 +65,9 @@ export class KeptTopics {
   start(): void {
     this.#isRunning = true
     this.#pauses.start()
+    // Producers can use up the margin of a small disk between two rounds. A round also checks the space itself.
+    for (const { diskSpace } of this.parts.catalog.members)
+      diskSpace.onBelowMargin = () => this.#schedule(this.#rounds.isRunning ? ROUND_MS : 0)
     this.#schedule(0)
   }
 

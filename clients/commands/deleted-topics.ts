@@ -26,6 +26,7 @@ interface UndeleteFlags extends ConnectionFlags {
   readonly as?: string
   readonly id?: string
   readonly replace?: boolean
+  readonly ignoreSpace?: boolean
   readonly acceptLoss?: boolean
   readonly allowNewReaders?: boolean
 }
@@ -42,6 +43,7 @@ export function defineUndelete(command: Command): void {
     .option('--id <ID>', "an id from 'topic list --deleted' (default: the last deleted topic of that name)")
     .option('--accept-loss', 'continue without records whose brokers or files are gone, and abort open transactions')
     .option('--allow-new-readers', 'continue even if ACLs would give additional users read access to the topic')
+    .option('--ignore-space', 'with --replace: continue even if the records do not seem to fit on the disks')
     .action(undelete)
 }
 
@@ -79,6 +81,7 @@ async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
     topicId: flags.id,
     newName: flags.as,
     replaces: flags.replace,
+    ignoresSpace: flags.ignoreSpace,
     acceptsLoss: flags.acceptLoss,
     allowsNewReaders: flags.allowNewReaders
   }

@@ -24,7 +24,7 @@ import {
   withRemote
 } from './base/connection-flags.ts'
 import { topicLosses } from './base/losses.ts'
-import { printJson, printLine, printTable } from './base/print.ts'
+import { note, printJson, printLine, printTable } from './base/print.ts'
 import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
 import { defineTopicMove } from './cluster/moves.ts'
 import { definePurge, defineUndelete, listDeleted, PURGE_NOTE, purgeJustDeleted } from './deleted-topics.ts'

@@ -64,7 +64,10 @@ export const describeLogDirs = api({
       isCordoned: bool.since(5),
       /** Identifies the file system: directories on the same file system of a machine have the same value. Empty if
        *  unknown. */
-      device: text.tag(1000, 2)
+      device: text.tag(1000, 2),
+      /** Both with `includeDevices`: how much a restore may write, and the size of the logs of soft-deleted topics. */
+      spareBytes: i64.tag(1001, 2).default(-1),
+      deletedBytes: i64.tag(1002, 2)
     })
   }
 })

@@ -22,6 +22,14 @@ const SHARE_BEFORE_CHECK = 0.25
 const BYTES_BEFORE_CHECK_MIN = 1024 * 1024
 /** Files that recovery can rebuild may use this share of the reserve. The rest is for metadata and group commits. */
 const REBUILDABLE_SHARE = 0.5
+const MARGIN_SHARE = 0.05
+const MARGIN_BYTES_MAX = 2 * 1024 ** 3
+
+/** Soft-deleted topics leave this much free above the reserve, so that they go before a producer is refused. Restored
+ *  records leave half of it, so that soft-deleted topics make room for them. */
+export function marginOf({ totalBytes }: DiskUsage): number {
+  return Math.min(MARGIN_BYTES_MAX, totalBytes * MARGIN_SHARE)
+}
 
 export interface DiskSpaceOptions {
   readonly files: Files
@@ -50,6 +58,8 @@ export class DiskSpace {
    *  appended since then seemed to exceed that space. The next check uses the higher threshold (CLEARANCE). */
   #isFeared = false
   #checking: Promise<void> | null = null
+  /** Called after each check that finds less free space than the reserve and the margin. */
+  onBelowMargin: (() => void) | null = null
 
   constructor(o: DiskSpaceOptions) {
     this.#o = o
@@ -77,6 +87,14 @@ export class DiskSpace {
   get usage(): (DiskUsage & { readonly reserveBytes: number }) | null {
     if (this.#isDue()) void this.check()
     return this.#usage
+  }
+
+  /** How much a restore may still write. Infinite before the first check. */
+  get spareBytes(): number {
+    const { usage } = this
+    if (this.#o.reserveFile?.isSpent) return 0
+    if (usage === null) return Number.POSITIVE_INFINITY
+    return Math.max(0, Math.floor(usage.freeBytes - this.#bytesSinceCheck - usage.reserveBytes - marginOf(usage) / 2))
   }
 
   /** Counts bytes that are about to be written. */
@@ -138,6 +156,7 @@ export class DiskSpace {
     this.#roomBytes = reserve === 0 ? Number.POSITIVE_INFINITY : Math.max(0, usage.freeBytes - reserve)
     this.#usage = { ...usage, reserveBytes: reserve }
     this.#warn(this.#usage)
+    if (usage.freeBytes < reserve + marginOf(usage)) this.onBelowMargin?.()
     if (reserveFile?.isSpent) await reserveFile.restore(usage.freeBytes - reserve * CLEARANCE)
     const isShort = usage.freeBytes < (this.#isLow || wasFeared ? reserve * CLEARANCE : reserve)
     const isLow = isShort || reserveFile?.isSpent === true

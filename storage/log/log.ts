@@ -228,6 +228,11 @@ export class Log {
     return this.state.options.diskSpace.isLow
   }
 
+  /** See `DiskSpace.spareBytes`. */
+  get spareDiskBytes(): number {
+    return this.state.options.diskSpace.spareBytes ?? Number.POSITIVE_INFINITY
+  }
+
   /** Counts bytes that a follower is about to append against the free space of the log's directory. */
   noteDiskUse(bytes: number): void {
     this.state.options.diskSpace.note?.(bytes)

@@ -9,6 +9,8 @@ const CONTENTS = 'pack'
 /** A pack ends with the bytes that reach this size. It is in memory until then. */
 const PACK_BYTES = 8 * 1024 * 1024
 const LENGTH_BYTES = 4
+/** Enough for the document of a pack with about a thousand partitions. */
+const TAIL_BYTES = 32 * 1024
 
 export interface PackExtent {
   /** The name of the pack in its folder. */
@@ -68,6 +70,30 @@ export async function readPacked(store: ObjectStore, folder: string, extent: Pac
   throw damaged(store, key, `is corrupt in the ${length} bytes from byte ${position} on`)
 }
 
+/** Reads only the end of a large pack. A small one counts as having such records. */
+export async function mayHaveRecordsOf(
+  store: ObjectStore,
+  key: string,
+  sizeInBytes: number,
+  topicIds: ReadonlySet<Uuid>
+): Promise<boolean> {
+  for (let length = TAIL_BYTES; length < sizeInBytes; ) {
+    const tail = await store.get(key, { position: sizeInBytes - length, length })
+    if (tail?.length !== length) return tail !== null
+    const needed = tail.readUInt32BE(length - LENGTH_BYTES) + LENGTH_BYTES
+    if (needed <= length) return contentsIn(store, key, tail).some(([topicId]) => topicIds.has(topicId))
+    length = needed
+  }
+  return true
+}
+
+/** `bytes` end where the pack ends. */
+function contentsIn(store: ObjectStore, key: string, bytes: Buffer): Contents {
+  const end = bytes.length - LENGTH_BYTES
+  if (end < 0) throw damaged(store, key, 'is corrupt')
+  return decodeDocument<Contents>(store, key, CONTENTS, bytes.subarray(end - bytes.readUInt32BE(end), end))
+}
+
 /** The pack with zeros in place of the records of these topics; null if it has none. All other extents stay valid. */
 export async function packWithout(
   store: ObjectStore,
@@ -76,9 +102,7 @@ export async function packWithout(
 ): Promise<Buffer | null> {
   const bytes = await store.get(key)
   if (bytes === null) return null
-  const end = bytes.length - LENGTH_BYTES
-  if (end < 0) throw damaged(store, key, 'is corrupt')
-  const contents = decodeDocument<Contents>(store, key, CONTENTS, bytes.subarray(end - bytes.readUInt32BE(end), end))
+  const contents = contentsIn(store, key, bytes)
   const erased = Buffer.from(bytes)
   for (const [topicId, position, length] of contents)
     if (topicIds.has(topicId)) erased.fill(0, position, position + length)

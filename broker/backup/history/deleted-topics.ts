@@ -1,6 +1,7 @@
 // Deletes the objects of topics whose deletion is recorded, once no cut has them and they cannot be undeleted. The live broker
 // with the lowest id does that. The record is removed last, after moldau.remote.sweep.interval.ms, so it shows that work is
 // left if the broker dies (KAFKA-15313), or if the store makes a write late.
+
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { isKept } from '../../../replication/metadata/kept-topics.ts'
@@ -22,12 +23,12 @@ import {
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import { namesIn } from '../../../storage/remote/garbage.ts'
-import { packWithout } from '../../../storage/remote/packs.ts'
+import { mayHaveRecordsOf, packWithout } from '../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
 import { cutOfPack, listSeries, PURGED_FOLDER, packsFolder } from '../stored/cuts.ts'
-import { ROOTS } from '../stored/folders.ts'
+import { entriesIn, ROOTS } from '../stored/folders.ts'
 import type { History } from './history.ts'
 
 /** Each deletion asks the store for its owner, so small partitions share one. */
@@ -168,12 +169,13 @@ export class DeletedTopics {
     if (this.#progress.topics !== topics) this.#progress = { topics, packs: new Set() }
     const { packs } = this.#progress
     for (const folder of (await listSeries(store)).map(packsFolder)) {
-      const names = (await namesIn(store, folder)).objects.filter(
-        name => cutOfPack(name) !== null && !packs.has(folder + name)
+      const left = (await entriesIn(store, folder)).filter(
+        ({ name }) => cutOfPack(name) !== null && !packs.has(folder + name)
       )
-      await severalAtOnce(PACKS_AT_ONCE, names, async name => {
+      await severalAtOnce(PACKS_AT_ONCE, left, async ({ name, sizeInBytes }) => {
         try {
-          const erased = await packWithout(store, folder + name, topicIds)
+          const isAffected = await mayHaveRecordsOf(store, folder + name, sizeInBytes ?? 0, topicIds)
+          const erased = isAffected ? await packWithout(store, folder + name, topicIds) : null
           if (erased !== null) await store.put(folder + name, [erased])
           packs.add(folder + name)
         } catch (error) {

@@ -123,6 +123,11 @@ export class Filling implements Preparation {
     for (const key of new Set(wanted.map(each => each.object))) {
       const ofObject = wanted.filter(each => each.object === key)
       for (const chunks of acceptsLosses ? ofObject.map(each => [each]) : [ofObject]) {
+        // Also before the download, which a full disk would repeat with every attempt.
+        requireSpace(
+          attempt.partition.log,
+          chunks.reduce((sum, each) => sum + each.length, 0)
+        )
         const pieces = await this.#read(task, () => readExtents(store, folder, segment, chunks as [Chunk, ...Chunk[]]))
         // If a marker is lost, an aborted transaction could become a part of its producer's next one.
         const batches = (pieces ?? []).flatMap(splitBatches).filter(each => !acceptsLosses || !isAborted(each, index))
@@ -190,12 +195,21 @@ function isAborted(batch: Buffer, index: SegmentIndex): boolean {
   return !isControl(batch, 0) && isAbortedAt(index, producerId(batch, 0), baseOffset(batch, 0))
 }
 
+function requireSpace(log: Log, bytes: number): void {
+  if (log.spareDiskBytes >= bytes) return
+  throw new MoldauError('ERR_NO_SPACE', 'the disk has too little free space; free some, or delete the restored topic')
+}
+
 async function append(log: Log, batches: readonly Buffer[], { attempt, startOffset }: Task): Promise<void> {
   const [first] = batches
   // The first batch may begin below the log start, which an empty follower has taken from an earlier leader. After
   // compaction it may begin above, and the offsets of groups in between must stay in range.
   const from = first && Math.min(startOffset, baseOffset(first, 0))
   if (from !== undefined && log.sizeInBytes === 0 && log.logEndOffset !== from) await log.truncateFullyAndStartAt(from)
+  requireSpace(
+    log,
+    batches.reduce((sum, each) => sum + each.length, 0)
+  )
   for (const batch of batches) {
     if (baseOffset(batch, 0) < log.logEndOffset) continue
     log.noteDiskUse(batch.length)

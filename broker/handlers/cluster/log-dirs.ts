@@ -34,17 +34,33 @@ export const onDescribeLogDirs = handler({
     }
     const { catalog, config } = services
     const volumes = await Promise.all(catalog.members.map(each => (each.isOffline ? null : each.volume())))
+    const spaces = request.includeDevices ? await Promise.all(catalog.members.map(spaceOf)) : []
     const found = replicas(wanted, request, services)
     const results = catalog.members.map((member, index) => {
       const logDir = member.directory
       if (member.isOffline) return offline(logDir)
       const topics = [...(found.get(member) ?? [])].map(([name, partitions]) => ({ name, partitions }))
       const device = request.includeDevices ? (volumes[index]?.device ?? '') : ''
-      return { logDir, topics, ...volumes[index], device, isCordoned: isCordonedDirectory(config, logDir) }
+      return {
+        logDir,
+        topics,
+        ...volumes[index],
+        ...spaces[index],
+        device,
+        isCordoned: isCordonedDirectory(config, logDir)
+      }
     })
     return { results: [...results, ...[...catalog.unopened.keys()].map(offline)] }
   }
 })
+
+async function spaceOf({ isOffline, diskSpace, parts: { kept } }: Catalog) {
+  if (isOffline) return null
+  await diskSpace.check()
+  let deletedBytes = 0
+  for (const topicId of kept.topicIds) deletedBytes += await kept.bytesOf(topicId)
+  return { spareBytes: Number.isFinite(diskSpace.spareBytes) ? diskSpace.spareBytes : -1, deletedBytes }
+}
 
 function offline(logDir: string) {
   return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [], totalBytes: -1, usableBytes: -1 }

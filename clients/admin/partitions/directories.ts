@@ -20,6 +20,12 @@ export interface Directory {
   readonly state: 'online' | 'cordoned' | 'offline'
   /** Null if the broker does not know it. */
   readonly freeBytes: number | null
+  /** The part of the free space that a restore may use. Null if the broker does not report it. */
+  readonly spareBytes: number | null
+  /** The size of soft-deleted topics, which are not among the replicas. */
+  readonly deletedBytes: number
+  /** Equal for the directories of a machine that share a file system. Empty if it is unknown. */
+  readonly device: string
   readonly replicas: readonly StoredReplica[]
 }
 
@@ -45,13 +51,17 @@ const REFUSALS: Readonly<Record<number, string>> = {
 }
 
 export async function directoriesOf(remote: Requests, broker: BrokerId): Promise<readonly Directory[]> {
-  const { errorCode, results } = await remote.to(broker, describeLogDirs, { topics: null }, { timeoutMs: 5000 })
+  const request = { topics: null, includeDevices: true }
+  const { errorCode, results } = await remote.to(broker, describeLogDirs, request, { timeoutMs: 5000 })
   if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `broker ${broker}`, null, 'DESCRIBE')
   return results.map(each => ({
     broker,
     path: each.logDir,
     state: each.errorCode !== ErrorCode.NONE ? 'offline' : each.isCordoned ? 'cordoned' : 'online',
     freeBytes: each.usableBytes < 0 ? null : each.usableBytes,
+    spareBytes: each.spareBytes < 0 ? null : each.spareBytes,
+    deletedBytes: each.deletedBytes,
+    device: each.device,
     replicas: each.topics
       .flatMap(({ name: topic, partitions }) =>
         partitions.map(({ partitionIndex: partition, partitionSize: bytes, isFutureKey: isFuture }) => {

@@ -1,4 +1,5 @@
 // Restores a topic from the backup in the place of the topic that has its name.
+
 import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/backup/reports.ts'
 import { stagedName, type TopicIdentity } from '../../../protocol/cluster/replacement.ts'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
@@ -9,6 +10,7 @@ import type { Place } from '../../ranges.ts'
 import { offsetsOf } from '../../remote/places.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { leaderOf, topicsOf } from '../../remote/topics.ts'
+import { demandsOf, judgeSpace, type SpaceVerdict, surveySpace } from '../store/disk-demand.ts'
 import { storeJob, type Watch } from '../store/jobs.ts'
 import { setAllOffsets } from '../store/restore.ts'
 import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
@@ -37,6 +39,7 @@ interface Origin {
 export interface ReplacementPreview {
   readonly appends: number
   readonly drops: number
+  readonly space: SpaceVerdict
 }
 
 export async function previewReplacement(
@@ -47,6 +50,9 @@ export async function previewReplacement(
   const { present } = await new Requests(remote, { name: options.as }).inspect()
   const bounds = await boundsOfAll(remote, options.as, present?.partitionCount ?? 0)
   const kept = await keptPart(remote, options)
+  const survey = await surveySpace(remote)
+  const sizes = survey.sizesOf(options.as)
+  const demands = demandsOf(topic, survey)
   const preview = { appends: 0, drops: 0 }
   for (const { partition, start, end } of bounds) {
     const restoredEnd = present?.topicId === originalId ? (topic.partitions[partition]?.endOffset ?? 0) : 0
@@ -54,8 +60,11 @@ export async function previewReplacement(
     const from = Math.max(first, kept?.from[partition] ?? 0)
     preview.drops += from - first
     preview.appends += Math.max(0, end - from)
+    if (end <= from) continue
+    const bytes = Math.ceil(((sizes.get(partition) ?? 0) * (end - from)) / (end - start))
+    demands.push({ bytes, replicas: topic.replicationFactor })
   }
-  return preview
+  return { ...preview, space: judgeSpace(survey.disks, demands) }
 }
 
 export async function restoreInPlace(outer: Remote, options: ReplacingOptions, watch: Watch = {}): Promise<Replaced> {

@@ -1,25 +1,37 @@
 // Undeletes a topic under a name that running clients may have taken.
+
 import { type ListedKeptTopic, lastOfNameNote } from '../../../protocol/cluster/kept-topics.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { topicsOf } from '../../remote/topics.ts'
 import { deletedTopics, type Undeletion, undeleteTopic } from '../deleted-topics.ts'
+import { judgeSpace, surveySpace } from '../store/disk-demand.ts'
 import type { Watch } from '../store/jobs.ts'
 import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
 import { Requests } from './requests.ts'
 
+/** The recovered topic may have more replicas than one that a client has created. */
+const USUAL_REPLICAS = 3
+
 export interface Undeleted extends Replaced {
   readonly name: string
+}
+
+interface Wanted extends Undeletion {
+  readonly replaces?: boolean | undefined
+  readonly ignoresSpace?: boolean | undefined
 }
 
 /** Without `replaces`, only a topic of the old name that was never written to is replaced. A consumer creates such a
  *  topic by asking for its metadata. */
 export async function undeleteOrReplace(
   remote: Remote,
-  { replaces, ...wanted }: Undeletion & { readonly replaces?: boolean | undefined },
+  { replaces, ignoresSpace, ...wanted }: Wanted,
   watch: Watch = {}
 ): Promise<Undeleted> {
   const { name, newName = name } = wanted
+  if (replaces && !ignoresSpace) await checkSpace(remote, newName)
   if (replaces) return await undeleteInPlace(remote, wanted, watch)
   try {
     return { ...(await undeleteTopic(remote, wanted)), appended: 0, replacedId: null }
@@ -28,6 +40,21 @@ export async function undeleteOrReplace(
     if (!mayReplace) throw error
     return await undeleteInPlace(remote, wanted, watch)
   }
+}
+
+/** Soft-deleted topics do not count as free space, because the recovered topic is one of them. */
+async function checkSpace(remote: Remote, name: string): Promise<void> {
+  const { present, staged } = await new Requests(remote, { name }).inspect()
+  if (present === null || staged !== null) return
+  const { disks, sizesOf } = await surveySpace(remote)
+  const [info] = await topicsOf(remote, [name])
+  const replicas = Math.max(USUAL_REPLICAS, info?.partitions[0]?.replicas.length ?? 0)
+  const demands = Array.from(sizesOf(name).values(), bytes => ({ bytes, replicas }))
+  const { refusals } = judgeSpace(
+    disks.map(each => ({ ...each, deletedBytes: 0 })),
+    demands
+  )
+  if (refusals.length > 0) throw new MoldauError('ERR_REQUEST_FAILED', refusals.join('\n'))
 }
 
 async function isUnused(remote: Remote, name: string): Promise<boolean> {

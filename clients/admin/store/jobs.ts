@@ -17,7 +17,7 @@ export interface StoreRequest extends Partial<RestoreOptions & TopicRestoreOptio
 export interface Watch {
   readonly signal?: AbortSignal
   readonly onProgress?: (text: string) => void
-  /** Called once if the work seems stuck. */
+  /** Called if the work seems stuck. */
   readonly onWait?: (text: string) => void
 }
 

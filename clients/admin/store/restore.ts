@@ -27,6 +27,9 @@ const OFFSETS_PER_COMMIT = 200
 /** After this time without the leaders, the brokers are asked for the cause. */
 const LEADERS_WAIT_MS = 1000
 const WAITS_NOTED = 30
+const DELAYS_NOTED = 5
+/** A topic that is unknown after this time was deleted. */
+const KNOWN_WITHIN_MS = 30_000
 const PAUSE_MS = 100
 
 /** End offsets by `keyOf`. The offsets of groups are lowered to them. */
@@ -95,6 +98,8 @@ function restoredPartitions(topics: RestoreReport['topics']): TopicPartition[] {
 /** Waits without a limit, because a leader reads all of a partition that is not tiered before it answers. */
 export async function endsOnceLed(remote: Remote, partitions: readonly TopicPartition[], watch: Watch): Promise<Ends> {
   const queries = partitions.map(each => ({ ...each, timestamp: END }))
+  const delays = new Set<string>()
+  const startMs = performance.now()
   const impatient = await remote.another({ apiTimeoutMs: LEADERS_WAIT_MS, onWait: () => {} })
   try {
     for (let waits = 1; ; waits++) {
@@ -103,14 +108,17 @@ export async function endsOnceLed(remote: Remote, partitions: readonly TopicPart
         return new Map((await offsetsAt(impatient, queries)).map(each => [keyOf(each), each.offset]))
       } catch (error) {
         // Another broker may not know the topics yet.
-        if (!mayPass(error) && !isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
+        const mayAppear = isFailure(error, 'ERR_UNKNOWN_NAME') && performance.now() - startMs < KNOWN_WITHIN_MS
+        if (!mayPass(error) && !mayAppear) throw error
         const text = `waiting for the leaders to have the records: ${(error as Error).message}`
         watch.onProgress?.(text)
         if (waits === WAITS_NOTED) watch.onWait?.(`${text}; if they cannot, the brokers log leadership-delayed`)
       }
-      const [damage] = (await remote.persist(() => brokerReports(remote))).flatMap(
-        each => each.report?.damagedCopies ?? []
-      )
+      const reports = (await remote.persist(() => brokerReports(remote))).flatMap(each => each.report ?? [])
+      for (const { delay } of reports) {
+        if (delay && !delays.has(delay) && delays.add(delay).size <= DELAYS_NOTED) watch.onWait?.(`waiting: ${delay}`)
+      }
+      const [damage] = reports.flatMap(each => each.damagedCopies)
       if (damage !== undefined)
         throw new MoldauError(
           'ERR_REMOTE_CORRUPT',

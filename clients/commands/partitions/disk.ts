@@ -95,12 +95,13 @@ async function list(
 }
 
 function printDirectories(directories: readonly Directory[]): void {
-  const cells = directories.map(({ broker, path, state, replicas, freeBytes }) => {
-    if (state === 'offline') return [broker, path, state, null, null, null]
+  const cells = directories.map(({ broker, path, state, replicas, freeBytes, deletedBytes }) => {
+    if (state === 'offline') return [broker, path, state, null, null, null, null]
     const bytes = replicas.reduce((sum, each) => sum + each.bytes, 0)
-    return [broker, path, state, replicas.length, bytesText(bytes), freeBytes === null ? null : bytesText(freeBytes)]
+    const free = freeBytes === null ? null : bytesText(freeBytes)
+    return [broker, path, state, replicas.length, bytesText(bytes), free, bytesText(deletedBytes)]
   })
-  printTable(['BROKER', 'DIRECTORY', 'STATE', 'REPLICAS', 'DATA', 'FREE'], cells)
+  printTable(['BROKER', 'DIRECTORY', 'STATE', 'REPLICAS', 'DATA', 'FREE', 'SOFT-DELETED'], cells)
 }
 
 function printReplicas(directories: readonly Directory[]): void {

@@ -1,10 +1,12 @@
 // moldau restore --topic: brings one topic back from the backup history of the running cluster.
+
 import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/backup/reports.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { ageText, plural } from '../../admin/quantities.ts'
 import { Requests } from '../../admin/replace/requests.ts'
 import { previewReplacement, type ReplacingOptions, restoreInPlace } from '../../admin/replace/restore.ts'
+import { judgeRestore, withVerdict } from '../../admin/store/disk-demand.ts'
 import { storeJob } from '../../admin/store/jobs.ts'
 import { restoreTopic } from '../../admin/store/restore.ts'
 import { timeText } from '../../records/record-format.ts'
@@ -19,12 +21,15 @@ const GROUPS_SHOWN = 10
 
 export interface TopicFlags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly dryRun?: boolean
+  readonly ignoreSpace?: boolean
 }
 
 export async function restoreAsNew(remote: Remote, flags: TopicFlags, options: TopicRestoreOptions): Promise<void> {
   const { topic, as } = options
   const isJson = flags.output === 'json'
-  const preview = await previewOf(remote, options, isJson)
+  const found = await previewOf(remote, options)
+  const preview = withVerdict(found, await judgeRestore(remote, [found.topic]), flags.ignoreSpace)
+  if (!isJson) printPreview(topic, preview)
   if (flags.dryRun || preview.refusals.length > 0) return endWithoutChange(preview, isJson)
   await confirm(flags, () => ({ lines: [], question: `Create ${printable(as)} in ${clusterText(remote, flags)}?` }))
   const report = await watched(null, watch => restoreTopic(remote, { ...options, atMs: preview.cutMs }, watch))
@@ -37,15 +42,11 @@ export async function restoreAsNew(remote: Remote, flags: TopicFlags, options: T
 }
 
 export async function restoreAndReplace(remote: Remote, flags: TopicFlags, options: ReplacingOptions): Promise<void> {
-  const { command: _, dropsUntil: __, ...asked } = options
   const { topic, as } = options
   const isJson = flags.output === 'json'
   const { staged } = await new Requests(remote, { name: as }).inspect()
-  const restored = staged === null ? await previewOf(remote, { ...asked, as: stagedName(as) }, isJson) : null
-  const preview = restored && { ...restored, ...(await previewReplacement(remote, options, restored)) }
+  const preview = staged === null ? await replacementPreviewOf(remote, flags, options) : null
   if (preview === null) note(`an unfinished replacement has restored ${stagedName(as)} already`)
-  else if (!isJson)
-    printLine(`later records in ${as}: ${plural(preview.appends, 'offset')} to append, ${preview.drops} to drop`)
   if (flags.dryRun || preview?.refusals.length) return endWithoutChange(preview ?? { refusals: [] }, isJson)
   await confirm(flags, () => ({ lines: [], question: `Replace ${as} in ${clusterText(remote, flags)}?` }))
   const atMs = preview?.cutMs ?? options.atMs
@@ -61,14 +62,23 @@ export async function restoreAndReplace(remote: Remote, flags: TopicFlags, optio
   printReplaced(replaced)
 }
 
-async function previewOf(remote: Remote, options: TopicRestoreOptions, isJson: boolean): Promise<TopicRestoreReport> {
-  const preview = await watched(null, watch =>
-    storeJob<TopicRestoreReport>(remote, { action: 'preview-one-topic', ...options }, watch)
-  )
-  if (isJson) return preview
-  const { cutMs } = preview
-  printLine(`${printable(options.topic)} in the snapshot of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
-  printPartitions([preview.topic])
-  for (const line of [...preview.notes, ...preview.losses]) printLine(printable(line))
+async function replacementPreviewOf(remote: Remote, flags: TopicFlags, options: ReplacingOptions) {
+  const { command: _, dropsUntil: __, ...asked } = options
+  const found = await previewOf(remote, { ...asked, as: stagedName(options.as) })
+  const { space, appends, drops } = await previewReplacement(remote, options, found)
+  const preview = withVerdict({ ...found, appends, drops }, space, flags.ignoreSpace)
+  if (flags.output === 'json') return preview
+  printPreview(options.topic, preview)
+  printLine(`later records in ${options.as}: ${plural(appends, 'offset')} to append, ${drops} to drop`)
   return preview
+}
+
+function previewOf(remote: Remote, options: TopicRestoreOptions): Promise<TopicRestoreReport> {
+  return watched(null, watch => storeJob(remote, { action: 'preview-one-topic', ...options }, watch))
+}
+
+function printPreview(name: string, { cutMs, topic, notes, losses }: TopicRestoreReport): void {
+  printLine(`${printable(name)} in the snapshot of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
+  printPartitions([topic])
+  for (const line of [...notes, ...losses]) printLine(printable(line))
 }

@@ -1,5 +1,6 @@
 // moldau restore: gives an empty cluster what a lost one has left in its object store, or brings one topic back from
 // the history.
+
 import { type Command, Option } from 'commander'
 import type {
   FinishedRestore,
@@ -11,6 +12,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { parseStoreUrl } from '../../../storage/store/address.ts'
 import { ageText, plural } from '../../admin/quantities.ts'
+import { judgeRestore, withVerdict } from '../../admin/store/disk-demand.ts'
 import { previewRestore, restore } from '../../admin/store/restore.ts'
 import { timeText } from '../../records/record-format.ts'
 import { parsePlace } from '../../remote/places.ts'
@@ -36,6 +38,7 @@ interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly as?: string
   readonly at?: string
   readonly replace?: boolean
+  readonly ignoreSpace?: boolean
   readonly dropUntil?: string
   readonly allRecords?: boolean
   readonly dryRun?: boolean
@@ -80,6 +83,7 @@ export function define(command: Command): void {
     .option('--take-over', 'take ownership of the object store even if the old cluster wrote to it recently')
     .option('--keep-expired', 'set retention.ms=-1 for topics that have expired records')
     .option('--accept-losses', 'continue even if objects are missing or corrupt')
+    .option('--ignore-space', 'continue even if the records do not seem to fit on the disks')
     .addOption(yesOption())
     .addHelpText('after', HELP)
     .action(run)
@@ -104,8 +108,9 @@ async function run(flags: Flags): Promise<void> {
   const options = { ...common, from, takesOver: takeOver, takesAllRecords: flags.allRecords }
   const isJson = flags.output === 'json'
   await withRemote(flags, async remote => {
-    const preview = await watched(null, watch => previewRestore(remote, options, watch))
-    if (preview.state === 'finished') return printFinished(preview, isJson)
+    const found = await watched(null, watch => previewRestore(remote, options, watch))
+    if (found.state === 'finished') return printFinished(found, isJson)
+    const preview = withVerdict(found, await judgeRestore(remote, found.topics), flags.ignoreSpace)
     if (flags.at !== undefined && preview.cutMs === undefined)
       throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker does not know --at; upgrade it')
     if (!isJson) printPreview(preview)

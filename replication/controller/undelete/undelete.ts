@@ -38,6 +38,7 @@ import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
 import { newNameRefusal } from '../topics/topics.ts'
 import { electAmongKept, type KeptReplica, mayHaveMore } from './kept-election.ts'
+import { withoutRemovedBrokers } from './removed-brokers.ts'
 
 export interface Undelete {
   readonly topicId: Uuid
@@ -68,6 +69,7 @@ interface Remark {
 
 const NAMED_MAX = 10
 const UNDECIDED = 'a transaction that was open at the deletion has not ended yet'
+const FEWER_REPLICAS = 'it has fewer replicas, because a broker was removed from the cluster'
 const WITHOUT_FILES = 'empty, with no files on the disk; that is normal if nothing was ever written to it'
 
 export function refusedStep(refusal: string): Decision<KeptOutcome> {
@@ -157,8 +159,10 @@ function undeletePartition(
     partitionEpoch: partitionEpoch + 1,
     uncleanEpoch: isUnclean || isInDoubt ? leaderEpoch : uncleanEpoch
   }
-  const records = [recordFor(image)('PartitionRecord', recordFieldsOf(topicId, index, partition))]
+  const placed = withoutRemovedBrokers(image, partition, index)
+  const records = [recordFor(image)('PartitionRecord', recordFieldsOf(topicId, index, placed))]
   const remarks: Remark[] = []
+  if (placed.replicas.length < partition.replicas.length) remarks.push({ index, text: FEWER_REPLICAS, isRisk: false })
   if (risk !== null) remarks.push({ index, text: risk, isRisk: true })
   else if (!leader?.copy) remarks.push({ index, text: WITHOUT_FILES, isRisk: false })
   else if (!isClean) remarks.push({ index, text: 'its last records may have been lost in a crash', isRisk: false })

@@ -30,7 +30,12 @@ export interface SharedStorage {
   /** Makes small appends durable for all logs of the directory together. Without it, each log syncs its segments. */
   readonly journal?: Journal | undefined
   /** `isLow` is true while free space is below the reserve. Records from clients are then refused. */
-  readonly diskSpace: { readonly isLow: boolean; note?(bytes: number): void; takeRoom?(bytes: number): boolean }
+  readonly diskSpace: {
+    readonly isLow: boolean
+    readonly spareBytes?: number
+    note?(bytes: number): void
+    takeRoom?(bytes: number): boolean
+  }
 }
 
 /** Takes the bytes that a truncation removes. */

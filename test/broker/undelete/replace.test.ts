@@ -1,4 +1,5 @@
 // A recovered topic replaces the topic that has its name, on the broker of the test kit.
+// Runs alone: it changes the free space that all brokers of the process see.
 import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
 import { deletedTopics } from '../../../clients/admin/deleted-topics.ts'
@@ -11,9 +12,11 @@ import { addPartitions, createEach, deleteEach } from '../../../clients/admin/to
 import { queue } from '../../../clients/queue/queue.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'
 import { partitionOfKey } from '../../../clients/remote/partitioner.ts'
-import { brokerWith } from '../../clients/commands/command-process.ts'
+import { DiskSpace } from '../../../storage/files/disk-space.ts'
+import { brokerWith, run } from '../../clients/commands/command-process.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 
 const topic = 'orders'
 const RESTORE = { topic, as: topic, acceptsLosses: false, keepsExpired: false }
@@ -184,4 +187,21 @@ test('a restore passes over an unused topic of the name, and brings the offsets 
   await restoreTopic(remote, RESTORE)
   t.equal(await texts(), 'ab')
   t.strictSame(await offsetsOf('billing'), [1])
+})
+
+test('a restore that does not fit is refused, and one that runs out of space waits above the reserve', async t => {
+  const { broker, remote, texts } = await withStore(t)
+  await broker.produce(topic, ['a'])
+  await storeJob(remote, { action: 'backup' })
+  const spareBytes = t.intercept(DiskSpace.prototype, 'spareBytes', { value: 10 })
+  const preview = await run(broker, ['restore', '--topic', topic, '--as', 'copy', '--dry-run'])
+  shows(t, preview, { code: 1, err: /broker 1 needs about \d+ B for the records, and has 10 B to spare/ })
+  const waits: string[] = []
+  const restoring = restoreTopic(remote, { ...RESTORE, as: 'copy' }, { onWait: text => waits.push(text) })
+  await until(() => waits.some(each => each.includes('too little free space')), 'the report of the leader')
+  await broker.produce(topic, ['b'])
+  t.equal(await texts(), 'ab')
+  spareBytes.restore()
+  await restoring
+  shows(t, await broker.records('copy'), [{ text: 'a' }])
 })

@@ -37,7 +37,7 @@ test('neither another name nor a later ACL opens a deleted topic', async t => {
 
 test('a replacement needs rights on both names, and its temporary name opens nothing', async t => {
   const { admin, alice } = await securedCluster(t, 1)
-  const manages = (name: string) => ['CREATE', 'DELETE', 'READ'].map(each => aclOf(`${each} TOPIC`, name))
+  const manages = (name: string) => (['CREATE', 'DELETE', 'READ'] as const).map(each => aclOf(`${each} TOPIC`, name))
   for (const name of ['secret', 'secret.moldau-staged']) {
     await setAcls(admin, manages(name))
     for (const action of ['inspect', 'claim', 'save', 'pause', 'replace'])

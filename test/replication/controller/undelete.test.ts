@@ -59,6 +59,18 @@ test('only replicas with the longest log are in sync, in a new epoch', async t =
   t.strictSame([entries(), storeDeletionOf(image, topicId)], [[], null])
 })
 
+test('a replica on a removed broker moves to another one, if there is one', async t => {
+  for (const replicas of [
+    [1, 2],
+    [1, 2, 3]
+  ]) {
+    const { on, image, report, undelete } = deleted([1, 2, 3], replicas)
+    image.brokers.delete(2)
+    t.equal(undelete([report(1, 5)]), null)
+    shows(t, partition(on), { replicas: [1, 3], directories: [directoryOf(1), directoryOf(3)], isr: [1] })
+  }
+})
+
 test('a replica that has not answered sets aside what it truncates later', async t => {
   const { on, report, undelete } = deleted()
   t.equal(undelete([report(1, 5), report(2, 5)]), null)
