@@ -1,7 +1,9 @@
 // The lines that one broker logs for requests of the Kafka protocol.
+
 import { test } from 'tap'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
@@ -13,11 +15,13 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
+import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../harness/waiting.ts'
+import { eventually, until } from '../../harness/waiting.ts'
 import { worldOf } from '../broker-fixture.ts'
 import { errorsIn } from '../rights/users.ts'
 import { changesIn } from './lines.ts'
@@ -170,5 +174,35 @@ test('a consumer outside of its group is logged once, and an administrator each 
   shows(t, taken(), [
     { action: 'delete-offsets', outcome: 'done', details: { partitions: [0] } },
     { action: 'delete', outcome: 'done', name: 'g' }
+  ])
+})
+
+test('both ways to abort a transaction are logged, but not the start of a producer', async t => {
+  const world = await worldOf(t, 'transaction.state.log.num.partitions=1')
+  const client = await world.client()
+  const taken = changesIn(world.lines)
+  await world.create('a')
+  taken()
+  await client.send(findCoordinator, 3, { key: 'pay', keyType: 1 })
+  const init = () =>
+    eventually(
+      () => client.send(initProducerId, 2, { transactionalId: 'pay', transactionTimeoutMs: 600_000 }),
+      ({ errorCode }) => errorCode === ErrorCode.NONE
+    )
+  const { producerId, producerEpoch } = await init()
+  await client.send(addPartitionsToTxn, 3, {
+    v3AndBelowTransactionalId: 'pay',
+    v3AndBelowProducerId: producerId,
+    v3AndBelowProducerEpoch: producerEpoch,
+    v3AndBelowTopics: [{ name: 'a', partitions: [0] }]
+  })
+  await init()
+  const topics = [{ name: 'a', partitionIndexes: [0, 9] }]
+  await client.send(writeTxnMarkers, 1, {
+    markers: [{ producerId: 77, producerEpoch: 0, transactionResult: false, coordinatorEpoch: 0, topics }]
+  })
+  shows(t, taken(), [
+    { resource: 'transaction', name: 'pay', action: 'abort', outcome: 'done', details: { producerId } },
+    { resource: 'topic', name: 'a', action: 'abort-transaction', details: { producerId: 77, partitions: [0] } }
   ])
 })

@@ -9,13 +9,13 @@ const WITHOUT_RULE = {
     DescribeTransactions DescribeUserScramCredentials Fetch ListConfigResources ListGroups ListOffsets
     ListPartitionReassignments ListTransactions OffsetFetch OffsetForLeaderEpoch ShareGroupDescribe`,
   'the work of producers and consumers': `AddOffsetsToTxn AddPartitionsToTxn ConsumerGroupHeartbeat EndTxn
-    FindCoordinator GetTelemetrySubscriptions Heartbeat InitProducerId JoinGroup LeaveGroup Produce PushTelemetry
+    FindCoordinator GetTelemetrySubscriptions Heartbeat JoinGroup LeaveGroup Produce PushTelemetry
     SaslAuthenticate SaslHandshake ShareAcknowledge ShareFetch ShareGroupHeartbeat
     StreamsGroupTopologyDescriptionUpdate SyncGroup TxnOffsetCommit`,
   'the work of nodes': `AllocateProducerIds AlterPartition AssignReplicasToDirs BeginQuorumEpoch BrokerHeartbeat
     BrokerRegistration ControllerRegistration DeleteShareGroupState EndQuorumEpoch FetchSnapshot
     InitializeShareGroupState ReadShareGroupState ReadShareGroupStateSummary UpdateRaftVoter Vote
-    WriteShareGroupState WriteTxnMarkers`,
+    WriteShareGroupState`,
   'the handler logs': 'Envelope Metadata StreamsGroupHeartbeat'
 }
 
