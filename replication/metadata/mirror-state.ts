@@ -25,6 +25,8 @@ export interface MirroredTopic {
   readonly settings: Readonly<Record<string, string>>
   /** No record was copied before this time. Absent in 0.3.0. */
   readonly createdMs?: TimestampMs
+  /** The topic was the source of its source until `createdMs`. */
+  readonly isReversed?: boolean
 }
 
 export const secretsResource = (mirror: string, piece: number): string => `mirror/${mirror}/${piece}`

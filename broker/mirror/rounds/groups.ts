@@ -133,9 +133,7 @@ export class GroupCopies {
     const isCopied = this.#copiedPartitions()
     const all = Array.from(this.#known.values(), async ({ groupId, isShare, offsets }) => {
       const copied = offsets.filter(isCopied)
-      const own = isShare
-        ? await shareGroupOf(this.#context.parts, groupId, copied)
-        : groupOf(this.#context.parts, groupId)
+      const own = isShare ? await shareGroupOf(this.#context.parts, groupId, copied) : groupOf(this.#context, groupId)
       return { groupId, own, offsets: copied.filter(each => own.toCommit(each, each.offset) !== null) }
     })
     const pending = (await Promise.all(all)).filter(each => each.offsets.length > 0)

@@ -1,6 +1,7 @@
 // Decides which of the source's offsets a group of this cluster takes, and stores them. An offset is stored without a
 // leader epoch, because the source's epochs mean nothing here, and without a topic id, by which the mirror tells its own
 // offsets from those that clients have committed.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { type Offset, type TimestampMs, ZERO_UUID } from '../../../protocol/types.ts'
@@ -8,6 +9,7 @@ import { Refusal } from '../../groups/assigned/context.ts'
 import { ShareGroup } from '../../groups/share/group.ts'
 import { alterOffsets } from '../../groups/share/offsets.ts'
 import type { CommittedOffset } from '../../groups/state/records.ts'
+import type { MirrorContext } from '../context.ts'
 import type { MirrorParts } from '../parts.ts'
 import type { SourceOffset } from './source-groups.ts'
 
@@ -40,12 +42,19 @@ function offsetToCommit(
   return isSame && present.commitTimestamp >= renewsBeforeMs ? null : offset
 }
 
-export function groupOf({ groups, clock, config }: MirrorParts, groupId: string): OwnGroup {
+export function groupOf(context: Pick<MirrorContext, 'parts' | 'topics'>, groupId: string): OwnGroup {
+  const { groups, clock, config } = context.parts
+  const presentOf = ({ topic, partition }: SourceOffset): CommittedOffset | undefined => {
+    const present = groups.offsetOf(groupId, topic, partition)
+    if (present === undefined || present.topicId === ZERO_UUID) return present
+    // What a client has committed before its topic moved away does not show that the group consumes here.
+    const { isReversed, createdMs = 0 } = context.topics().get(topic) ?? {}
+    return isReversed && present.commitTimestamp <= createdMs ? undefined : present
+  }
   const renewsBeforeMs = clock.nowMs() - config.get('offsets.retention.minutes') * 60_000 * RENEWED_AFTER
   return {
     offsetOf: wanted => groups.offsetOf(groupId, wanted.topic, wanted.partition)?.offset ?? -1,
-    toCommit: (wanted, end) =>
-      offsetToCommit(wanted, groups.offsetOf(groupId, wanted.topic, wanted.partition), end, renewsBeforeMs),
+    toCommit: (wanted, end) => offsetToCommit(wanted, presentOf(wanted), end, renewsBeforeMs),
     async commit(offsets) {
       const topics = Array.from(
         groupedBy(offsets, each => each.topic),

@@ -154,7 +154,7 @@ class Planner {
       own.filter(each => keys.has(each.name))
     )
     const topic = { name, sourceTopicId, partitionCount: partitions.length, settings, createdMs: origin.promotedMs }
-    reversed.push({ topicId, topic, ends: origin.ends })
+    reversed.push({ topicId, topic: { ...topic, isReversed: true }, ends: origin.ends })
   }
 
   #settingsOf(name: string, copy: OwnTopic | undefined, described: Described): CopiedTopic['settings'] {

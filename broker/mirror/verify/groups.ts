@@ -21,7 +21,7 @@ export async function groupDifferences(running: RunningMirror, isChosen: Matcher
   const lines: string[] = []
   const positions = await Promise.all(
     before.map(async ({ groupId, isShare, offsets }) => {
-      const own = isShare ? await shareGroupOf(parts, groupId, offsets) : groupOf(parts, groupId)
+      const own = isShare ? await shareGroupOf(parts, groupId, offsets) : groupOf(running, groupId)
       return offsets.map(each => ({ ...each, here: own.offsetOf(each) }))
     })
   )

@@ -132,7 +132,13 @@ function reasonsOf(topic: string, { errorCode, errorMessage }: Outcome): string[
 }
 
 function topicRecord(image: MetadataImage, mirror: Mirror, topicId: Uuid, topic: CopiedTopic): MetadataRecord {
-  const { sourceTopicId, settings, createdMs = mirror.createdMs } = topic
-  const entry: MirroredTopic = { mirror: mirror.name, sourceTopicId, settings, createdMs }
+  const { sourceTopicId, settings, createdMs = mirror.createdMs, isReversed } = topic
+  const entry: MirroredTopic = {
+    mirror: mirror.name,
+    sourceTopicId,
+    settings,
+    createdMs,
+    ...(isReversed && { isReversed })
+  }
   return entryRecord(image, topicResource(topicId), TOPIC, entry)
 }
