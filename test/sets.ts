@@ -152,6 +152,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/outages/nodes',
     'clients/outages/page',
     'cluster/roles',
+    'cluster/runbooks/',
     'cluster/schemas',
     'cluster/undo-runbooks',
     'process/memory',

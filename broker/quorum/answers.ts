@@ -8,15 +8,20 @@ import type { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoc
 import type { endQuorumEpoch } from '../../protocol/messages/end-quorum-epoch.ts'
 import type { vote } from '../../protocol/messages/vote.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
-import type { BrokerId } from '../../protocol/types.ts'
-import type { Effect, Input } from '../../replication/quorum/inputs.ts'
+import type { BrokerId, Offset } from '../../protocol/types.ts'
+import { type Effect, epochEnded, type Input } from '../../replication/quorum/inputs.ts'
+import { isVoter } from '../../replication/quorum/roles.ts'
+import type { Quorum } from '../../replication/quorum/state.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import type { Identity } from './identify.ts'
 import type { NamedCluster } from './named-cluster.ts'
 
 type Answer = Omit<Extract<Effect, { kind: 'response' }>, 'kind' | 'token'>
 
 export interface AnswersOptions {
   readonly nodeId: BrokerId
+  readonly quorum: Quorum
+  readonly recoveryOffset: () => Offset
   readonly addresses: QuorumAddresses
   readonly cluster: NamedCluster
   readonly take: (input: Input) => void
@@ -30,6 +35,8 @@ interface Asked<P> {
 }
 
 export class QuorumAnswers {
+  /** The log end offset in each node's last Vote request, for messages to the operator. */
+  readonly logEnds = new Map<BrokerId, Offset>()
   readonly #o: AnswersOptions
   readonly #waiting = new Map<number, (answer: Answer) => void>()
   #token = 0
@@ -44,10 +51,14 @@ export class QuorumAnswers {
     if (typeof asked === 'number') return { errorCode: asked }
     const { replicaId: candidateId, replicaEpoch: epoch, lastOffset, lastOffsetEpoch, preVote: isPreVote } = asked
     const isIllegal = isPreVote ? lastOffsetEpoch > epoch : lastOffsetEpoch >= epoch
-    const { cluster } = this.#o
+    const { cluster, quorum, recoveryOffset } = this.#o
+    if (isVoter(quorum, candidateId)) this.logEnds.set(candidateId, lastOffset)
     cluster.hear(candidateId, request.clusterId)
     const { replicaDirectoryId: candidateDirectoryId, voterDirectoryId } = asked
     const about = { candidateId, candidateDirectoryId, voterDirectoryId, epoch, lastOffset, lastOffsetEpoch, isPreVote }
+    // A log from before a recovery is never the better one, whatever its epoch.
+    const isFormer = lastOffset < recoveryOffset()
+    if (isFormer) about.lastOffsetEpoch = 0
     const answer =
       lastOffset < 0 || lastOffsetEpoch < 0 || isIllegal
         ? this.#refusal(ErrorCode.INVALID_REQUEST)
@@ -57,7 +68,15 @@ export class QuorumAnswers {
     // Refuse the pre-vote if the candidate has an empty log and does not know the cluster id that other voters have. If
     // elected, the candidate could start the cluster with a different id.
     const isIgnorant = isPreVote && lastOffset === 0 && request.clusterId === null && cluster.isNamed
-    return this.#responseOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
+    const response = this.#responseOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
+    // A negative offset is the question of identify.ts.
+    const needsIdentity = lastOffset < 0 || isFormer || this.#isMistaken(request.voterId)
+    return needsIdentity ? { ...response, identity: [this.#identity] } : response
+  }
+
+  get #identity(): Identity {
+    const { nodeId, directoryId, logEndOffset, lastEpoch, isFresh } = this.#o.quorum
+    return { nodeId, directoryId, logEndOffset, lastEpoch, isFresh, isRecovered: this.#o.recoveryOffset() > 0 }
   }
 
   async onBegin(request: RequestOf<typeof beginQuorumEpoch>): Promise<ResponseDraft<typeof beginQuorumEpoch>> {
@@ -70,6 +89,9 @@ export class QuorumAnswers {
     const answer = this.#isMistaken(request.voterId)
       ? this.#refusal(ErrorCode.INVALID_VOTER_KEY)
       : await this.#quorum(token => ({ kind: 'begin-requested', token, leaderId, epoch, voterDirectoryId }))
+    // After a recovery, the former voters can elect a second leader of this epoch. A later epoch makes it resign.
+    const isRival = answer.errorCode === ErrorCode.INVALID_REQUEST && answer.epoch === epoch
+    if (isRival && this.#o.recoveryOffset() > 0) this.#o.take(epochEnded(epoch))
     return this.#responseOf(partitionOf(answer))
   }
 

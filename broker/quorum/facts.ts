@@ -5,6 +5,12 @@ import type { VoterAddress } from '../config/config.ts'
 /** The state of the metadata quorum as this node sees it. */
 export interface QuorumFacts {
   readonly voters: readonly VoterAddress[]
+  /** A single node may have no controller listener, and so no entry in `voters`. */
+  readonly isOnlyVoter: boolean
+  /** True if this node or another voter has metadata, so that the cluster is not new. */
+  readonly hasRun: boolean
+  /** The other voters that have reported an empty log. */
+  readonly emptyVoters: readonly BrokerId[]
   /** True if the metadata directory is new. To start, a node with a new directory has to reach all voters, or a leader
    *  that already has metadata. */
   readonly isFresh: boolean
@@ -20,3 +26,5 @@ export interface QuorumFacts {
   /** For each unreachable voter, the reason. Voters that responded to the last request are not included. */
   readonly troubles: ReadonlyMap<BrokerId, string>
 }
+
+export const RECOVERY_GUIDE = 'docs/troubleshooting/lost-majority.md'

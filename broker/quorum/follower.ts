@@ -13,8 +13,8 @@ import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import { metadataBatches, type SnapshotId, snapshotName, snapshotRecords } from '../../replication/metadata/batches.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
-import type { Input } from '../../replication/quorum/inputs.ts'
-import { fetchingDirectory, type Quorum } from '../../replication/quorum/state.ts'
+import { epochEnded, type Input } from '../../replication/quorum/inputs.ts'
+import { fetchingDirectory, isSelfVoter, type Quorum } from '../../replication/quorum/state.ts'
 import { pause } from '../../storage/files/pause.ts'
 import type { PeerLink } from '../net/peers.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
@@ -97,6 +97,7 @@ export interface FollowerOptions {
   readonly snapshotMaxBytes: () => number
   /** The end of the records in this node's log that are known to be committed. */
   readonly committedEnd: () => Offset
+  readonly recoveryOffset: () => Offset
   /** Called with the batches that the log has appended. */
   readonly onFetched: (batches: readonly Uncommitted[]) => void
   readonly onTruncated: (logEndOffset: Offset) => void
@@ -270,6 +271,13 @@ export class QuorumFollower {
       logger.debug({ leader: from, epoch, error: errorName(errorCode) }, 'quorum-fetch-refused')
       const { leaderEpoch, leaderId } = currentLeader
       if (leaderEpoch >= 0) runner.take({ kind: 'leader-told', from, epoch: leaderEpoch, leaderId })
+      return false
+    }
+    const offered = divergingEpoch.epoch >= 0 ? divergingEpoch : snapshotId
+    if (offered.epoch >= 0 && offered.endOffset >= 0 && offered.endOffset < this.#o.recoveryOffset()) {
+      // The voters from before a recovery have elected this leader. They join the recovered quorum in a later epoch.
+      logger.warn({ leader: from, epoch }, 'leader-of-former-quorum')
+      runner.take(isSelfVoter(this.#o.quorum) ? epochEnded(epoch) : { kind: 'hinted', leaderId: from })
       return false
     }
     if (divergingEpoch.epoch >= 0) {

@@ -1,6 +1,7 @@
 // Loads the metadata from the disk: the newest valid snapshot and the log after it. On a single voter, the whole log is
 // committed. With several voters, the log may end with uncommitted records, and this node learns only from a leader
 // which records are committed.
+
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { checkFeatures } from '../../replication/controller/features/features.ts'
@@ -9,6 +10,7 @@ import { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
+import { recoveryOffsetOf } from '../../replication/metadata/recovery-state.ts'
 import type { VoterHistory } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
@@ -41,7 +43,10 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   for await (const batch of batchesFrom(log, snapshotEndOffset)) batches.push(batch)
   const state = await readQuorumState(files, log.directory)
   const { voters, isAlone } = await loadVoters(o, state, snapshot, batches)
-  if (snapshotEndOffset > log.logEndOffset) await beginAtSnapshot(log, snapshotEndOffset, isAlone)
+  // The snapshot of a recovery replaces the log, as a leader's snapshot does.
+  const isRecovery = snapshot !== null && recoveryOffsetOf(image) === snapshotEndOffset
+  if (snapshotEndOffset > log.logEndOffset) await beginAtSnapshot(log, snapshotEndOffset, isAlone && !isRecovery)
+  if (isRecovery) await snapshots.dropOlder()
   const uncommitted = new UncommittedBatches()
   let sizeInBytes = 0
   for (const batch of batches) {

@@ -13,6 +13,7 @@ import { leaderChangeBatch, metadataBatch, votersBatch } from '../../replication
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
+import { recoveryOffsetOf } from '../../replication/metadata/recovery-state.ts'
 import { leaderHighWatermark, type Quorum, type QuorumTimeouts } from '../../replication/quorum/state.ts'
 import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
 import { withMetadataAdvice } from '../../storage/catalog/damaged-metadata.ts'
@@ -24,7 +25,7 @@ import type { Stalls } from '../runtime/stalls.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import { QuorumCounts } from './counts.ts'
 import { describeReplicas, type ReplicaView } from './describe.ts'
-import type { QuorumFacts } from './facts.ts'
+import { type QuorumFacts, RECOVERY_GUIDE } from './facts.ts'
 import type { FetchedSnapshot } from './follower.ts'
 import { KafkaJoins } from './kafka-joins.ts'
 import { KnownOffsets } from './known-offsets.ts'
@@ -90,6 +91,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       ...vote,
       log,
       clusterId: () => this.clusterId,
+      recoveryOffset: () => recoveryOffsetOf(cache.image),
       registeredControllers: () => cache.image.controllers.values(),
       part: {
         appendVoters: voters => this.#appendVoters(voters),
@@ -430,12 +432,30 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
         `the leader's snapshot ends at ${id.endOffset}, below what was committed`
       )
     }
+    const isFormer = this.logEndOffset > 0 && this.logEndOffset < recoveryOffsetOf(image)
     await this.#snapshots.hold()
     await this.#log.replaceWith(id, bytes)
+    if (isFormer) this.#leaveFormerQuorum()
     this.#uncommitted.clear()
     this.#committedEnd = id.endOffset
     if (id.endOffset >= this.cache.endOffset) this.cache.replace(image, id.endOffset)
     this.#snapshots.installed(id.endOffset)
+  }
+
+  /** Called when the metadata of a recovered cluster has replaced this node's. A node that has acted on its own metadata
+   *  would delete the partitions that the recovered cluster lacks, whereas a start sets them aside. */
+  #leaveFormerQuorum(): void {
+    const what = "the cluster was recovered with 'moldau quorum recover' on another node"
+    const effect = `joins as an observer, and sets aside the records that the cluster lacks (${RECOVERY_GUIDE})`
+    const { logger, nodeId, setup, onFatal } = this.#o
+    if (this.#isInTime) {
+      const reason = new MoldauError('ERR_CLOSED', `${what}; start this node again: it then ${effect}`)
+      this.#end(reason)
+      onFatal(reason)
+      throw reason
+    }
+    const advice = setup.isController ? `to make it a voter, run 'moldau quorum add ${nodeId}'` : undefined
+    logger.warn({ why: `${what}; this node ${effect}`, advice }, 'joined-recovered-cluster')
   }
 
   #maybeAdopt(): void {

@@ -64,6 +64,8 @@ export interface ParticipantOptions {
   readonly clusterId: () => Uuid | null
   /** The id for a new cluster (moldau.cluster.id). */
   readonly configuredClusterId: Uuid | null
+  /** 0 unless the cluster was recovered from a lost majority. */
+  readonly recoveryOffset: () => Offset
   readonly log: QuorumLog
   readonly files: Files
   readonly network: Network
@@ -141,6 +143,7 @@ export class Participant {
       onAccepted: () => {
         this.#foreign.clear()
         this.#search.forget()
+        this.answers.logEnds.clear()
         if (this.#lost !== null && this.#view.leaderId !== -1) this.#logLeader(this.#view)
       }
     })
@@ -161,8 +164,12 @@ export class Participant {
 
   get facts(): QuorumFacts {
     const { addresses, peers, quorum } = this
+    const logEnds = [...this.answers.logEnds]
     return {
       voters: addresses.ofNodes(this.voters),
+      isOnlyVoter: isOnlyVoter(quorum.voterSet, quorum),
+      hasRun: quorum.logEndOffset > 0 || logEnds.some(([, end]) => end > 0),
+      emptyVoters: logEnds.filter(([, end]) => end === 0).map(([id]) => id),
       isFresh: quorum.isFresh,
       hasLostMetadata: quorum.isFresh && quorum.hadMetadata,
       leader: addresses.ofNodes([this.#view.leaderId])[0] ?? null,
@@ -261,6 +268,7 @@ export class Participant {
         this.#lost = null
         this.#follower.stop()
         this.#foreign.clear()
+        this.answers.logEnds.clear()
         this.#see({ epoch, leaderId: this.quorum.nodeId, isLeader: true })
         part.lead(epoch, grantingVoters)
         return

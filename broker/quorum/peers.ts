@@ -1,6 +1,7 @@
 // Connections to the other controllers. Each address has one connection for fetches, whose responses may be delayed,
 // and another connection for requests that must not wait for fetches. Responses become inputs of the quorum. If a
 // request gets no response, the quorum decides whether to repeat the request.
+
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
@@ -23,6 +24,7 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { VERSION } from '../version.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import { identify } from './identify.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import { askForPreVote } from './pre-vote.ts'
 
@@ -58,6 +60,8 @@ const BEGIN_QUORUM_EPOCH_VERSION = 1
 const END_QUORUM_EPOCH_VERSION = 1
 /** Time limit of a probe. A live process accepts a connection immediately. */
 const PROBE_MS = 500
+/** The pause between two questions to one address about who runs there. */
+const LOCATE_MS = 500
 
 export interface QuorumPeersOptions {
   readonly nodeId: BrokerId
@@ -89,6 +93,8 @@ export class QuorumPeers {
   /** The error with which each voter refused the last request, so that a repeated error is logged only once. */
   readonly #refusals = new Map<BrokerId, string>()
   readonly #troubles = new Map<BrokerId, string>()
+  /** For each address, the time from which it may be asked again. */
+  readonly #locateFromMs = new Map<string, number>()
   readonly levels = new VoterLevels()
   readonly traffic = new LinkCounts()
   #isClosed = false
@@ -156,13 +162,23 @@ export class QuorumPeers {
       isPreVote ? askForPreVote(link, request, quorum.isFresh) : link.send(vote, VOTE_VERSION, request)
     )
     const answer = this.#sound(to, response)
-    if (answer === null) return null
+    const identity = response?.identity[0]
+    if (answer === null) {
+      await this.#locateVoters(to, identity !== undefined && identity.nodeId !== to)
+      return null
+    }
     addresses.reportedIn(response?.nodeEndpoints ?? [], answer)
     const link = this.#linksOf(to)?.talking
     if (link && this.#o.isNewCluster()) await this.levels.ask(to, link)
     const { leaderEpoch, leaderId, voteGranted } = answer
     const about = { kind: 'vote-answered', from: to, requestEpoch: epoch, isPreVote } as const
-    return { ...about, epoch: leaderEpoch, leaderId, isGranted: voteGranted }
+    return {
+      ...about,
+      epoch: leaderEpoch,
+      leaderId,
+      isGranted: voteGranted,
+      isRecovered: identity?.isRecovered === true
+    }
   }
 
   async begin({ to, epoch }: Send<'send-begin'>): Promise<Input | null> {
@@ -170,7 +186,25 @@ export class QuorumPeers {
     const response = await this.#ask(to, link => this.#announce(link, voter, epoch))
     const answer = this.#sound(to, response)
     if (answer) this.#o.addresses.reportedIn(response?.nodeEndpoints ?? [], answer)
+    else await this.#locateVoters(to, false)
     return answer && { kind: 'begin-answered', from: to, epoch: answer.leaderEpoch, leaderId: answer.leaderId }
+  }
+
+  /** Called when a request has not reached a voter. Asks who runs at each address in the settings. */
+  async #locateVoters(missed: BrokerId, hasOtherResponded: boolean): Promise<void> {
+    const { addresses, clock, cluster, logger, quorum } = this.#o
+    if (quorum.voterSet.kraftVersion === 0 || !(hasOtherResponded || addresses.mayHaveMoved(missed))) return
+    const ask = async (address: Address): Promise<void> => {
+      const text = addressText(address)
+      if (clock.monotonicMs() < (this.#locateFromMs.get(text) ?? 0)) return
+      this.#locateFromMs.set(text, Number.POSITIVE_INFINITY)
+      const identity = (await identify(this.talkingTo(address), cluster.own))?.identity
+      this.#locateFromMs.set(text, clock.monotonicMs() + LOCATE_MS)
+      // A voter that responds keeps its address, because a bootstrap server may be one name for several nodes.
+      if (!identity || !(this.#troubles.has(identity.nodeId) || hasOtherResponded)) return
+      if (addresses.foundAt(identity, address)) logger.info({ voter: identity.nodeId, address: text }, 'voter-found')
+    }
+    await Promise.all([...addresses.configured, ...addresses.all].map(ask))
   }
 
   /**
@@ -232,7 +266,7 @@ export class QuorumPeers {
   #linksAt(address: Address): Links {
     const known = this.#links.get(addressText(address))
     if (known) return known
-    this.#closeAllBut(this.#o.addresses.all)
+    this.#closeAllBut([...this.#o.addresses.all, ...this.#o.addresses.configured])
     const links = { fetching: this.newLink(address), talking: this.newLink(address) }
     this.#links.set(addressText(address), links)
     return links
@@ -296,7 +330,11 @@ export class QuorumPeers {
     }
     if (this.#refusals.get(from) !== error) this.#o.logger.warn({ voter: from, error }, 'quorum-request-refused')
     this.#refusals.set(from, error)
-    this.#troubles.set(from, `it responds with ${error}`)
+    const isOther = errorCode === ErrorCode.INVALID_VOTER_KEY
+    this.#troubles.set(
+      from,
+      isOther ? 'it has a new disk, or another node has its address' : `it responds with ${error}`
+    )
     return null
   }
 }

@@ -1,6 +1,6 @@
 // This node's configuration for the metadata quorum, derived from its settings.
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
-import { type Voter, type VoterEndpoint, voterOf } from '../../replication/quorum/voters.ts'
+import { findEntry, type Voter, type VoterEndpoint, voterOf } from '../../replication/quorum/voters.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Address } from '../net/network.ts'
 
@@ -17,6 +17,14 @@ export interface QuorumSetup {
   readonly bootstrapServers: readonly Address[]
   /** controller.quorum.auto.join.enable */
   readonly isAutoJoining: boolean
+}
+
+/** The entry that this node should have in the voter set. A listener without a configured host keeps its address from
+ *  `voters`, because other nodes may be unable to resolve this machine's host name. */
+export function ownEntryOf({ hostlessListeners, self }: QuorumSetup, voters: readonly Voter[]): Voter {
+  const listed = findEntry(voters, self)?.endpoints ?? []
+  const kept = listed.filter(each => hostlessListeners.includes(each.name) && each.port !== 0)
+  return { ...self, endpoints: self.endpoints.map(own => kept.find(each => each.name === own.name) ?? own) }
 }
 
 /** `advertised` contains the controller listeners of this node. */

@@ -18,6 +18,7 @@ import { writeIdleRecords } from '../controller/idle-records.ts'
 import { internalReplicationFactor, isWithoutQuorum, linkTo, openChannel, pingLinkTo } from '../controller/links.ts'
 import { openController } from '../controller/open.ts'
 import { ProducerIds } from '../controller/producer-ids.ts'
+import { finishRecovery } from '../controller/recovery-upkeep.ts'
 import { Registration, type RegistrationOptions } from '../controller/registration.ts'
 import { FetchSessions } from '../fetch/sessions.ts'
 import { WokenFetches } from '../fetch/woken.ts'
@@ -135,6 +136,7 @@ export async function assemble(
   security.follow(metadata)
   keepUpCredentials(controller, o)
   writeIdleRecords(controller, o)
+  finishRecovery(controller, o)
   const channel = openChannel({ controller, network: toControllers, clock, config, settled })
   const measures = new Measures()
   const health = healthOf(o, { catalog, controller, stalls })

@@ -1,14 +1,23 @@
 // Reads the metadata of a stopped node without changing any file. Unlike a broker start, this reader continues after an
 // unknown record, so that all unknown records can be reported.
+
 import path from 'node:path'
 import { decodeControlRecord } from '../../protocol/cluster/control.ts'
 import { decodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
 import { isFailure } from '../../protocol/failure.ts'
-import { batchesOf, checkBatch, isControl, lastOffset } from '../../protocol/records/batch.ts'
+import {
+  batchesOf,
+  checkBatch,
+  isControl,
+  lastOffset,
+  maxTimestamp,
+  partitionLeaderEpoch
+} from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { parseSnapshotName } from '../../replication/metadata/batches.ts'
+import { parseSnapshotName, type SnapshotId, votersIn } from '../../replication/metadata/batches.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
+import type { Voter } from '../../replication/quorum/voters.ts'
 import { METADATA_LOG } from '../../storage/catalog/directory/directory-set.ts'
 import { BOOTSTRAP_CHECKPOINT } from '../../storage/catalog/directory/log-directory.ts'
 import type { Files } from '../../storage/files/files.ts'
@@ -17,6 +26,7 @@ import { wholeBytes } from '../../storage/log/segments/scan.ts'
 
 /** Larger than the largest batch of metadata, which has 8 MiB. */
 const READ_BYTES = 16 * 1024 * 1024
+const EMPTY_END: SnapshotId = { endOffset: 0, epoch: 0 }
 
 export interface StoredMetadata {
   /** The metadata. The features in this image include kraft.version. */
@@ -25,17 +35,34 @@ export interface StoredMetadata {
   readonly unknown: Set<string>
   /** Why the rest of the metadata could not be read, or null. */
   damage: string | null
+  /** A file that ends with an incomplete batch, or null. */
+  tornFile: string | null
+  /** The last voter set; null at kraft.version 0. */
+  voters: readonly Voter[] | null
+  end: SnapshotId
+  lastTimestamp: number
 }
 
 export async function readStoredMetadata(files: Files, metadataDirectory: string): Promise<StoredMetadata> {
   const directory = path.join(metadataDirectory, METADATA_LOG)
-  const stored: StoredMetadata = { image: new MetadataImage(), unknown: new Set(), damage: null }
+  const stored: StoredMetadata = {
+    image: new MetadataImage(),
+    unknown: new Set(),
+    damage: null,
+    tornFile: null,
+    voters: null,
+    end: EMPTY_END,
+    lastTimestamp: 0
+  }
   try {
     const names = (await files.stat(directory)) === null ? [] : (await files.readdir(directory)).sort()
     const snapshot = names.findLast(name => parseSnapshotName(name) !== null)
-    const from = parseSnapshotName(snapshot ?? '')?.endOffset ?? 0
+    const snapshotId = parseSnapshotName(snapshot ?? '') ?? EMPTY_END
+    const from = snapshotId.endOffset
     if (from === 0) await applyFile(stored, files, path.join(metadataDirectory, BOOTSTRAP_CHECKPOINT), 0)
     if (snapshot !== undefined) await applyFile(stored, files, path.join(directory, snapshot), 0)
+    // The batches of a snapshot have offsets of their own.
+    stored.end = snapshotId
     const segments = names.filter(name => name.endsWith('.log'))
     const first = segments.findLastIndex(name => (parseFileName(name)?.baseOffset ?? 0) <= from)
     for (const name of segments.slice(Math.max(0, first)))
@@ -55,7 +82,11 @@ async function applyFile(stored: StoredMetadata, files: Files, file: string, fro
     for (let position = 0; position < size; ) {
       const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, size - position))
       const length = wholeBytes(buffer.subarray(0, await files.read(fd, buffer, position)))
-      if (length === 0) return
+      if (length === 0) {
+        // A preallocated file ends with zeros.
+        if (buffer.some(byte => byte !== 0)) stored.tornFile = file
+        return
+      }
       const bytes = buffer.subarray(0, length)
       for (const at of batchesOf(bytes)) if (lastOffset(bytes, at) >= from) applyBatch(stored, bytes, at)
       position += length
@@ -65,13 +96,17 @@ async function applyFile(stored: StoredMetadata, files: Files, file: string, fro
   }
 }
 
-function applyBatch({ image, unknown }: StoredMetadata, bytes: Buffer, at: number): void {
+function applyBatch(stored: StoredMetadata, bytes: Buffer, at: number): void {
+  const { image, unknown } = stored
   checkBatch(bytes, at)
+  stored.end = { endOffset: lastOffset(bytes, at) + 1, epoch: partitionLeaderEpoch(bytes, at) }
+  stored.lastTimestamp = maxTimestamp(bytes, at)
   for (const { key, value } of decodeRecords(bytes, at)) {
     if (value === null) continue
     if (isControl(bytes, at)) {
       const control = key && decodeControlRecord(key, value)
       if (control?.type === 'KRAFT_VERSION') image.features.set('kraft.version', control.record.kRaftVersion)
+      if (control?.type === 'KRAFT_VOTERS') stored.voters = votersIn(bytes, at)
       continue
     }
     try {

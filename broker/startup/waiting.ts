@@ -3,7 +3,7 @@
 
 import type { VoterAddress } from '../config/config.ts'
 import { addressText } from '../config/endpoints.ts'
-import type { QuorumFacts } from '../quorum/facts.ts'
+import { type QuorumFacts, RECOVERY_GUIDE } from '../quorum/facts.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 
@@ -13,6 +13,7 @@ export type Stage = 'storage' | 'quorum' | 'logs' | 'registration' | 'unfencing'
 const LOST_METADATA =
   'this node has lost its metadata or its vote, and needs a majority of the voters that still have theirs; ' +
   'start those, or stop this node and put __cluster_metadata-0 back in place of the new one'
+const LOST_MAJORITY = `if a majority of the voters is permanently lost, run 'moldau quorum recover' on a survivor (${RECOVERY_GUIDE})`
 
 /** Describes in one line what the start is waiting for. Returns null if the start is complete. `quorum` is null before
  *  the metadata is loaded. */
@@ -21,6 +22,8 @@ export function waitingFor(stage: Stage, quorum: QuorumFacts | null): string | n
   if (stage === 'storage' || quorum === null) return 'waiting for the log directory to be opened'
   if (stage === 'logs') return 'waiting for the logs of partitions to be opened'
   const { leader, searched } = quorum
+  if (quorum.isOnlyVoter && !quorum.isFresh)
+    return `waiting for this node, the only voter, to write its ${stage === 'quorum' ? 'election' : 'registration'} to the disk`
   if (leader === null) return searched === null ? waitingForLeader(quorum) : searchingForLeader(searched, quorum)
   const trouble = quorum.troubles.get(leader.nodeId)
   const who = shown(leader) + (trouble === undefined ? '' : `: ${trouble}`)
@@ -29,25 +32,33 @@ export function waitingFor(stage: Stage, quorum: QuorumFacts | null): string | n
   return `registered, waiting to be unfenced by the controller, ${who}`
 }
 
-function waitingForLeader({ voters, isFresh, hasLostMetadata, troubles }: QuorumFacts): string {
+function waitingForLeader({ voters, isFresh, hasLostMetadata, hasRun, emptyVoters, troubles }: QuorumFacts): string {
   const missing = voters.flatMap(each => {
-    const trouble = troubles.get(each.nodeId)
+    const isEmpty = hasRun && emptyVoters.includes(each.nodeId)
+    const trouble = troubles.get(each.nodeId) ?? (isEmpty ? 'it has lost its data, and cannot vote' : undefined)
     return trouble === undefined ? [] : [`${shown(each)}: ${trouble}`]
   })
   if (missing.length === 0) missing.push('no leader is elected yet')
   // A node with an empty directory does not know whether it has voted before. So it needs all voters, not only a
   // majority (replication/quorum/election.ts).
+  const whenEmpty = hasRun
+    ? 'this node is empty, and cannot vote until a majority with data has elected a leader'
+    : `a new cluster needs all ${voters.length} voters at its first start`
   const needed = isFresh
-    ? `a new cluster needs all ${voters.length} voters at its first start`
+    ? whenEmpty
     : `the quorum needs ${Math.floor(voters.length / 2) + 1} of ${voters.length} voters`
-  return `waiting for the metadata quorum: ${missing.join('; ')}; ${hasLostMetadata ? LOST_METADATA : needed}`
+  const parts = [...missing, hasLostMetadata ? LOST_METADATA : needed]
+  if (hasRun || hasLostMetadata) parts.push(LOST_MAJORITY)
+  return `waiting for the metadata quorum: ${parts.join('; ')}`
 }
 
-function searchingForLeader(searched: ReadonlyMap<string, string>, { hasLostMetadata }: QuorumFacts): string {
+function searchingForLeader(searched: ReadonlyMap<string, string>, { hasLostMetadata, hasRun }: QuorumFacts): string {
   const results = [...searched].map(([address, result]) => `${address}: ${result}`)
   const ways = "KAFKA_INITIAL_CONTROLLERS (moldau.initial.controllers) or 'moldau format'"
-  const advice = `this node is not a voter; ${ways} names the first voters of a new cluster`
-  return `waiting for the metadata quorum: ${[...results, hasLostMetadata ? LOST_METADATA : advice].join('; ')}`
+  const advice = hasRun
+    ? 'this node is not a voter'
+    : `this node is not a voter; ${ways} names the first voters of a new cluster`
+  return `waiting for the metadata quorum: ${[...results, hasLostMetadata ? LOST_METADATA : advice, LOST_MAJORITY].join('; ')}`
 }
 
 function shown(voter: VoterAddress): string {

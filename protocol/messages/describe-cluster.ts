@@ -146,8 +146,8 @@ export const describeCluster = api({
       metadataOffset: i64,
       /** If false, `controllers` are the registered controllers, of which some may not vote. */
       knowsVoters: bool,
-      /** `outcome` is a ProbeOutcome. */
-      controllers: array({ nodeId: i32, address: text, outcome: text, reason: text }),
+      /** `outcome` is a ProbeOutcome. `hasLostData`: the node runs without the metadata with which it has voted. */
+      controllers: array({ nodeId: i32, address: text, outcome: text, reason: text, hasLostData: bool.tag(1000, 0) }),
       /** The log directories that take no records, because their free space is below the reserve. */
       fullDirectories: array({ directory: text, freeBytes: i64, reserveBytes: i64 }),
       /** The certificates that the listeners present. */

@@ -42,6 +42,17 @@ export const vote = api({
       nodeId: i32,
       host: text,
       port: u16
-    }).tag(0, 1)
+    }).tag(0, 1),
+    /** moldau's own: at most one description of the responding node (broker/quorum/answers.ts). */
+    identity: array({
+      nodeId: i32,
+      directoryId: uuid,
+      logEndOffset: i64,
+      lastEpoch: i32,
+      /** The node began with an empty directory, and may not vote yet. */
+      isFresh: bool,
+      /** Its metadata descends from `moldau quorum recover`. */
+      isRecovered: bool
+    }).tag(1000, 1)
   }
 })

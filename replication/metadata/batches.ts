@@ -219,7 +219,7 @@ function votersRecords(voters: readonly Voter[], withVersion: boolean): ControlD
 }
 
 /** The last set of voters in a control batch, or null. Throws ERR_WRONG_DIRECTORY for an unknown kraft.version. */
-function votersIn(bytes: Buffer, position: number): Voter[] | null {
+export function votersIn(bytes: Buffer, position: number): Voter[] | null {
   let voters: Voter[] | null = null
   for (const each of decodeRecords(bytes, position)) {
     const type = controlType(each.key)

@@ -97,6 +97,8 @@ export function onVoteAnswered(context: StepContext, input: VoteAnswered): void 
   const { quorum, at } = context
   if (!isVoter(quorum, input.from)) return
   quorum.heard.add(input.from)
+  // In a recovered cluster, a new directory cannot have voted, and the other configured voters may never return.
+  if (input.isRecovered && !quorum.hadMetadata) for (const id of others(quorum)) quorum.heard.add(id)
   if (at.nowMs >= quorum.startedMs + 2 * quorum.timeouts.electionMs) quorum.heardLate.add(input.from)
   onEpochReported(context, input.epoch, input.leaderId)
   const { role } = quorum

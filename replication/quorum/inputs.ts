@@ -45,6 +45,8 @@ export type Input =
       readonly epoch: LeaderEpoch
       readonly leaderId: BrokerId
       readonly isGranted: boolean
+      /** The voter's cluster was recovered from a lost majority, so its voters are dynamic. */
+      readonly isRecovered?: boolean
     }
   /** BeginQuorumEpoch */
   | {
@@ -152,3 +154,8 @@ export type Effect =
   /** Everything before this offset is committed. Those records are synced on this node or, if this node is the leader,
    *  on a majority. The offset never decreases. */
   | { readonly kind: 'advance-high-watermark'; readonly to: Offset }
+
+/** Makes a node leave an epoch whose leader it must not follow. */
+export function epochEnded(epoch: LeaderEpoch): Input {
+  return { kind: 'leader-told', from: -1, epoch: epoch + 1, leaderId: -1 }
+}

@@ -32,6 +32,8 @@ const NEVER = new Set<number>([
   ErrorCode.INVALID_RECORD
 ])
 
+type BrokerAddress = Pick<NodeLayout, 'nodeId' | 'host' | 'port'>
+
 export interface Acked {
   readonly baseOffset: number
   readonly firstId: number
@@ -87,14 +89,14 @@ export function producerOf(id: number): number {
   return Math.floor(id / PER_PRODUCER)
 }
 
-export function courierOf(layout: readonly NodeLayout[], clientId: string, random: Dice): Courier {
+export function courierOf(layout: readonly BrokerAddress[], clientId: string, random: Dice): Courier {
   const bootstrap = new Map(layout.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
   return new Courier({ clock: systemClock, random, network: nodeNetwork, bootstrap }, clientId)
 }
 
 export interface ProducerOptions {
   readonly index: number
-  readonly layout: readonly NodeLayout[]
+  readonly layout: readonly BrokerAddress[]
   readonly partitions: number
   readonly notes: Notes
   readonly random: Dice
@@ -104,6 +106,7 @@ export class SoakProducer {
   readonly #o: ProducerOptions
   readonly #courier: Courier
   #isStopping = false
+  #isAbandoned = false
   #count = 0
 
   constructor(options: ProducerOptions) {
@@ -114,6 +117,11 @@ export class SoakProducer {
   /** Sends no new batches. Batches in flight are still delivered. */
   stop(): void {
     this.#isStopping = true
+  }
+
+  /** Also gives up the batches in flight. */
+  abandon(): void {
+    this.#isAbandoned = true
   }
 
   async run(): Promise<void> {
@@ -156,7 +164,7 @@ export class SoakProducer {
   /** Sends a batch until its result is known. Returns false if no further batch can be sent to this partition. */
   async #deliver(partition: number, bytes: Buffer, firstId: number, count: number): Promise<boolean> {
     const { notes, random } = this.#o
-    for (;;) {
+    while (!this.#isAbandoned) {
       const leader = this.#courier.leaderOf(TOPIC, partition)
       if (leader === null) {
         await pause(systemClock, 20 + random.below(50))
@@ -184,6 +192,7 @@ export class SoakProducer {
       this.#courier.forgetLeader(TOPIC, partition)
       await pause(systemClock, 10 + random.below(50))
     }
+    return false
   }
 }
 
@@ -196,13 +205,13 @@ const LEAVE_MS = 5000
 /** A member of the group. */
 export class SoakConsumer {
   readonly #name: string
-  readonly #layout: readonly NodeLayout[]
+  readonly #layout: readonly BrokerAddress[]
   readonly #notes: Notes
   #consumer: Consumer
   #isStopping = false
   #again: Promise<void> = Promise.resolve()
 
-  constructor(name: string, layout: readonly NodeLayout[], notes: Notes) {
+  constructor(name: string, layout: readonly BrokerAddress[], notes: Notes) {
     this.#name = name
     this.#layout = layout
     this.#notes = notes

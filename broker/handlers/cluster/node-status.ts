@@ -1,4 +1,5 @@
 // What a broker knows first-hand, for the tools that look for the cause of an outage. Nothing here needs a controller.
+
 import { isFailure } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import type { ProbeOutcome } from '../../../protocol/messages/describe-cluster.ts'
@@ -6,6 +7,7 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { VoterAddress } from '../../config/config.ts'
 import { addressText } from '../../config/endpoints.ts'
 import { PeerLink } from '../../net/peers.ts'
+import { hasLostData, identify } from '../../quorum/identify.ts'
 import { troubleOf } from '../../quorum/peers.ts'
 import { integrityOf } from '../../repair/status.ts'
 import type { Services } from '../base/services.ts'
@@ -104,12 +106,13 @@ function controllersOf({ controller, metadata }: StatusNeeds): readonly VoterAdd
   })
 }
 
-async function probed(node: VoterAddress, { nodeId, config, clock, security }: StatusNeeds) {
+async function probed(node: VoterAddress, { nodeId, config, clock, security, controller }: StatusNeeds) {
   const result = (outcome: ProbeOutcome, reason = '') => ({
     nodeId: node.nodeId,
     address: addressText(node),
     outcome,
-    reason
+    reason,
+    hasLostData: false
   })
   if (node.nodeId === nodeId) return result('answered')
   const network = security.networkFor(config.controllerListener)
@@ -122,7 +125,12 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security }: S
   })
   try {
     await link.send(apiVersions, 0, {})
-    return result('answered')
+    const { clusterId, voterSet } = controller.metadataLog
+    const identity = (await identify(link, clusterId))?.identity
+    return {
+      ...result('answered'),
+      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters)
+    }
   } catch (error) {
     if (!isFailure(error)) throw error
     if (isFailure(error.cause, 'ERR_AUTHENTICATION')) return result('rejected', error.message)

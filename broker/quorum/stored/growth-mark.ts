@@ -17,3 +17,8 @@ export async function writeGrowthMark(files: Files, directory: string): Promise<
   if (await hasGrowthMark(files, directory)) return
   await files.writeFileAtomically(growthMarkFile(directory), Buffer.from('\n'), true)
 }
+
+export async function removeGrowthMark(files: Files, directory: string): Promise<void> {
+  await files.unlink(growthMarkFile(directory))
+  await files.syncDirectory(path.dirname(directory))
+}

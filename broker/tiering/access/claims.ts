@@ -1,8 +1,12 @@
 // The claims with which clusters mark a prefix as theirs, and the cluster's entry that names its own. A claim is an object
 // `owners/GENERATION-WRITER.SEQUENCE.TOKEN`. It counts for its cluster only while the entry names it, and against every
 // other cluster as long as it exists.
+
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { OF_CLUSTER, storeEntry } from '../../../replication/metadata/store-state.ts'
+import { type MetadataRecord, recordAt } from '../../../replication/metadata/records.ts'
+import { OF_CLUSTER, STORE_RESOURCE, storeEntry } from '../../../replication/metadata/store-state.ts'
+import { newObjectId } from '../../../storage/remote/keys.ts'
+import type { Random } from '../../runtime/clock.ts'
 
 export const OWNERS = 'owners'
 export const OWNER = 'owner'
@@ -17,6 +21,8 @@ export interface Owner {
   readonly place: string | null
   /** Absent if moldau 0.3.0 has made the first claim. That release backed up only tiered and compacted topics. */
   readonly coversAllTopics?: boolean
+  /** The claim at the last recovery from a lost majority. The former voters hold it too, so it has to be replaced. */
+  readonly inheritedClaim?: string
 }
 
 export interface Claim {
@@ -33,6 +39,25 @@ const NO_OWNER: Owner = { sequence: 0, writer: '', claim: null, place: null }
 export function ownerOf(image: MetadataImage): Owner {
   const entry = storeEntry(image, OF_CLUSTER, OWNER)
   return entry === null ? NO_OWNER : JSON.parse(entry)
+}
+
+/** Gives a cluster that is recovered from a lost majority a writer of its own. */
+export function recoveredOwnerRecords(image: MetadataImage, random: Random): MetadataRecord[] {
+  const owner = ownerOf(image)
+  if (owner.claim === null) return []
+  const next: Owner = {
+    ...owner,
+    sequence: owner.sequence + 1,
+    writer: newObjectId(random),
+    inheritedClaim: owner.claim
+  }
+  const entry = { resourceType: STORE_RESOURCE, resourceName: OF_CLUSTER, name: OWNER, value: JSON.stringify(next) }
+  return [recordAt(image.metadataVersion, 'ConfigRecord', entry)]
+}
+
+/** Null unless a recovered cluster has yet to make its own claim. */
+export function inheritedClaimOf({ claim, inheritedClaim }: Owner): Claim | null {
+  return claim === inheritedClaim ? parseClaim(claim) : null
 }
 
 export function claimName(generation: number, { writer, sequence }: Owner, token: string): string {

@@ -16,6 +16,7 @@ import type { StoreState } from '../ports.ts'
 import {
   type Claim,
   claimName,
+  inheritedClaimOf,
   OWNER,
   OWNERS,
   type Owner,
@@ -71,7 +72,9 @@ export class Ownership {
    *  nothing. */
   confirm(): Promise<void> {
     return this.#repeat(async (owner, claims, marks) => {
-      const wanted = this.#checkMarks(owner, marks).then(() => this.generationToClaim(owner, claims))
+      const wanted = this.#checkMarks(inheritedClaimOf(owner) ?? owner, marks).then(() =>
+        this.generationToClaim(owner, claims)
+      )
       const generation = await wanted.catch(async error => {
         if (error instanceof NotOwner) await this.#o.state.catchUp()
         if (this.#owner.sequence !== owner.sequence) return 'outdated' as const
@@ -156,7 +159,7 @@ export class Ownership {
     }
   }
 
-  async #checkMarks({ writer }: Owner, marks: readonly ProgressMark[]): Promise<void> {
+  async #checkMarks({ writer }: Pick<Owner, 'writer'>, marks: readonly ProgressMark[]): Promise<void> {
     const { metadata, state } = this.#o
     const own = marks.filter(each => each.writer === writer)
     const areKnown = (): boolean => own.every(each => isKnown(each, progressOf(metadata.image)))
@@ -176,12 +179,19 @@ export class Ownership {
 
   /** Null if the claim that exists will do. Throws NotOwner. Writes nothing. */
   async generationToClaim(owner: Owner, claims: readonly Claim[], indexesMax?: number): Promise<number | null> {
+    const inherited = inheritedClaimOf(owner)
+    if (inherited !== null) {
+      // The next generation shuts out the former voters, provided that the prefix is still theirs.
+      const earlier = claims.filter(each => each.writer !== owner.writer)
+      const former = { ...owner, writer: inherited.writer, inheritedClaim: '' }
+      return ((await this.generationToClaim(former, earlier, indexesMax)) ?? inherited.generation) + 1
+    }
     const standing = standingOf(claims, owner)
     const { url } = this.#store
     if (standing === 'taken over')
       throw new NotOwner(
         standing,
-        `${url} was taken over by a cluster that was restored from it; this cluster has stopped writing there; if that was a mistake, stop the other one and run moldau store claim`
+        `${url} was taken over by a cluster that was restored from it, or recovered without this node; this cluster has stopped writing there; if that was a mistake, stop the other one and run moldau store claim`
       )
     if (standing === 'shared') {
       const choice =

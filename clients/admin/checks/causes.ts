@@ -1,12 +1,13 @@
 // Turns a survey into the causes of an outage, each before its consequences. Pure. `moldau doctor`, `moldau cluster` and
 // the console begin with these findings.
 
+import { RECOVERY_GUIDE } from '../../../broker/quorum/facts.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { addressText } from '../../remote/addresses.ts'
 import { listenerProblem } from '../../remote/what-answers.ts'
 import { bytesText } from '../quantities.ts'
 import { addressCauses } from './addresses.ts'
-import { type Condition, isOut, type NodeState, type Nodes } from './conditions.ts'
+import { type Condition, hasLostData, isOut, type NodeState, type Nodes } from './conditions.ts'
 import { refusedLogFindings } from './damage.ts'
 import { degradedCauses } from './degraded.ts'
 import { ROOM_ADVICE } from './disks.ts'
@@ -17,8 +18,11 @@ import { type Survey, statusesOf } from './observations.ts'
 
 const WITHOUT_CONTROLLER = 'no leader can be elected, and no topic or setting can be changed'
 const KEEP_THE_DATA = 'do not format a node or delete its data, and leave the running nodes running'
+const RECOVER = `run 'moldau quorum recover' on a stopped survivor (${RECOVERY_GUIDE})`
 
 export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] {
+  const lostData = lostDataCauses(survey, state)
+  if (lostData.length > 0) return lostData
   const expired = certificatesOf(survey).filter(each => each.notAfterMs < survey.atMs)
   const rejected = addressCauses(survey, state, 'rejected')
   const out = outCauses(survey, state)
@@ -97,6 +101,23 @@ function outCauses(survey: Survey, state: Nodes): readonly NamedFinding[] {
   return named('voters', [{ level: 'problem', text, advice: `${returnAdvice(out)}; ${election}` }])
 }
 
+/** Voters that run on empty disks, if no majority is possible without them. */
+function lostDataCauses(survey: Survey, state: Nodes): readonly NamedFinding[] {
+  const voters = state.nodes.filter(each => each.isVoter)
+  const empty = voters.filter(each => hasLostData(survey, each.id))
+  const out = voters.filter(isOut)
+  if (empty.length === 0 || empty.length + out.length < voters.length / 2) return []
+  const text = [
+    `${empty.length} of ${voters.length} voters ${empty.length === 1 ? 'has lost its' : 'have lost their'} data: ${idsOf(empty)}`,
+    ...(out.length > 0 ? [`${namesOf(out)} ${stateText(out)}`] : []),
+    'an empty voter cannot vote, so the cluster has no controller'
+  ].join('; ')
+  const first = empty.length < voters.length / 2 ? returnAdvice(out) : `start ${namesOf(empty)} with the old data`
+  const advice = `${first}; if that is impossible, ${RECOVER}; do not format a node`
+  const others = state.nodes.filter(each => isOut(each) && !each.isVoter)
+  return [...named('voters', [{ level: 'problem', text, advice }]), ...eachOut(survey, others, state)]
+}
+
 function lostMajority(survey: Survey, out: readonly NodeState[], voters: number): Finding {
   const needed = Math.floor(voters / 2) + 1
   const witnesses = survey.visits.filter(each => each.view !== null)
@@ -110,7 +131,8 @@ function lostMajority(survey: Survey, out: readonly NodeState[], voters: number)
     advice: [
       returnAdvice(out) + (isDoubtful ? `, or whether broker ${witnesses[0]?.id} itself is cut off` : ''),
       `until ${needed === 1 ? 'it is back' : `${needed} voters are in contact`}, ${WITHOUT_CONTROLLER}`,
-      KEEP_THE_DATA
+      KEEP_THE_DATA,
+      `only if the data is permanently lost, ${RECOVER}`
     ].join('; ')
   }
 }

@@ -92,7 +92,8 @@ export function nodesOf(survey: Survey): Nodes {
       })
   // Brokers go on naming a controller for some seconds after it has stopped or has lost its majority.
   const out = statesIf(true).filter(isOut)
-  const hasMajority = voters.length === 0 || out.filter(each => each.isVoter).length < voters.length / 2
+  const absent = voters.filter(id => out.some(each => each.id === id) || hasLostData(survey, id))
+  const hasMajority = voters.length === 0 || absent.length < voters.length / 2
   const hasController = leaderId >= 0 && hasMajority && !out.some(each => each.id === leaderId)
   const nodes = statesIf(hasController)
   const isInformed = survey.bootstrapView.controllerId >= 0 && !isCutOff(survey.bootstrapView, survey, nodes)
@@ -131,6 +132,10 @@ function votersOf(survey: Survey): readonly BrokerId[] {
     .toSorted((a, b) => b.metadataOffset - a.metadataOffset)
   if (status !== undefined) return status.controllers.map(each => each.nodeId)
   return viewsOf(survey).find(each => each.staticVoters.length > 0)?.staticVoters ?? []
+}
+
+export function hasLostData(survey: Survey, id: BrokerId): boolean {
+  return statusesOf(survey).some(({ controllers }) => controllers.some(each => each.nodeId === id && each.hasLostData))
 }
 
 function outcomesOf(survey: Survey, id: BrokerId): readonly string[] {

@@ -1,9 +1,11 @@
 // moldau quorum: shows the voters and the observers of the metadata quorum, and changes the voters.
+
 import { type Command, InvalidArgumentError } from 'commander'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { addressText } from '../../remote/addresses.ts'
 import { addVoter, describeQuorum, type QuorumMember, removeVoter, upgradeQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -12,6 +14,7 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printJson, printLine, printTable } from '../base/print.ts'
+import type { RecoverFlags } from './quorum-recover.ts'
 
 const UPGRADED = 'raised kraft.version to 1: from now on, a voter whose disk is replaced must be added again'
 
@@ -42,6 +45,29 @@ export function define(command: Command): void {
         await upgradeQuorum(remote)
         return 'the voters can change'
       })
+    )
+  defineRecover(command.command('recover'))
+}
+
+function defineRecover(command: Command): void {
+  command
+    .description('Make a stopped node the only voter, after a majority of the voters is permanently lost.')
+    .argument('[FILE]', "the node's settings, as for start")
+    .option('--dry-run', 'show what may be lost, and change nothing')
+    .option('--lost <NODES>', 'the ids of all lost nodes, such as 2,3 (default: the other voters)', text =>
+      text.split(',').map(nodeIdOf)
+    )
+    .option('--metadata-from <DIRECTORY>', "use this copy of another survivor's newer __cluster_metadata-0")
+    .option('--keep-min-isr', 'do not lower min.insync.replicas while replicas are missing')
+    .option(
+      '--set <key=value>',
+      'a setting, as for start; may be repeated',
+      (text, earlier: string[]) => [...earlier, text],
+      []
+    )
+    .addOption(yesOption())
+    .action(async (file: string | undefined, flags: RecoverFlags) =>
+      (await import('./quorum-recover.ts')).recover(file, flags)
     )
 }
 

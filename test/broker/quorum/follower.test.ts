@@ -72,6 +72,7 @@ function follower(atJob: AtJob, { answers = 1, isDamaged = false, snapshot = nul
     },
     onFetched: () => {},
     onAccepted: () => {},
+    recoveryOffset: () => 0,
     clock,
     logger: { debug() {}, warn: (_: object, line: string) => lines.push(line), info() {} },
     onFailure: (error: unknown) => {

@@ -14,9 +14,14 @@ const voters = [
   { nodeId: 2, host: 'b', port: 9093 },
   { nodeId: 3, host: '::1', port: 9093 }
 ] as const
+const RECOVER =
+  "if a majority of the voters is permanently lost, run 'moldau quorum recover' on a survivor (docs/troubleshooting/lost-majority.md)"
 const facts = (more: Partial<QuorumFacts>, troubles: [number, string][] = []): QuorumFacts => ({
   voters,
   isFresh: false,
+  isOnlyVoter: false,
+  hasRun: false,
+  emptyVoters: [],
   hasLostMetadata: false,
   leader: null,
   searched: null,
@@ -54,7 +59,19 @@ test('a starting broker reports the node or the quorum that it waits for', async
       'quorum',
       facts({ searched: new Map([['a:9093', 'it knows no leader']]) }),
       'waiting for the metadata quorum: a:9093: it knows no leader; ' +
-        "this node is not a voter; KAFKA_INITIAL_CONTROLLERS (moldau.initial.controllers) or 'moldau format' names the first voters of a new cluster"
+        "this node is not a voter; KAFKA_INITIAL_CONTROLLERS (moldau.initial.controllers) or 'moldau format' names the first voters of a new cluster; " +
+        RECOVER
+    ],
+    [
+      'quorum',
+      facts({ isFresh: true, hasRun: true, emptyVoters: [2] }),
+      'waiting for the metadata quorum: voter 2 at b:9093: it has lost its data, and cannot vote; ' +
+        `this node is empty, and cannot vote until a majority with data has elected a leader; ${RECOVER}`
+    ],
+    [
+      'unfencing',
+      facts({ voters: [], isOnlyVoter: true }),
+      'waiting for this node, the only voter, to write its registration to the disk'
     ],
     ['logs', refused, 'waiting for the logs of partitions to be opened'],
     ['registration', facts({ leader: voters[0] }), 'waiting to be registered by the controller, voter 1 at a:9093'],

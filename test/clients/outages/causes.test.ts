@@ -23,6 +23,7 @@ interface Scene {
   readonly unheard?: Readonly<Record<number, number>> | 'denied'
   /** What the brokers find at the controller ports. Without this field, they send no status. */
   readonly probes?: Readonly<Record<number, readonly [outcome: string, reason?: string]>>
+  readonly empty?: readonly number[]
   readonly staticVoters?: readonly number[]
   readonly status?: Readonly<Record<number, Partial<Status>>>
   readonly withoutController?: readonly number[]
@@ -35,7 +36,7 @@ function viewOf(nodeId: number, scene: Scene): View {
   const leaderId = scene.withoutController?.includes(nodeId) ? -1 : leader
   const controllers = IDS.map(id => {
     const [outcome, reason = ''] = probes?.[id] ?? ['answered']
-    return { nodeId: id, address: `kafka-${id}:9093`, outcome, reason }
+    return { nodeId: id, address: `kafka-${id}:9093`, outcome, reason, hasLostData: scene.empty?.includes(id) === true }
   })
   const status = {
     nodeId,
@@ -392,4 +393,11 @@ test('records that were set aside after an unclean election are named with their
       'broker 2 keeps 2.0 KB of possibly acknowledged records that an election has removed, in /data/orders-0.cut000003-stray and 2 more directories'
     ]
   )
+})
+
+test('voters without their data are the cause if they leave no majority', async t => {
+  const scene: Scene = { reach: TWO_REFUSED, probes: {}, empty: [2, 3] }
+  t.match(linesOf(scene), /^problem 2 of 3 voters have lost their data: 2, 3; .*'moldau quorum recover'.*$/)
+  t.match(linesOf({ ...scene, empty: [2], probes: { 3: ['refused'] } }), /broker 3 is down; .* -> start broker 3; if/)
+  t.notMatch(linesOf({ reach: { 2: 'refused' }, probes: {}, empty: [2] }), /recover/)
 })

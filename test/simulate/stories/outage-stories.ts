@@ -3,7 +3,7 @@ import type { Clock } from '../../../broker/runtime/clock.ts'
 import { DATA_DIRECTORY } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { create, play, write } from './stories.ts'
+import { create, play, stateOf, write } from './stories.ts'
 
 export interface Outage {
   readonly seed?: number
@@ -27,7 +27,6 @@ export interface Outcome {
   readonly setAsideBy: readonly number[]
 }
 
-const PARTITION = { topic: 'orders', partition: 0 }
 /** No high watermark is stored, so that only the logs tell what was committed. */
 const SETTINGS = { 'replica.high.watermark.checkpoint.interval.ms': 600_000 }
 
@@ -79,12 +78,6 @@ async function delayRecovery(node: SimNode, clock: Clock, delayMs: number): Prom
 
 function hasSetAside({ disk }: SimNode): boolean {
   return disk.filesUnder(DATA_DIRECTORY).some(file => /orders-0\.cut\d+-stray/.test(file))
-}
-
-function stateOf({ disk, services }: SimNode): string {
-  const segments = disk.filesUnder(services!.catalog.get(PARTITION)!.directory).filter(file => file.endsWith('.log'))
-  const records = segments.map(file => disk.read(file)?.toString('hex')).join('')
-  return JSON.stringify([records, services?.metadata.image.topicsByName.get('orders')])
 }
 
 /** The three brokers of a partition lose power, and `missing` stays away. With seven nodes, the quorum is not affected.

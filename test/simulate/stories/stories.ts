@@ -73,6 +73,15 @@ export function partitionOf(node: SimNode, topic: string) {
   return node.services?.partitions.locate(topic, null, 0).partition
 }
 
+/** The records and the metadata of orders-0 on this node, for comparing replicas. */
+export function stateOf({ disk, services }: SimNode): string {
+  const segments = disk
+    .filesUnder(services!.catalog.get({ topic: 'orders', partition: 0 })!.directory)
+    .filter(file => file.endsWith('.log'))
+  const records = segments.map(file => disk.read(file)?.toString('hex')).join('')
+  return JSON.stringify([records, services?.metadata.image.topicsByName.get('orders')])
+}
+
 /** Creates topics whose names a file system may confuse or reserve, writes a record to each, and restarts the broker.
  *  Returns the answers, and the topics that then lack their record. */
 export function topicNames(system: System): Promise<{ answers: string[]; damaged: string[] }> {
