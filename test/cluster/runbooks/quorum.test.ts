@@ -68,8 +68,8 @@ test('the old majority returns, first on its own, and cannot write to the object
   await site.kill(1)
   await must('quorum', 'recover', nodes.file(1))
   await site.start(1)
-  await site.run('store backup')
   t.strictSame(await first.finish(), [])
+  await site.run('store backup')
   await site.kill(1)
 
   const before = filesIn(bucket)

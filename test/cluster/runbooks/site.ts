@@ -1,8 +1,10 @@
 // A cluster of real processes on which a test follows a runbook, and the application that runs meanwhile: the soak's
 // idempotent producer and kafkajs group, whose ledger is compared with the logs at the end.
+
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import type { Test } from 'tap'
+import { keepingAlive } from '../../../broker/runtime/clock.ts'
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
 import { Dice } from '../../../clients/simulate/world/random.ts'
 import { run } from '../../../scripts/kafka/process.ts'
@@ -128,7 +130,7 @@ export class Application {
   static async start(t: Test, site: Site, notes?: Notes): Promise<Application> {
     if (notes === undefined) await site.run(`topic create ${TOPIC} -p ${PARTITIONS.length}`)
     const application = new Application(site, notes ?? new Notes(PARTITIONS.length))
-    t.teardown(() => application.abandon())
+    t.teardown(() => application.#abandon())
     await application.#consumer.start()
     await application.continues()
     return application
@@ -144,10 +146,16 @@ export class Application {
     assert.deepEqual(wrong, [])
   }
 
-  /** Stops without a cluster. */
-  async abandon(): Promise<void> {
+  /** Loses all disks while the producer runs. The consumer stops first, because kafkajs cannot stop without a broker. */
+  async loseCluster(): Promise<void> {
+    await this.#consumer.stop()
+    await this.#site.loseDisks(...this.#site.ids)
+    await this.#abandon()
+  }
+
+  async #abandon(): Promise<void> {
     this.#producer.abandon()
-    await Promise.all([this.#producing, this.#consumer.stop()])
+    await keepingAlive(Promise.all([this.#producing, this.#consumer.stop()]))
   }
 
   /** Stops, and returns each difference between the ledger and the logs. */
