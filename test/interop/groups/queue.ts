@@ -109,6 +109,7 @@ async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: C
 
 export const queueClient: Suite = {
   name: 'queue-client',
+  unhealthy: 'jobs are rejected and discarded on purpose',
   settings: QUEUE_SETTINGS,
   async run(target, checks) {
     await checkScenarios(target, checks)
