@@ -21,6 +21,7 @@ interface Entry {
 }
 
 const settings = { 'num.partitions': '4', 'group.initial.rebalance.delay.ms': '3000', 'delete.topic.enable': 'true' }
+const SINGLE_REPLICAS = 'its tests leave topics with one replica on three brokers'
 
 export const librdkafka: Suite = {
   name: 'librdkafka',
@@ -38,6 +39,7 @@ export const librdkafkaNoAutoCreate: Suite = {
 export const librdkafkaThree: Suite = {
   ...librdkafka,
   name: 'librdkafka-three',
+  unhealthy: SINGLE_REPLICAS,
   settings: {
     ...librdkafka.settings,
     'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
@@ -47,6 +49,7 @@ export const librdkafkaThree: Suite = {
 export const librdkafkaThreeNoAutoCreate: Suite = {
   ...librdkafkaNoAutoCreate,
   name: 'librdkafka-three-noautocreate',
+  unhealthy: SINGLE_REPLICAS,
   nodes: 3
 }
 
@@ -58,6 +61,7 @@ export const librdkafkaConsumer: Suite = {
 
 export const librdkafkaShare: Suite = {
   name: 'librdkafka-share',
+  unhealthy: 'its tests reject jobs without a dead-letter topic',
   settings: { ...librdkafka.settings, 'group.share.min.record.lock.duration.ms': '1000' },
   nodes: 3,
   run: (target, checks) => runAll(target, checks, 'share')

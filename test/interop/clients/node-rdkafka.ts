@@ -11,6 +11,7 @@ import type { Checks, Suite, Target } from '../frame/suite.ts'
 
 export const nodeRdkafka: Suite = {
   name: 'node-rdkafka',
+  unhealthy: 'a test exits without closing its consumer, which has unread records',
   settings: { 'num.partitions': '1', 'group.initial.rebalance.delay.ms': '0', 'auto.create.topics.enable': 'true' },
   async run(target, checks) {
     if (!existsSync(join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'))) {

@@ -65,7 +65,10 @@ async function withRemote<T>(
 
 async function warningsOf(cluster: Monitored): Promise<string[]> {
   const findings = await withRemote(cluster, remote => examine(remote, PATIENCE_MS))
-  return findings.filter(each => each.level !== 'ok').map(each => `${each.level}: ${each.text}`)
+  // The free space belongs to the machine, and its forecast extrapolates the burst of a test to a month.
+  return findings
+    .filter(each => each.level !== 'ok' && each.check !== 'disks')
+    .map(each => `${each.level}: ${each.text}`)
 }
 
 /** Returns promtool's report if an alert fires. */
