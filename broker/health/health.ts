@@ -59,6 +59,8 @@ export class Health {
   readonly #o: HealthOptions
   readonly #probes = new Map<string, DiskProbe>()
   readonly #pingers = new Map<BrokerId, Pinger>()
+  /** The brokers from which this process has had a ping. */
+  readonly #reachedBy = new Set<BrokerId>()
   readonly #peak = new Peak()
   readonly #warned = new Set<DiskProbe | Pinger>()
   readonly #onLate = new Set<() => void>()
@@ -151,8 +153,16 @@ export class Health {
   answer({ brokerId, nextInMs }: RequestOf<typeof ping>): ResponseDraft<typeof ping> {
     this.#pingers.get(brokerId)?.pinged(nextInMs)
     const { config, metadata } = this.#o
+    if (metadata.image.brokers.has(brokerId)) this.#reachedBy.add(brokerId)
     const fencedAtOffset = metadata.image.brokers.get(brokerId)?.fenced ? metadata.endOffset : -1
     return { brokerId: config.nodeId, clockMs: this.clusterClock.ownNow(), fencedAtOffset, padding: PADDING }
+  }
+
+  /** Whether each live broker has reached this process at its advertised address. A broker that is itself cut off or
+   *  stalled may never do so, and does not count. */
+  get isReachedByAll(): boolean {
+    const excused = this.degraded.filter(each => each.cause !== 'unreachable').map(each => each.brokerId)
+    return this.#peers().every(({ brokerId }) => this.#reachedBy.has(brokerId) || excused.includes(brokerId))
   }
 
   get disks(): (Timing & { readonly directory: string })[] {

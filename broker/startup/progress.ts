@@ -9,14 +9,15 @@ import type { QuorumFacts } from '../quorum/facts.ts'
 import { type Stage, waitingFor } from './waiting.ts'
 
 /** `ready` means registered, unfenced, and in contact with a controller within the session timeout. A node that is only
- *  a controller is ready while it leads the quorum or while the quorum's leader responds. `catching-up`
- *  needs moldau.ready.when.in.sync. `disk-hangs`: a sync has been pending for the session timeout. */
+ *  a controller is ready while it leads the quorum or while the quorum's leader responds. `catching-up` and
+ *  `unreachable` need moldau.ready.when.in.sync. `disk-hangs`: a sync has been pending for the session timeout. */
 export type Readiness =
   | 'ready'
   | 'starting'
   | 'fenced'
   | 'no-controller'
   | 'catching-up'
+  | 'unreachable'
   | 'degraded'
   | 'disk-hangs'
   | 'storage-failed'
@@ -24,7 +25,7 @@ export type Readiness =
 
 interface Assembled {
   readonly services: Pick<Services, 'nodeId' | 'config' | 'clock' | 'catalog' | 'metadata'> & {
-    readonly health: Pick<Services['health'], 'oldestSyncMs' | 'ownDegradation'>
+    readonly health: Pick<Services['health'], 'oldestSyncMs' | 'ownDegradation' | 'isReachedByAll'>
     readonly controller: {
       readonly metadataLog: { readonly quorumFacts: QuorumFacts; readonly quorum: Pick<Quorum, 'role'> }
     }
@@ -38,6 +39,8 @@ export class Progress<T extends Assembled = Assembled> {
   /** A replica that falls behind later does not make the broker unready: under heavy load, that could take all brokers
    *  out of a load balancer. */
   #hasBeenInSync = false
+  /** A broker catches up over its own connections, even while name servers still give its previous address to others. */
+  #hasBeenReached = false
 
   get readiness(): Readiness {
     if (this.stage === 'stopping') return 'stopping'
@@ -60,7 +63,9 @@ export class Progress<T extends Assembled = Assembled> {
     if (health.ownDegradation !== undefined) return 'degraded'
     if (!config.get('moldau.ready.when.in.sync')) return 'ready'
     this.#hasBeenInSync ||= isInSync(metadata.image.topicsById.values(), nodeId)
-    return this.#hasBeenInSync ? 'ready' : 'catching-up'
+    if (!this.#hasBeenInSync) return 'catching-up'
+    this.#hasBeenReached ||= health.isReachedByAll
+    return this.#hasBeenReached ? 'ready' : 'unreachable'
   }
 
   /** What the broker waits for, in one line; null if it waits for nothing. */

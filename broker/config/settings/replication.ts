@@ -92,7 +92,7 @@ export const replicationSettings = {
   ),
   'moldau.ready.when.in.sync': boolean(
     false,
-    'Whether /readyz of a starting broker also waits until its replicas are in sync. A rolling restart can then continue as soon as the broker is ready.'
+    'Whether /readyz of a starting broker also waits until its replicas are in sync and the other brokers have reached it. A rolling restart can then continue as soon as the broker is ready.'
   ),
   'moldau.balance.run': text(
     null,

@@ -7,7 +7,12 @@ import type { Partition } from '../../../replication/metadata/partition.ts'
 const BEHIND = { leader: 2, replicas: [1, 2], isr: [2], addingReplicas: [] }
 
 /** Broker 1, in service, in a cluster with these partitions. */
-function progressWith(partitions: Partial<Partition>[], isWaiting = true, health = {}, ...set: string[]): Progress {
+function progressWith(
+  partitions: Partial<Partition>[],
+  isWaiting = true,
+  health: object = { isReachedByAll: true },
+  ...set: string[]
+): Progress {
   const image = {
     brokers: new Map([[1, { fenced: false, brokerEpoch: 5 }]]),
     topicsById: new Map([['id', { partitions }]])
@@ -29,6 +34,17 @@ test('a broker is ready once all its replicas have been in sync', async t => {
   t.equal(progress.readiness, 'ready')
   partitions[1] = BEHIND
   t.equal(progress.readiness, 'ready', 'a replica that falls behind later')
+})
+
+test('a broker is ready once the others have reached it', async t => {
+  const health = { isReachedByAll: false }
+  const progress = progressWith([], true, health)
+  t.equal(progress.readiness, 'unreachable')
+  t.equal(progressWith([], false, health).readiness, 'ready', 'without the setting')
+  health.isReachedByAll = true
+  t.equal(progress.readiness, 'ready')
+  health.isReachedByAll = false
+  t.equal(progress.readiness, 'ready', 'a broker that joins later')
 })
 
 test('a broker does not wait for partitions without a leader, for those of others, or for a reassignment', async t => {

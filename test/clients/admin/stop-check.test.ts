@@ -9,12 +9,12 @@ import { shows } from '../../harness/shows.ts'
 import { run } from '../commands/command-process.ts'
 
 function facts(replicas: number[], isr: number[], minInSync: number): StopFacts {
-  return { partitions: [{ topic: 'a', partition: 0, replicas, isr, minInSync }], voters: [] }
+  return { partitions: [{ topic: 'a', partition: 0, replicas, isr, minInSync }], voters: [], reports: [] }
 }
 
 function voters(count: number, ...stopped: number[]): StopFacts {
   const all = Array.from({ length: count }, (_, nodeId) => ({ nodeId, isRunning: !stopped.includes(nodeId) }))
-  return { partitions: [], voters: all }
+  return { partitions: [], voters: all, reports: [] }
 }
 
 test('a node cannot stop while a partition needs it for its minimum', async t => {
@@ -53,6 +53,21 @@ test('a node that is restarted earlier counts as in sync', async t => {
   t.match(stopObstacle(facts([0, 1, 2], [0, 2], 2), [2, 1, 0]), /^without node 2/)
   t.equal(stopObstacle(voters(3, 2), [2, 1, 0]), null)
   t.match(stopObstacle(voters(3, 1), [2, 1, 0]), /^without node 2/)
+})
+
+test('a node that others cannot reach is neither a replica nor a voter to rely on', async t => {
+  const reporting = (base: StopFacts, ...lists: number[][]): StopFacts => ({
+    ...base,
+    reports: lists.map((unreached, nodeId) => ({ nodeId, unreached }))
+  })
+  for (const base of [facts([0, 1, 2], [0, 1, 2], 2), voters(3)]) {
+    const moved = reporting(base, [2], [2], [])
+    t.match(stopObstacle(moved, [1]), /because node 2 cannot be reached at its advertised address$/)
+    t.equal(stopObstacle(moved, [2, 1, 0]), null, 'the unreachable node goes first')
+    t.equal(stopObstacle(reporting(base, [], [], [0, 1]), [2, 1, 0]), null, 'a node that reaches nobody')
+  }
+  t.match(stopObstacle(reporting(facts([0, 1], [0, 1], 1), [1], []), [0]), /node 1 cannot/, 'two brokers')
+  t.equal(stopObstacle(reporting(voters(5), [4], [4]), [0]), null)
 })
 
 test('the commands ask a running cluster', async t => {
@@ -94,6 +109,11 @@ test('a voter that has stopped a moment ago does not count as running', longOnly
   })
   const follower = ((await describeQuorum(remote)).leaderId % 3) + 1
   await cluster.node(follower).stop()
-  const silent = (await stopFactsOf(remote)).voters.filter(each => !each.isRunning)
+  const { voters, reports } = await stopFactsOf(remote)
+  t.strictSame(
+    reports.map(each => each.unreached.includes(follower)),
+    [true, true]
+  )
+  const silent = voters.filter(each => !each.isRunning)
   t.strictSame(silent, [{ nodeId: follower, isRunning: false }])
 })
