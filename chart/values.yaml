@@ -60,6 +60,8 @@ security:
   issuerRef: {}
   # A Secret with one key for each user, including moldau-node and admin. Empty: the chart generates the passwords.
   passwordSecret: ""
+  # Lets `helm template` generate passwords and certificates. They differ each time, so never apply a second rendering.
+  generateOffline: false
 
 # Access from outside of Kubernetes, through one Service for each broker and one bootstrap Service.
 external:
@@ -118,6 +120,29 @@ drainThrottle: 50MB
 
 # A terminating pod waits up to this long, less one minute, until its partitions can stay available without it.
 terminationGracePeriodSeconds: 600
+
+# A further pause before the next pod is replaced, for clients that cache addresses for longer than the cluster's DNS.
+minReadySeconds: 0
+
+# The jobs that run before and after an install, an upgrade or a rollback.
+jobs:
+  # Starts a node with the new image and settings in a job, before any pod is changed.
+  trySettings: true
+  # Helm waits until all pods are replaced and ready. This creates a Role for the release's own pods and StatefulSets.
+  awaitRollout: true
+  # Values for cpu and ephemeral-storage that are missing here are those of the brokers.
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+    limits: { memory: 512Mi }
+  # For the Job objects.
+  annotations: {}
+  # These override single entries of the values of the same name below, such as sidecar.istio.io/inject: "false".
+  podAnnotations: {}
+  podLabels: {}
+  # Empty: nodeSelector, tolerations and nodeAffinity below.
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
 
 fullnameOverride: ""
 clusterDomain: cluster.local

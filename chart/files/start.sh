@@ -1,6 +1,6 @@
 #!/bin/bash
 # Starts the node of a pod. The pods of a StatefulSet share one template, so the settings that differ between them are
-# derived here from the pod's number.
+# derived here from the pod's number. The arguments are those of `moldau start`.
 set -eu
 
 number=${POD_NAME##*-}
@@ -42,4 +42,4 @@ fi
 
 export KAFKA_NODE_ID=$((FIRST_NODE_ID + number)) KAFKA_PROCESS_ROLES="$roles"
 export KAFKA_LISTENERS="$listeners" KAFKA_ADVERTISED_LISTENERS="$advertised"
-exec /opt/moldau/entry start /etc/moldau/config/server.properties
+exec /opt/moldau/entry start "$@"

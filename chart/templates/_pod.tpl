@@ -1,23 +1,25 @@
 {{/* What the pods of nodes and of jobs have in common. */}}
 
+{{/* Takes a list: the root, and values that replace its nodeSelector and tolerations. */}}
 {{- define "moldau.pod" -}}
+{{- $ := first . -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
-  {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
+  {{- toYaml $.Values.podSecurityContext | nindent 2 }}
+{{- with $.Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
-{{- with .Values.nodeSelector }}
+{{- with (last .).nodeSelector | default $.Values.nodeSelector }}
 nodeSelector: {{ toJson . }}
 {{- end }}
-{{- with .Values.tolerations }}
+{{- with (last .).tolerations | default $.Values.tolerations }}
 tolerations: {{ toJson . }}
 {{- end }}
-{{- with .Values.priorityClassName }}
+{{- with $.Values.priorityClassName }}
 priorityClassName: {{ quote . }}
 {{- end }}
 {{- end -}}
@@ -30,12 +32,6 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
-{{- end -}}
-
-{{- define "moldau.commandResources" -}}
-resources:
-  requests: { cpu: 50m, memory: 128Mi }
-  limits: { memory: 512Mi }
 {{- end -}}
 
 {{/* Takes true if the pod has the volumes with secrets. */}}
@@ -57,8 +53,6 @@ running release, if there is one.
 {{- $node := get (include "moldau.logins" $ | fromYaml) "moldau-node" -}}
 - name: tmp
   emptyDir: {}
-- name: config
-  configMap: { name: {{ include "moldau.name" $ }}, optional: {{ last . }} }
 {{- if or $.Values.security.enabled (last .) }}
 - name: tls
   secret: { secretName: {{ include "moldau.tlsSecret" $ | quote }}, optional: {{ last . }} }
@@ -70,21 +64,11 @@ running release, if there is one.
 {{- end }}
 {{- end -}}
 
-{{/* Takes a list: the root, and the name of the job. The spec ends within its list of containers. */}}
-{{- define "moldau.job" -}}
-{{- $ := first . -}}
-backoffLimit: 0
-ttlSecondsAfterFinished: 86400
-template:
-  metadata:
-    labels:
-      {{- merge (include "moldau.labels" $ | fromYaml) (dict "app.kubernetes.io/component" (last .)) $.Values.podLabels | toYaml | nindent 6 }}
-    annotations: {{ toJson $.Values.podAnnotations }}
-  spec:
-    restartPolicy: Never
-    {{- include "moldau.pod" $ | nindent 4 }}
-    containers:
-      - name: {{ last . }}
-        {{- include "moldau.container" $ | nindent 8 }}
-        {{- include "moldau.commandResources" $ | nindent 8 }}
+{{/* For files/api.mjs. */}}
+{{- define "moldau.apiVolume" -}}
+- name: api
+  projected:
+    sources:
+      - serviceAccountToken: { path: token, expirationSeconds: 600 }
+      - configMap: { name: kube-root-ca.crt }
 {{- end -}}

@@ -28,3 +28,37 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ incl
 subjects:
   - { kind: ServiceAccount, name: {{ include "moldau.name" . }}, namespace: {{ quote .Release.Namespace }} }
 {{- end }}
+{{- if include "moldau.jobsDo" (list . "awaitRollout") }}
+{{- $name := include "moldau.name" . }}
+{{- $sets := list }}
+{{- $pods := list }}
+{{- range $set := include "moldau.sets" . | fromYaml }}
+{{- $sets = append $sets (print $name $set.suffix) }}
+{{- range until (int $set.replicas) }}
+{{- $pods = append $pods (printf "%s%s-%d" $name $set.suffix .) }}
+{{- end }}
+{{- end }}
+---
+# For files/rollout.mjs.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "moldau.metadata" (list . "-apply") | nindent 2 }}
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "moldau.metadata" (list . "-apply") | nindent 2 }}
+rules:
+  - { apiGroups: [apps], resources: [statefulsets], resourceNames: {{ toJson $sets }}, verbs: [get] }
+  - { apiGroups: [''], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "moldau.metadata" (list . "-apply") | nindent 2 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-apply }
+subjects:
+  - { kind: ServiceAccount, name: {{ $name }}-apply, namespace: {{ quote .Release.Namespace }} }
+{{- end }}

@@ -1,4 +1,6 @@
 {{- $wanted := dict "brokers" (until (int .Values.replicas)) "voters" (include "moldau.quorum" . | fromYaml).ids "topics" .Values.topics -}}
+{{- $name := include "moldau.name" . -}}
+{{- $awaitsRollout := include "moldau.jobsDo" (list . "awaitRollout") -}}
 {{- $logins := omit (include "moldau.logins" . | fromYaml) "moldau-node" -}}
 {{- if .Values.security.enabled -}}
 {{- $users := list -}}
@@ -19,28 +21,44 @@ metadata:
 data:
   cluster.json: |
     {{- toPrettyJson $wanted | nindent 4 }}
+  client.properties: |
+    {{- include "moldau.clientSettings" . | trim | nindent 4 }}
+  {{- range list "api.mjs" "rollout.mjs" }}
+  {{ . }}: |
+    {{- $.Files.Get (print "files/" .) | replace "\r" "" | trim | nindent 4 }}
+  {{- end }}
 ---
-apiVersion: batch/v1
-kind: Job
-metadata:
-  {{- include "moldau.metadata" (list . "-apply") | nindent 2 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade,post-rollback
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
-spec:
-  {{- include "moldau.job" (list . "apply") | nindent 2 }}
-          command: [moldau, apply, /etc/moldau/apply/cluster.json, --wait, 30m, --config, /etc/moldau/config/client.properties]
+{{ include "moldau.job" (dict "root" . "name" "apply" "hooks" "post-install,post-upgrade,post-rollback") }}
+          command:
+            - sh
+            - -ec
+            - |
+              cd /etc/moldau/config
+              {{- if $awaitsRollout }}
+              NODE_EXTRA_CA_CERTS=/etc/moldau/api/ca.crt node rollout.mjs {{ .Release.Namespace }}
+                {{- range include "moldau.sets" . | fromYaml }} {{ $name }}{{ .suffix }}{{ end }}
+              {{- end }}
+              exec moldau apply /etc/moldau/config/cluster.json --wait 30m --config client.properties
           volumeMounts:
             {{- include "moldau.mounts" .Values.security.enabled | nindent 12 }}
-            - { name: apply, mountPath: /etc/moldau/apply, readOnly: true }
+            {{- if $awaitsRollout }}
+            - { name: api, mountPath: /etc/moldau/api, readOnly: true }
+            {{- end }}
             {{- if .Values.security.enabled }}
             - { name: users, mountPath: /etc/moldau/users, readOnly: true }
             {{- end }}
+      {{- if $awaitsRollout }}
+      serviceAccountName: {{ $name }}-apply
+      {{- end }}
+      # The shell ignores SIGTERM, and the job of a failed upgrade must not run beside that of the rollback.
+      terminationGracePeriodSeconds: 1
       volumes:
+        {{- if $awaitsRollout }}
+        {{- include "moldau.apiVolume" . | nindent 8 }}
+        {{- end }}
         {{- include "moldau.volumes" (list . false) | nindent 8 }}
-        - name: apply
-          configMap: { name: {{ include "moldau.name" . }}-apply }
+        - name: config
+          configMap: { name: {{ $name }}-apply }
         {{- if .Values.security.enabled }}
         - name: users
           projected:

@@ -1,13 +1,12 @@
+{{- /*
+Pods of the charts up to 0.4.0 read their settings from this ConfigMap. It stays unchanged, so that such a pod can restart
+during an upgrade.
+*/ -}}
+{{- $found := lookup "v1" "ConfigMap" .Release.Namespace (include "moldau.name" .) -}}
+{{- if and (dig "data" "start.sh" "" $found) (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" $found) .Release.Name) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "moldau.metadata" (list . "") | nindent 2 }}
-data:
-  server.properties: |
-    {{- include "moldau.serverSettings" . | trim | nindent 4 }}
-  client.properties: |
-    {{- include "moldau.clientSettings" . | trim | nindent 4 }}
-  {{- range list "start.sh" "zone.mjs" }}
-  {{ . }}: |
-    {{- $.Files.Get (printf "files/%s" .) | replace "\r" "" | trim | nindent 4 }}
-  {{- end }}
+data: {{ toJson $found.data }}
+{{- end }}

@@ -2,6 +2,7 @@
 {{- $quorum := include "moldau.quorum" . | fromYaml -}}
 {{- $isSecure := .Values.security.enabled -}}
 {{- $scheme := ternary "HTTPS" "HTTP" $isSecure -}}
+{{- $files := include "moldau.files" (list . "start.sh" "api.mjs" "zone.mjs") | fromYaml -}}
 {{- range $role, $set := include "moldau.sets" . | fromYaml }}
 {{- $selector := merge (include "moldau.selector" $ | fromYaml) (dict "app.kubernetes.io/component" $role) }}
 {{- $fixedLabels := merge (dict "moldau/first-voters" $quorum.first) $selector }}
@@ -22,6 +23,9 @@ spec:
   # No node is ready before a majority of the voters runs, so pods must not wait for each other.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
+  {{- with $.Values.minReadySeconds }}
+  minReadySeconds: {{ int . }}
+  {{- end }}
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
     matchLabels: {{ toJson $fixedLabels }}
@@ -29,7 +33,7 @@ spec:
     metadata:
       labels: {{ merge (include "moldau.labels" $ | fromYaml) $fixedLabels $.Values.podLabels | toJson }}
       annotations:
-        moldau/settings-checksum: {{ print (include "moldau.serverSettings" $) ($.Files.Get "files/start.sh") | sha256sum | quote }}
+        {{- toYaml $files | nindent 8 }}
         {{- with ($.Values.serviceAccount).annotations }}
         {{- /* A pod gets its web identity when it is created. */}}
         moldau/account-checksum: {{ toJson . | sha256sum | quote }}
@@ -40,7 +44,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       terminationGracePeriodSeconds: {{ int $.Values.terminationGracePeriodSeconds }}
-      {{- include "moldau.pod" $ | nindent 6 }}
+      {{- include "moldau.pod" (list $ dict) | nindent 6 }}
       affinity:
         {{- with $.Values.nodeAffinity }}
         nodeAffinity: {{ toJson . }}
@@ -63,7 +67,8 @@ spec:
       initContainers:
         - name: zone
           {{- include "moldau.container" $ | nindent 10 }}
-          {{- include "moldau.commandResources" $ | nindent 10 }}
+          # This reserves nothing more, because the two containers never run at the same time.
+          resources: {{ toJson $set.resources }}
           command: [node, /etc/moldau/config/zone.mjs]
           env:
             - name: NODE_NAME
@@ -78,46 +83,18 @@ spec:
       containers:
         - name: moldau
           {{- include "moldau.container" $ | nindent 10 }}
-          command: [bash, /etc/moldau/config/start.sh]
+          command: [bash, /etc/moldau/config/start.sh, /etc/moldau/config/server.properties]
           env:
-            - name: POD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: ZONE
-              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            {{- include "moldau.nodeVariables" (list $ $role) | nindent 12 }}
             {{- if dig "limits" "memory" "" ($set.resources | default dict) }}
             - name: MEMORY_LIMIT_MIB
               valueFrom: { resourceFieldRef: { resource: limits.memory, divisor: 1Mi } }
             {{- end }}
-            - { name: POD_DOMAIN, value: {{ $name }}-{{ $role }}s.{{ include "moldau.domain" $ }} }
-            - { name: ROLE, value: {{ $role }} }
-            - { name: FIRST_NODE_ID, value: {{ int $set.firstNodeId | quote }} }
-            - { name: VOTING_PODS, value: {{ eq $role $quorum.role | ternary (len $quorum.ids) 0 | quote }} }
-            {{- /* The voters are not in the ConfigMap, which would change even if the API server refused this object. */}}
             {{- if $quorum.isGrown }}
             - { name: KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS, value: {{ quote $quorum.addresses }} }
             - { name: KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE, value: 'true' }
             {{- else }}
             - { name: KAFKA_CONTROLLER_QUORUM_VOTERS, value: {{ quote $quorum.addresses }} }
-            {{- end }}
-            {{- /* The root of a volume belongs to root, and may contain lost+found. */}}
-            - { name: KAFKA_LOG_DIRS, value: /data/log }
-            - { name: MOLDAU_HTTP_LISTENER, value: ':8080' }
-            {{- if and (include "moldau.servesSchemas" $) (eq $role "broker") }}
-            - { name: MOLDAU_SCHEMA_REGISTRY_LISTENER, value: ':8081' }
-            {{- end }}
-            {{- if $isSecure }}
-            - { name: MOLDAU_HTTP_TLS_LISTENER, value: {{ eq $role "broker" | ternary "CLIENT" "CONTROLLER" }} }
-            {{- end }}
-            {{- if and $.Values.external.enabled (eq $role "broker") }}
-            - name: EXTERNAL_HOST
-              {{- with $.Values.external.host }}
-              value: {{ quote . }}
-              {{- else }}
-              valueFrom: { fieldRef: { fieldPath: status.hostIP } }
-              {{- end }}
-            {{- if eq $.Values.external.type "NodePort" }}
-            - { name: EXTERNAL_FIRST_PORT, value: {{ add1 $.Values.external.nodePort | quote }} }
-            {{- end }}
             {{- end }}
             {{- with $store.credentialsSecret }}
             {{- range $key := list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
@@ -181,12 +158,9 @@ spec:
             {{- end }}
       volumes:
         {{- include "moldau.volumes" (list $ false) | nindent 8 }}
+        {{- include "moldau.filesVolume" $files | nindent 8 }}
         {{- if $readsZone }}
-        - name: api
-          projected:
-            sources:
-              - serviceAccountToken: { path: token, expirationSeconds: 600 }
-              - configMap: { name: kube-root-ca.crt }
+        {{- include "moldau.apiVolume" $ | nindent 8 }}
         {{- end }}
         {{- with $store.authoritySecret }}
         - name: store
