@@ -166,7 +166,14 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     tools: ['containers', 'hadolint', 'cluster'],
     release: ['container']
   },
-  { name: 'chart', about: 'the Helm chart', tools: ['containers', 'cluster'], release: ['chart'] },
+  {
+    name: 'chart',
+    about: 'the Helm chart on a kubelet',
+    tools: ['containers', 'cluster', 'containerd'],
+    release: ['chart']
+  },
+  { name: 'arm', about: 'Node.js for ARM64, in an emulator', tools: ['platforms'], release: ['arm'] },
+  { name: 'musl', about: 'Node.js with the C library of Alpine', tools: ['platforms'], release: ['musl'] },
   { name: 'wine', about: 'Node.js for Windows', tools: ['wine'], release: ['wine'] }
 ]
 

@@ -58,6 +58,7 @@ import { schemas } from './schemas/clients.ts'
 import { protoc } from './schemas/protoc.ts'
 import { securing } from './security/securing.ts'
 import { security } from './security/security.ts'
+import { arm, musl } from './systems/other-linux.ts'
 import { wine } from './systems/wine.ts'
 import { testKit } from './test-kit/test-kit.ts'
 import { tiering } from './tiering/tiering.ts'
@@ -117,6 +118,8 @@ export const SUITES: readonly Suite[] = [
   chart,
   alerts,
   wine,
+  arm,
+  musl,
   librdkafka,
   librdkafkaNoAutoCreate,
   librdkafkaThree,
@@ -148,7 +151,6 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         container,
         runningGroups,
         manual,
-        chart,
         wine,
         streams,
         testKit,
@@ -237,6 +239,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'mirror-maker': ['connect'],
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
     'mirror-upgrade': ['0.3.0'],
+    chart: [NEWEST_RELEASE],
     upgrade: [NEWEST_RELEASE],
     'upgrade-0.3.0': isFast ? [] : ['0.3.0'],
     'upgrade-0.2.0': isFast ? [] : ['0.2.0'],

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ControlPlane, succeeds } from './control-plane.ts'
-import { UNPLAYED } from './kubelet.ts'
 import { CHART, type Stage } from './release.ts'
 
+const UNPLAYED = 'unplayed'
 const OWN_SECRETS = { enabled: true, tlsSecret: 'own-tls', passwordSecret: 'own-passwords' }
 const MONITORED = { serviceMonitor: { enabled: true, labels: { release: 'a' } }, prometheusRule: { enabled: true } }
 
@@ -25,7 +25,7 @@ const VARIANTS: Readonly<Record<string, object>> = {
     ...MONITORED
   },
   'cert-manager and load balancers': {
-    security: { enabled: true, issuerRef: { name: 'own', kind: 'ClusterIssuer' } },
+    security: { enabled: true, generateOffline: true, issuerRef: { name: 'own', kind: 'ClusterIssuer' } },
     external: {
       enabled: true,
       type: 'LoadBalancer',
@@ -40,6 +40,8 @@ const VARIANTS: Readonly<Record<string, object>> = {
     replicas: 7,
     firstVoters: 5,
     spread: 'required',
+    minReadySeconds: 30,
+    jobs: { awaitRollout: false, podAnnotations: { note: 'false' }, tolerations: [{ operator: 'Exists' }] },
     readNodeZone: false,
     refuseManualScaling: false,
     resources: { limits: null },
@@ -92,6 +94,7 @@ export async function addCustomKinds(plane: ControlPlane): Promise<void> {
 
 export async function checkAcceptance({ plane, checks, scratch }: Stage): Promise<void> {
   await plane.addNamespace(UNPLAYED)
+  await succeeds(plane.tool('kubectl', ['cordon', '--selector=kubernetes.io/os']))
   const tool = (program: 'helm' | 'kubectl', words: string, input?: string) =>
     plane.tool(program, [...words.split(' '), '-n', UNPLAYED], input)
   const render = (name: string, values: object) =>

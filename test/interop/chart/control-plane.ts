@@ -1,18 +1,16 @@
-// A real control plane on loopback: etcd, the API server, and the controllers for StatefulSets, jobs and Services.
+// A real control plane of Kubernetes: etcd, the API server, the controllers and the scheduler.
 // It runs in a network namespace of its own, so its ports are fixed.
+import type { ChildProcess } from 'node:child_process'
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { request as plainRequest } from 'node:http'
 import { type RequestOptions, request } from 'node:https'
 import { join } from 'node:path'
 import { launch, type Outcome, run } from '../../../scripts/kafka/process.ts'
 import { until } from '../frame/suite.ts'
 
-/** The address of the bridge in machine.sh. It stands for every node. */
+/** The address of the bridge in machine.sh. */
 export const HOST_ADDRESS = '10.77.0.1'
-export const API_PORT = 6443
-
-const CONTROLLERS = 'statefulset,job,endpointslice,disruption,serviceaccount,root-ca-cert-publisher,garbagecollector'
+const API_PORT = 6443
 
 export class ControlPlane {
   readonly #directory: string
@@ -33,23 +31,22 @@ export class ControlPlane {
       apiVersion: 'v1',
       kind: 'Config',
       clusters: [
-        { name: 'own', cluster: { server: `https://127.0.0.1:${API_PORT}`, 'certificate-authority': certificate } }
+        {
+          name: 'own',
+          cluster: { server: `https://${HOST_ADDRESS}:${API_PORT}`, 'certificate-authority': certificate }
+        }
       ],
       users: [{ name: 'admin', user: { token: this.#token } }],
       contexts: [{ name: 'own', context: { cluster: 'own', user: 'admin' } }],
       'current-context': 'own'
     }
     writeFileSync(file('kubeconfig'), JSON.stringify(kubeconfig), { mode: 0o600 })
-    const begin = (program: string, flags: Record<string, string>): void => {
-      const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-      launch(program, args, { output: file(`${program}.log`) })
-    }
     const etcd = 'http://127.0.0.1:2379'
-    begin('etcd', { 'data-dir': file('etcd'), 'listen-client-urls': etcd, 'advertise-client-urls': etcd })
-    begin('kube-apiserver', {
+    this.begin('etcd', { 'data-dir': file('etcd'), 'listen-client-urls': etcd, 'advertise-client-urls': etcd })
+    this.begin('kube-apiserver', {
       'etcd-servers': etcd,
       'cert-dir': this.#directory,
-      'bind-address': '127.0.0.1',
+      'kubelet-preferred-address-types': 'InternalIP',
       'advertise-address': HOST_ADDRESS,
       'secure-port': `${API_PORT}`,
       'token-auth-file': file('tokens.csv'),
@@ -64,13 +61,18 @@ export class ControlPlane {
       this.#authority = readFileSync(certificate, 'utf8')
       return (await this.send('GET', '/readyz').catch(() => null))?.status === 200 || undefined
     })
-    begin('kube-controller-manager', {
-      kubeconfig: file('kubeconfig'),
-      controllers: CONTROLLERS,
+    const alone = { kubeconfig: file('kubeconfig'), 'leader-elect': 'false', 'secure-port': '0' }
+    this.begin('kube-scheduler', alone)
+    this.begin('kube-controller-manager', {
+      ...alone,
       'root-ca-file': certificate,
-      'leader-elect': 'false',
-      'secure-port': '0'
+      'flex-volume-plugin-dir': file('volume-plugins')
     })
+  }
+
+  begin(program: string, flags: Record<string, string>): ChildProcess {
+    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
+    return launch(program, args, { output: join(this.#directory, `${program}.log`) })
   }
 
   send(method: string, path: string, body?: unknown): Promise<{ status: number; text: string }> {
@@ -81,7 +83,7 @@ export class ControlPlane {
       'content-type': type,
       'content-length': Buffer.byteLength(text)
     }
-    return httpRequest({ host: '127.0.0.1', port: API_PORT, ca: this.#authority, method, path, headers }, text)
+    return httpRequest({ host: HOST_ADDRESS, port: API_PORT, ca: this.#authority, method, path, headers }, text)
   }
 
   /** Rejects unless the request succeeds. */
@@ -111,13 +113,13 @@ export class ControlPlane {
 
   tool(program: 'helm' | 'kubectl', args: string[], input?: string): Promise<Outcome> {
     const env = { KUBECONFIG: join(this.#directory, 'kubeconfig'), HOME: this.#directory }
-    return run(program, args, { env, input, limitMs: 150_000 })
+    return run(program, args, { env, input, limitMs: 330_000 })
   }
 }
 
 export function httpRequest(options: RequestOptions, body = ''): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
-    const sent = (options.protocol === 'http:' ? plainRequest : request)(options, response => {
+    const sent = request(options, response => {
       const status = response.statusCode ?? 0
       response.toArray().then(chunks => resolve({ status, text: `${Buffer.concat(chunks)}` }), reject)
     })

@@ -1,189 +1,145 @@
-// Stands in for the scheduler and the kubelets of three nodes in three zones. Runs the pods that the real controllers
-// create, and reports their state. Until a pod is ready, it is probed more often than it asks for.
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs'
+// The node of the cluster: a real kubelet with containerd and kube-proxy, and local volumes for all claims.
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type ControlPlane, HOST_ADDRESS, httpRequest } from './control-plane.ts'
-import type { Container, Pod, Probe } from './objects.ts'
-import { Sandbox, signal } from './sandbox.ts'
-import { Services } from './services.ts'
+import { run } from '../../../scripts/kafka/process.ts'
+import { until } from '../frame/suite.ts'
+import { type ControlPlane, HOST_ADDRESS, succeeds } from './control-plane.ts'
+import type { Claim, Pod } from './objects.ts'
 
-export const ZONES = ['zone-a', 'zone-b', 'zone-c']
-/** Pods in this namespace are never started. */
-export const UNPLAYED = 'unplayed'
-const POLL_MS = 200
+export const ZONE = 'zone-a'
+const POD_ADDRESSES = '10.77.0.0/16'
+const START_MS = 120_000
+const POLL_MS = 1000
 
-interface Running {
-  pod: Pod
-  readonly sandbox: Sandbox
-  process: ChildProcess | null
-  isLost: boolean
+const NETWORK = {
+  cniVersion: '0.4.0',
+  name: 'chart',
+  type: 'bridge',
+  isDefaultGateway: true,
+  ipam: { type: 'host-local', ranges: [[{ subnet: POD_ADDRESSES, gateway: HOST_ADDRESS }]] }
+}
+
+/** In a user namespace, the runtime can neither create control groups, nor load profiles, nor lower a process's OOM score. */
+const RUNTIME = {
+  disable_cgroup: true,
+  disable_apparmor: true,
+  restrict_oom_score_adj: true,
+  sandbox_image: 'pause:test',
+  'cni.bin_dir': '/mnt/containerd/usr/lib/cni',
+  'cni.conf_dir': '/run/networks'
+}
+
+const KUBELET = {
+  kind: 'KubeletConfiguration',
+  apiVersion: 'kubelet.config.k8s.io/v1beta1',
+  // The quota of a pod's temporary files needs a block device.
+  localStorageCapacityIsolation: false
+}
+
+const KUBELET_FLAGS = {
+  'feature-gates': 'KubeletInUserNamespace=true',
+  'cgroups-per-qos': 'false',
+  'enforce-node-allocatable': '',
+  'eviction-hard': '',
+  'fail-swap-on': 'false',
+  'make-iptables-util-chains': 'false',
+  'volume-plugin-dir': '/run/volume-plugins',
+  // Only the processes of this test can reach its port.
+  'anonymous-auth': 'true',
+  'authorization-mode': 'AlwaysAllow',
+  // How soon a changed Secret reaches the pods.
+  'sync-frequency': '10s',
+  'cluster-dns': HOST_ADDRESS,
+  'cluster-domain': 'cluster.local',
+  'node-ip': HOST_ADDRESS,
+  'node-labels': `topology.kubernetes.io/zone=${ZONE}`
+}
+
+/** With the zeros, it leaves the kernel's settings alone. */
+const PROXY_FLAGS = {
+  'proxy-mode': 'nftables',
+  'masquerade-all': 'true',
+  'conntrack-max-per-core': '0',
+  'conntrack-tcp-timeout-close-wait': '0',
+  'conntrack-tcp-timeout-established': '0'
 }
 
 export class Kubelet {
-  readonly services: Services
-  /** The pods that are not scheduled for now, as NAMESPACE/NAME. */
+  /** The names of the claims that get no volume for the present, so that their pods cannot start. */
   readonly held = new Set<string>()
-  /** What must not happen in any scene, such as a node that ends by itself. */
-  readonly troubles: string[] = []
   readonly #plane: ControlPlane
   readonly #scratch: string
-  readonly #running = new Map<string, Running>()
-  readonly #logs = new Set<string>()
 
   constructor(plane: ControlPlane, scratch: string) {
     this.#plane = plane
     this.#scratch = scratch
-    this.services = new Services(plane)
   }
 
   async start(): Promise<void> {
-    for (const zone of ZONES) {
-      const metadata = { name: `node-in-${zone}`, labels: { 'topology.kubernetes.io/zone': zone } }
-      await this.#plane.call('POST', '/api/v1/nodes', { metadata })
-    }
+    const plane = this.#plane
+    const file = (name: string): string => join(this.#scratch, name)
+    mkdirSync(RUNTIME['cni.conf_dir'])
+    writeFileSync(join(RUNTIME['cni.conf_dir'], 'chart.conf'), JSON.stringify(NETWORK))
+    const lines = Object.entries(RUNTIME).map(
+      ([key, value]) => `plugins."io.containerd.grpc.v1.cri".${key} = ${JSON.stringify(value)}\n`
+    )
+    writeFileSync(file('runtime.toml'), `version = 2\n${lines.join('')}`)
+    plane.begin('containerd', { config: file('runtime.toml') })
+    await until('containerd responds', START_MS, () => runtime('version').catch(() => undefined))
+    await runtime('images', 'import', '/mnt/images.tar')
+    writeFileSync(file('kubelet.json'), JSON.stringify(KUBELET))
+    const kubeconfig = file('kubeconfig')
+    const kubelet = plane.begin('kubelet', { ...KUBELET_FLAGS, kubeconfig, config: file('kubelet.json') })
+    await until('the node is registered', START_MS, () => {
+      if (kubelet.exitCode !== null) throw new Error(readFileSync(file('kubelet.log'), 'utf8').slice(-3000))
+      return plane.find(`/api/v1/nodes/${hostname()}`)
+    })
+    plane.begin('kube-proxy', { ...PROXY_FLAGS, kubeconfig })
     void (async () => {
-      for (; ; await pause(POLL_MS)) await this.#look().catch(error => this.troubles.push(String(error)))
+      for (; ; await pause(POLL_MS)) await this.#provideVolumes().catch(error => console.log(`# ${error}`))
     })()
   }
 
-  /** The pod of this name that runs at present. */
-  find(key: string): Pick<Running, 'pod' | 'sandbox'> | undefined {
-    return [...this.#running.values()].findLast(each => keyOf(each.pod) === key && each.process !== null)
+  /** No new pod is scheduled during `work`. */
+  async whileCordoned(work: () => Promise<unknown>): Promise<void> {
+    await succeeds(this.#plane.tool('kubectl', ['cordon', hostname()]))
+    await work()
+    await succeeds(this.#plane.tool('kubectl', ['uncordon', hostname()]))
   }
 
-  /** Ends a pod as the loss of its node does, and lets the StatefulSet replace it. */
-  async lose(key: string, { withVolume = false } = {}): Promise<void> {
-    const running = this.find(key) as Running
-    const { pod, sandbox, process } = running
-    running.isLost = true
-    await sandbox.disconnect()
-    const ended = once(process!, 'exit')
-    signal(process!, 'SIGKILL')
-    await ended
-    const claim = pod.spec.volumes.find(each => each.persistentVolumeClaim)!
-    if (withVolume) rmSync(sandbox.directoryOf(claim), { recursive: true })
-    await this.#remove(running)
+  async kill({ status }: Pod): Promise<void> {
+    const id = new URL(status.containerStatuses![0]!.containerID).host
+    await runtime('tasks', 'kill', '--signal', 'SIGKILL', id)
   }
 
-  /** The output of all pods that have had this name. The pods of a job have its name. */
-  logOf(key: string): string {
-    return existsSync(this.#logFile(key)) ? readFileSync(this.#logFile(key), 'utf8') : ''
+  eraseVolume({ metadata }: Pod): void {
+    rmSync(join(this.#scratch, `${metadata.namespace}.data-${metadata.name}`, 'log'), { recursive: true })
   }
 
-  lastLines(namespace: string): string {
-    const keys = [...this.#logs].filter(each => each.startsWith(`${namespace}/`))
-    const tail = (key: string): string[] => this.logOf(key).trimEnd().split('\n').slice(-4)
-    return keys.map(key => [`${key}:`, ...tail(key).map(line => line.slice(0, 240))].join('\n  ')).join('\n')
-  }
-
-  #logFile(key: string): string {
-    return join(this.#scratch, `${key.replace('/', '.')}.log`)
-  }
-
-  async #look(): Promise<void> {
-    await this.services.refresh()
-    for (const pod of await this.#plane.list<Pod>(`/api/v1/pods?fieldSelector=metadata.namespace!=${UNPLAYED}`)) {
-      const known = this.#running.get(pod.metadata.uid)
-      if (known) known.pod = pod
-      else if (pod.spec.nodeName) {
-        const running = { pod, sandbox: new Sandbox(this.#plane, this.#scratch, pod), process: null, isLost: false }
-        this.#running.set(pod.metadata.uid, running)
-        this.#play(running).catch(error => this.troubles.push(`${keyOf(pod)}: ${error.stack}`))
-      } else if (!this.held.has(keyOf(pod))) {
-        const zone = ZONES[Number(pod.metadata.labels?.['apps.kubernetes.io/pod-index'] ?? 0) % ZONES.length]
-        const { name, uid } = pod.metadata
-        await this.#plane.send('POST', `${pathOf(pod)}/binding`, {
-          metadata: { name, uid },
-          target: { name: `node-in-${zone}` }
-        })
-      }
+  async #provideVolumes(): Promise<void> {
+    for (const { metadata, spec } of await this.#plane.list<Claim>('/api/v1/persistentvolumeclaims')) {
+      const { namespace, name, uid } = metadata
+      if (spec.volumeName !== undefined || this.held.has(name)) continue
+      const volume = `${namespace}.${name}`
+      const path = join(this.#scratch, volume)
+      mkdirSync(join(path, 'lost+found'), { recursive: true })
+      const inZone = { key: 'topology.kubernetes.io/zone', operator: 'In', values: [ZONE] }
+      await this.#plane.send('POST', '/api/v1/persistentvolumes', {
+        metadata: { name: volume },
+        spec: {
+          claimRef: { namespace, name, uid },
+          accessModes: spec.accessModes,
+          capacity: spec.resources.requests,
+          local: { path },
+          nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [inZone] }] } }
+        }
+      })
     }
-  }
-
-  async #play(running: Running): Promise<void> {
-    const { pod, sandbox } = running
-    const key = keyOf(pod)
-    const output = this.#logFile(key)
-    this.#logs.add(key)
-    await sandbox.fillVolumes()
-    await sandbox.connect()
-    await this.#report(running, 'Pending', false)
-    for (const container of pod.spec.initContainers ?? []) {
-      const [code] = await once(sandbox.start(container, output), 'exit')
-      if (code !== 0) throw new Error(`the container ${container.name} ended with ${code}`)
-    }
-    const container = pod.spec.containers[0]!
-    const process = sandbox.start(container, output)
-    const ended = once(process, 'exit')
-    running.process = process
-    await this.#report(running, 'Running', false)
-    if (pod.spec.restartPolicy === 'Never') {
-      const [code, signalName] = await ended
-      appendFileSync(output, `${pod.metadata.name} has ended with ${code ?? signalName}\n`)
-      await this.#report(running, code === 0 ? 'Succeeded' : 'Failed', false)
-      return await this.#close(running)
-    }
-    await this.#probeUntilDeleted(running, container, process)
-    if (running.isLost) return
-    if (container.lifecycle)
-      await once(sandbox.start(container, output, container.lifecycle.preStop.exec.command), 'exit')
-    signal(process, 'SIGTERM')
-    const [code] = await ended
-    if (code !== 0) this.troubles.push(`${key} ended with ${code} after SIGTERM`)
-    await this.#remove(running)
-  }
-
-  async #probeUntilDeleted(running: Running, container: Container, process: ChildProcess): Promise<void> {
-    const passes = async ({ httpGet, timeoutSeconds }: Probe): Promise<boolean> => {
-      const port = container.ports?.find(each => each.name === httpGet.port)?.containerPort
-      const target = {
-        protocol: `${httpGet.scheme.toLowerCase()}:`,
-        host: running.sandbox.address,
-        port,
-        path: httpGet.path
-      }
-      // A kubelet checks no certificate.
-      const sent = httpRequest({ ...target, rejectUnauthorized: false, timeout: timeoutSeconds * 1000 })
-      return (await sent.catch(() => null))?.status === 200
-    }
-    let hasStarted = false
-    let wasReady = false
-    let nextMs = 0
-    for (; !running.pod.metadata.deletionTimestamp && !running.isLost; await pause(POLL_MS)) {
-      if (process.exitCode !== null) throw new Error(`the node ended by itself with ${process.exitCode}`)
-      if (wasReady && performance.now() < nextMs) continue
-      nextMs = performance.now() + container.readinessProbe!.periodSeconds * 1000
-      hasStarted ||= (await passes(container.startupProbe!)) && (await passes(container.livenessProbe!))
-      const isReady: boolean = hasStarted && (await passes(container.readinessProbe!))
-      if (isReady !== wasReady) await this.#report(running, 'Running', isReady)
-      wasReady = isReady
-    }
-  }
-
-  async #report({ pod, sandbox: { address } }: Running, phase: string, isReady: boolean): Promise<void> {
-    const conditions = [
-      { type: 'Ready', status: isReady ? 'True' : 'False', lastTransitionTime: new Date().toISOString() }
-    ]
-    const status = { phase, conditions, podIP: address, podIPs: [{ ip: address }], hostIP: HOST_ADDRESS }
-    // With the uid, a late report cannot reach the next pod of this name.
-    await this.#plane.send('PATCH', `${pathOf(pod)}/status`, { metadata: { uid: pod.metadata.uid }, status })
-  }
-
-  async #close(running: Running): Promise<void> {
-    running.process = null
-    await running.sandbox.disconnect()
-    running.sandbox.close()
-  }
-
-  async #remove(running: Running): Promise<void> {
-    await this.#close(running)
-    const { pod } = running
-    await this.#plane.send('DELETE', pathOf(pod), { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } })
   }
 }
 
-const keyOf = ({ metadata }: Pod): string => `${metadata.namespace}/${metadata.labels?.['job-name'] ?? metadata.name}`
-const pathOf = ({ metadata }: Pod): string => `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`
+function runtime(...args: string[]): Promise<string> {
+  return succeeds(run('ctr', ['--namespace', 'k8s.io', ...args], { limitMs: START_MS }))
+}

@@ -1,34 +1,53 @@
 #!/bin/bash
-# Prepares the namespaces in which the chart is played, and runs a command there: a bridge for the pods, and the file
-# system of the image as a copy-on-write view of this machine's. Everything ends with the namespaces.
-#   unshare --mount --net --pid --fork --mount-proc --kill-child machine.sh CLONE SCRATCH COMMAND...
+# Runs play.ts on a machine of its own. A kubelet changes kernel settings, control groups and firewall rules. So its root
+# user is an unused user of the real machine, and its network has no way out. Everything ends with the namespaces.
+#   unshare --mount --pid --fork --mount-proc --kill-child machine.sh STORY NAME=PATH...
+# Each PATH appears read-only as /mnt/NAME, because that user may be unable to enter the directories above it.
 set -eu
-clone=$1 scratch=$2
-shift 2
-root=$scratch/root
+first_id=1500000
+story=$1
 
-mount -t tmpfs tmpfs "$scratch" || exit 3
-mkdir -p "$root" "$scratch/upper" "$scratch/work"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$scratch/upper,workdir=$scratch/work" "$root" || exit 3
-mkdir -p "$root/opt/moldau/node_modules/.bin" "$root/opt/clone"
-mount --bind "$clone" "$root/opt/clone"
-cp -r "$clone"/container/* "$root/opt/moldau/"
-program=$root/opt/moldau/node_modules/.bin/moldau
-printf '#!/bin/sh\nexec node /opt/clone/build/bin/moldau.cjs "$@"\n' > "$program"
-chmod 755 "$program"
-rm -f "$root/usr/local/bin/moldau" "$root/usr/local/bin/node" "$root/etc/resolv.conf"
-touch "$root/usr/local/bin/node"
-mount --bind "$(command -v node)" "$root/usr/local/bin/node"
-chroot "$root" /opt/moldau/install
+confine() {
+  mount -t tmpfs tmpfs /run || exit 3
+  mkdir /run/view
+  for each in "$@"; do
+    if [ -d "${each#*=}" ]; then mkdir "/run/view/${each%%=*}"; else touch "/run/view/${each%%=*}"; fi
+    mount --bind --read-only "${each#*=}" "/run/view/${each%%=*}"
+  done
+  mount --rbind /run/view /mnt
+  cd /
+  unshare --user true || exit 3
+  # Only a process outside of a user namespace can map a range of users into it.
+  coproc unshare --user sh -c 'echo $$; read -r _'
+  read -r holder <&"${COPROC[0]}"
+  tee "/proc/$holder/uid_map" > "/proc/$holder/gid_map" <<< "0 $first_id 70000"
+  env --ignore-environment PATH=/mnt/cluster:/mnt/containerd/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin IS_CONFINED=1 \
+    nsenter --user --target "$holder" unshare --mount --net --uts --ipc --pid --fork --mount-proc \
+    bash /mnt/clone/test/interop/chart/machine.sh "$story"
+}
 
-ip link set lo up
-# A bridge without an address of its own takes that of a pod, and changes it when that pod ends.
-ip link add bridge address 02:00:00:00:00:01 type bridge
-ip addr add 10.77.0.1/16 dev bridge
-ip link set bridge up
-echo 'nameserver 10.77.0.1' > "$root/etc/resolv.conf"
-mount --bind "$root/etc/resolv.conf" /etc/resolv.conf
+prepare() {
+  for each in /run /tmp /var/lib /var/log; do mount -t tmpfs tmpfs "$each"; done
+  # On a machine with both versions of control groups, only the second works without permissions.
+  groups=$(findmnt --types cgroup2 --first-only --noheadings --output TARGET)
+  if [ "$groups" != /sys/fs/cgroup ]; then mount --bind "$groups" /sys/fs/cgroup; fi
+  mount --make-rshared /
+  hostname machine
+  ip link set lo up
+  # A bridge without an address of its own takes that of a pod, and changes it when that pod ends.
+  ip link add name cni0 address 02:00:00:00:00:01 type bridge
+  ip addr add 10.77.0.1/16 dev cni0
+  ip link set cni0 up
+  ip route add 10.78.0.0/24 dev cni0
+  echo 'nameserver 10.77.0.1' > /run/resolv.conf
+  mount --bind /run/resolv.conf /etc/resolv.conf
+}
 
-# The shell stays process 1, because the command does not collect the processes that lose their parent.
-"$@"
+if [ -z "${IS_CONFINED:-}" ]; then
+  confine "${@:2}"
+else
+  prepare
+  # The shell stays process 1, because Node.js does not collect the processes that lose their parent.
+  KAFKAJS_NO_PARTITIONER_WARNING=1 /mnt/node /mnt/clone/build/test/interop/chart/play.js "$story"
+fi
 exit

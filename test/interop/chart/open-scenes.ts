@@ -32,7 +32,7 @@ export async function playGrown(stage: Stage): Promise<void> {
     const directory = async (): Promise<string | undefined> =>
       (await release.json<QuorumDescription>('quorum describe')).voters.find(each => each.nodeId === 0)?.directoryId
     const before = await directory()
-    await release.lose(0, { withVolume: true })
+    await release.lose([0], { withVolume: true })
     await until(
       'the new volume votes',
       WAIT_MS,
@@ -43,9 +43,10 @@ export async function playGrown(stage: Stage): Promise<void> {
   })
   load?.stop()
   await release.scene('a rollback to one broker is refused', async () => {
-    assert.notEqual((await release.tool('helm', 'rollback', 'moldau', '1')).code, 0)
-    await release.logged('check', 'is a voter, so the cluster cannot shrink to 1')
-    assert.notEqual(release.uidOf(2), undefined)
+    const { code, stderr } = await release.tool('helm', 'rollback', 'moldau', '1')
+    assert.equal(code, 1)
+    assert.match(stderr, /is a voter, so the cluster cannot shrink to 1/)
+    assert.notEqual(await release.pod(2), undefined)
     await succeeds(release.tool('helm', 'uninstall', 'moldau'))
   })
 }
@@ -61,7 +62,7 @@ export async function playSeparate(stage: Stage): Promise<void> {
     try {
       await release.setValues({ settings: { 'num.partitions': 2 } })
       assert.equal(load.fewestInSync, 2)
-      await release.lose('controller-0', { withVolume: true })
+      await release.lose(['controller-0'], { withVolume: true })
       await load.checkNothingIsLost(release)
     } finally {
       load.stop()
@@ -89,7 +90,6 @@ async function renewCertificate(release: Release): Promise<void> {
   await release.setValues({})
   assert.equal(await release.secret('moldau-tls', 'ca.crt'), authority)
   const pods = [0, 1, 2, 3, 'controller-0', 'controller-1', 'controller-2']
-  for (const each of pods) await release.stage.kubelet.find(release.pod(each))!.sandbox.fillVolumes()
   for (const each of pods) await release.logged(each, 'certificates-replaced')
   assert.equal(await release.moldau('consume greetings --exit'), 'hello\n')
 }

@@ -4,10 +4,10 @@ import type { Kafka } from 'kafkajs'
 import type { NamedAcl } from '../../../clients/remote/acls.ts'
 import type { PartitionInfo } from '../../../clients/remote/topics.ts'
 import { httpRequest, succeeds } from './control-plane.ts'
-import { ZONES } from './kubelet.ts'
+import { ZONE } from './kubelet.ts'
 import { kafkaWith, Load, PARTITIONS } from './load.ts'
+import { OUTSIDE_NAME } from './name-server.ts'
 import { Release, type Stage } from './release.ts'
-import { OUTSIDE_NAME } from './services.ts'
 
 const ORDERS = { name: 'orders', partitions: PARTITIONS, settings: { 'retention.ms': '7d' } }
 const SHOP_WRITES = { user: 'shop', producer: true, topics: ['orders'] }
@@ -35,14 +35,16 @@ export async function playSecured(stage: Stage): Promise<void> {
     await load.checkNothingIsLost(release)
   })
   await release.scene('zones, logins, node ports and metrics', () => checkAccess(release))
+  await release.scene('a wrong TLS setting is refused', async () => {
+    const { stderr } = await release.tryValues({ settings: { 'ssl.cipher.suites': 'TLS_UNKNOWN' } })
+    assert.match(stderr, /ssl.cipher.suites.*moldau-0 would not start/s)
+  })
   await underLoad('rolling update, with other topics, users and ACLs', rollingUpdate)
   await underLoad('rolling update while the first pod is down', rollingUpdateWithPodDown)
-  await underLoad('a pod returns with a new address', () => release.lose(1))
+  await underLoad('a pod returns with a new address', () => release.lose([1]))
   await underLoad('a voter loses its volume', loseVolume)
   await underLoad('3 to 5 to 3', growAndShrink)
-  await underLoad('all pods stop at once, and return', async () => {
-    await Promise.all([0, 1, 2].map(number => release.lose(number)))
-  })
+  await underLoad('all pods stop at once, and return', () => release.lose([0, 1, 2]))
   load?.stop()
   console.log(`# ${release.namespace}: ${load?.acknowledged.length} records were acknowledged`)
 }
@@ -56,25 +58,24 @@ async function clientOf(release: Release, username: string, address: string): Pr
 async function startInReverse(release: Release): Promise<void> {
   const { held } = release.stage.kubelet
   await release.stage.plane.addNamespace(release.namespace)
-  held.add(release.pod(0)).add(release.pod(1))
+  held.add('data-moldau-0').add('data-moldau-1')
   const inTurn = async (): Promise<void> => {
     for (const number of [2, 1]) {
       await release.logged(number, 'http-open')
-      held.delete(release.pod(number - 1))
+      held.delete(`data-moldau-${number - 1}`)
     }
   }
   await Promise.all([release.setValues({}), inTurn()])
 }
 
 async function checkAccess(release: Release): Promise<void> {
-  const { kubelet, plane } = release.stage
+  const { plane } = release.stage
   const racks = await Promise.all([0, 1, 2].map(id => release.moldau(`config get broker:${id} --all`)))
   assert.deepEqual(
     racks.map(each => /zone-\w/.exec(each)?.[0]),
-    ZONES
+    [ZONE, ZONE, ZONE]
   )
 
-  await kubelet.services.openNodePorts(release.namespace)
   const patient = { retry: { retries: 5 } }
   const outside = await clientOf(release, 'shop', `${OUTSIDE_NAME}:31090`)
   const admin = outside.admin(patient)
@@ -107,7 +108,7 @@ async function checkAccess(release: Release): Promise<void> {
     [basicAuth.username, basicAuth.password].map(each => release.secret(each.name, each.key))
   )
   const target = {
-    host: kubelet.find(release.pod(0))!.sandbox.address,
+    host: (await release.pod(0))!.status.podIP,
     port: 8080,
     path: '/metrics',
     ca,
@@ -125,12 +126,12 @@ async function checkAccess(release: Release): Promise<void> {
 
 /** Checks that `change` replaces every pod, and that each partition always has two in-sync replicas. */
 async function checkRolled(release: Release, load: Load, change: () => Promise<unknown>): Promise<void> {
-  const before = [0, 1, 2].map(number => release.uidOf(number))
+  const before = await release.uids()
   load.fewestInSync = Number.POSITIVE_INFINITY
   await change()
   await release.settled()
   assert.deepEqual(
-    before.filter((uid, number) => uid === release.uidOf(number)),
+    (await release.uids()).filter(uid => before.includes(uid)),
     []
   )
   assert.equal(load.fewestInSync, 2)
@@ -157,20 +158,21 @@ async function rollingUpdate(release: Release, load: Load): Promise<void> {
 }
 
 async function rollingUpdateWithPodDown(release: Release, load: Load): Promise<void> {
-  const { held } = release.stage.kubelet
-  await checkRolled(release, load, async () => {
-    held.add(release.pod(0))
-    await succeeds(release.tool('kubectl', 'delete', 'pod', 'moldau-0'))
-    await succeeds(release.tool('kubectl', 'rollout', 'restart', 'statefulset/moldau'))
-    await release.logged(2, 'waiting: without node 2, ')
-    held.delete(release.pod(0))
-  })
+  await checkRolled(release, load, () =>
+    release.stage.kubelet.whileCordoned(async () => {
+      await succeeds(release.tool('kubectl', 'delete', 'pod', 'moldau-0'))
+      await succeeds(release.tool('kubectl', 'rollout', 'restart', 'statefulset/moldau'))
+      // The hook of the last pod asks the same, so the pod outlasts this command.
+      const asked = 'moldau cluster can-stop 2 --wait 5s --config /etc/moldau/config/client.properties'
+      await assert.rejects(release.exec(2, asked.split(' ')), /^moldau: without node 2, /m)
+    })
+  )
 }
 
 async function loseVolume(release: Release): Promise<void> {
   type State = { clusterId: string; outOfSync: number }
   const { clusterId } = await release.json<State>('cluster')
-  await release.lose(0, { withVolume: true })
+  await release.lose([0], { withVolume: true })
   const after = await release.json<State>(
     `cluster -b moldau-0.moldau-brokers.${release.namespace}.svc.cluster.local:9091`
   )
@@ -184,7 +186,7 @@ async function growAndShrink(release: Release): Promise<void> {
     const topics = await release.json<{ partitions: PartitionInfo[] }[]>('topic describe orders single')
     return [...new Set(topics.flatMap(topic => topic.partitions.flatMap(each => each.replicas)))].sort()
   }
-  const before = [0, 1, 2].map(number => release.uidOf(number))
+  const before = await release.uids()
   await release.setValues({ replicas: 5 })
   await release.moldau('topic create single -p 5 -r 1')
   const records = Array.from({ length: 100 }, (_, key) => `${key}:${key}\n`).join('')
@@ -203,8 +205,5 @@ async function growAndShrink(release: Release): Promise<void> {
     [0, 1, 2]
   )
   assert.deepEqual(await release.voters(), [0, 1, 2])
-  assert.deepEqual(
-    [0, 1, 2].map(number => release.uidOf(number)),
-    before
-  )
+  assert.deepEqual(await release.uids(), before)
 }

@@ -8,6 +8,9 @@ import { CHART } from './release.ts'
 
 const SECURE = 'security.enabled=true'
 const WRONG: readonly (readonly [values: string, message: RegExp])[] = [
+  [SECURE, /set security.passwordSecret and security.tlsSecret/],
+  [`${SECURE},security.issuerRef.name=own`, /set security.passwordSecret\./],
+  [`${SECURE},security.passwordSecret=own`, /set security.tlsSecret/],
   ['replicaCount=3', /replicaCount/],
   ['replicas=0', /replicas.*minimum/],
   ['replicas=2', /needs separate controllers/],
@@ -43,13 +46,26 @@ export async function checkValues(scratch: string, checks: Checks): Promise<void
       '--set',
       `${store},serviceAccount.annotations.role=r,controllers.replicas=3`
     )
+    assert.match(stdout, /moldau\.remote\.store=s3:\/\/b\/p/)
     for (const once of [
-      /moldau\.remote\.store=s3:\/\/b\/p/g,
       /secretKeyRef: \{ name: "keys", key: AWS_SECRET_ACCESS_KEY \}/g,
       /mountPath: \/etc\/moldau\/store/g,
       /annotations: \{"role":"r"\}/g
     ])
       assert.equal(stdout.match(once)?.length, 1, String(once))
+  })
+  await checks.check('with own Secrets, two renderings are equal', async () => {
+    const values = `${SECURE},security.passwordSecret=a,security.tlsSecret=b,users[0].name=shop`
+    const render = () => succeeds(helm('template', CHART, '--set', values))
+    assert.equal(await render(), await render())
+  })
+  await checks.check('the jobs inherit the values for pods, unless they have their own', async () => {
+    const values = 'podAnnotations.mesh=in,jobs.podAnnotations.mesh=out,nodeAffinity.a=b,resources.limits.cpu=7'
+    const objects = (await succeeds(helm('template', CHART, '--set', values))).split('\n---\n')
+    const jobs = objects.filter(each => each.includes('kind: Job'))
+    assert.equal(jobs.length, 4)
+    for (const job of jobs) assert.match(job, /mesh: out.*nodeAffinity.*"limits":\{"cpu":7/s)
+    assert.match(objects.find(each => each.includes('kind: StatefulSet'))!, /mesh: in/)
   })
   await checks.check('wrong values are refused with their name and a reason', async () => {
     for (const [values, message] of WRONG) {

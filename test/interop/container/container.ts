@@ -10,7 +10,7 @@ import { installed } from '../mended/tools.ts'
 import { checkDeploymentFiles } from './deployment-files.ts'
 
 const TOOLS = ['podman', 'podman-compose', 'runc', 'debootstrap', 'iptables', 'ip', 'unshare', 'curl']
-const NAMESPACES = ['--mount', '--pid', '--fork', '--mount-proc', '--kill-child']
+export const NAMESPACES = ['--mount', '--pid', '--fork', '--mount-proc', '--kill-child']
 
 export const container: Suite = {
   name: 'container',
@@ -23,14 +23,19 @@ export const container: Suite = {
     if (process.getuid?.() !== 0) return checks.skip('the image', missingTool('root'))
     const { code, stderr } = await run('unshare', [...NAMESPACES, '--net', 'true'])
     if (code !== 0) return checks.skip('the image', missingTool('namespaces', stderr.trim()))
-    const nodePackage = `node-linux-${process.arch}`
-    const node = join(await installed('node', `${nodePackage}@24`), nodePackage, 'bin/node')
-    await runScript('image.sh', NAMESPACES, [scratch, join(cache, 'debian-bookworm.tar'), node], checks)
+    await runScript('image.sh', NAMESPACES, [scratch, ...(await baseOfImage())], checks)
     for (const name of ['entry.sh', 'compose.sh'].filter(each => checks.wants(each))) {
       if (existsSync(join(scratch, 'moldau.tar'))) await runScript(name, [...NAMESPACES, '--net'], [scratch], checks)
       else checks.skip(name, missingTool('containers', 'there is no image'))
     }
   }
+}
+
+/** The file that keeps Debian, and the program Node.js. */
+export async function baseOfImage(): Promise<string[]> {
+  const nodePackage = `node-linux-${process.arch}`
+  const node = join(await installed('node', `${nodePackage}@24`), nodePackage, 'bin/node')
+  return [join(cache, 'debian-bookworm.tar'), node]
 }
 
 async function runScript(name: string, namespaces: string[], args: string[], checks: Checks): Promise<void> {

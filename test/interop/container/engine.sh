@@ -37,6 +37,19 @@ prints() {
   grep -Eq "$1" <<< "$text" || { echo "$text"; return 1; }
 }
 
+# import_debian FILE: makes the base image. FILE keeps it between runs.
+import_debian() {
+  local base=$1
+  if [ ! -f "$base" ]; then
+    # Its mounts stay in a namespace of their own, and so out of the archive.
+    needs debootstrap unshare --mount debootstrap --variant=minbase bookworm /var/lib/containers/debian
+    tar -C /var/lib/containers/debian --exclude '*.deb' -cf "$base.${scratch##*/}" . && mv "$base.${scratch##*/}" "$base"
+  fi
+  podman import --quiet --change "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
+    "$base" docker.io/library/debian:bookworm-slim > /dev/null || exit
+  needs containers podman run --rm --network none debian:bookworm-slim true
+}
+
 # For the scripts that also have a network namespace of their own.
 load_image() {
   ip link set lo up

@@ -3,16 +3,8 @@
 # from the program NODE. BASE is the file that keeps Debian between runs. npm uses the network of this machine.
 #   image.sh CLONE SCRATCH BASE NODE
 . "$(dirname "$0")/engine.sh"
-base=$3 node=$4
-
-if [ ! -f "$base" ]; then
-  # Its mounts stay in a namespace of their own, and so out of the archive.
-  needs debootstrap unshare --mount debootstrap --variant=minbase bookworm /var/lib/containers/debian
-  tar -C /var/lib/containers/debian --exclude '*.deb' -cf "$base.new" . && mv "$base.new" "$base"
-fi
-podman import --quiet --change "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
-  "$base" docker.io/library/debian:bookworm-slim > /dev/null || exit
-needs containers podman run --rm --network none debian:bookworm-slim true
+import_debian "$3"
+node=$4
 
 context=/var/lib/containers/node
 mkdir -p "$context"/{bin,lib}

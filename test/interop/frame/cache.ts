@@ -36,7 +36,7 @@ export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c', '0.3.0': 'b51
 export type Release = keyof typeof RELEASES
 /** The fast run upgrades only from this one. */
 export const NEWEST_RELEASE: Release = '0.4.0'
-const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
+export const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 export const repository = resolve(import.meta.dirname, '../../../..')
 

@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { open, readFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import type { Admin, Kafka } from 'kafkajs'
 import { startBroker, startCluster } from '../../../clients/entry.ts'
@@ -10,6 +11,7 @@ import { reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import { Program } from '../../../scripts/program.ts'
 import { LOCK_DIRECTORY } from '../../../storage/catalog/directory/partition-names.ts'
+import { sendfile } from '../../../storage/files/sendfile.ts'
 import { BrokerProcess } from '../../harness/broker-process.ts'
 import { freePort } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
@@ -29,7 +31,7 @@ const ORDERS = Array.from({ length: 30 }, (_, index) => `order-${index + 10}`)
 
 /** The checks of one group depend on each other. `only` selects groups by a part of their name. */
 export async function checkMainJob(scratch: string, checks: Checks, only = ''): Promise<void> {
-  for (const group of [oneBroker, inProcess, localCluster, otherCommands]) {
+  for (const group of [nativeParts, oneBroker, inProcess, localCluster, otherCommands]) {
     if (!group.name.includes(only)) continue
     const folder = join(scratch, `Zoë's 数据 ${group.name}`)
     mkdirSync(folder)
@@ -98,6 +100,27 @@ async function valuesIn(kafka: Kafka, topic: string, count: number, groupId?: st
 
 function eventually(what: string, isSo: () => boolean | Promise<boolean>): Promise<true> {
   return until(what, WAIT_MS, async () => (await isSo()) || undefined)
+}
+
+/** The broker also works without these, so no other check would notice that they fail. */
+async function nativeParts({ folder }: Programs, checks: Checks): Promise<void> {
+  if (process.platform !== 'linux') return
+  await checks.check('the native packages load', async () => {
+    for (const name of ['@node-rs/crc32', 'classic-level', 'lz4-napi', 'snappy']) await import(name)
+  })
+  await checks.check('the C library finds cached pages, and sends them', async () => {
+    const library = sendfile()
+    assert(library)
+    const text = ORDERS.join().repeat(100)
+    const source = await open(join(folder, 'source'), 'w+')
+    const target = await open(join(folder, 'target'), 'w')
+    await source.write(text)
+    assert.equal(library.cachedBytes(source.fd, 0, text.length), text.length)
+    assert(library.versionOf?.(source.fd))
+    library.send(target.fd, source.fd, 7, text.length - 7)
+    await Promise.all([source.close(), target.close()])
+    assert.equal(await readFile(join(folder, 'target'), 'utf8'), text.slice(7))
+  })
 }
 
 async function oneBroker(programs: Programs, checks: Checks): Promise<void> {

@@ -1,0 +1,74 @@
+// An application with moldau/kafkajs: an idempotent producer of numbered records, and a group that notes what it gets.
+import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
+import { setTimeout as pause } from 'node:timers/promises'
+import type * as kafkajs from 'kafkajs'
+import { until } from '../frame/suite.ts'
+import { PARTITIONS } from './load.ts'
+import { CLONE, WAIT_MS } from './release.ts'
+
+const topic = 'orders'
+const PAUSE_MS = 50
+
+export class Ledger {
+  readonly #acknowledged: string[] = []
+  /** The offset of each value. */
+  readonly #consumed = new Map<string, string>()
+  readonly #storedTwice: string[] = []
+  #longestPauseMs = 0
+
+  /** The clients run until the process ends. */
+  async start(bootstrap: string): Promise<void> {
+    const { Kafka, logLevel } = createRequire(import.meta.url)(`${CLONE}/build/bin/kafkajs.cjs`) as typeof kafkajs
+    const kafka = new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING })
+    const producer = kafka.producer({ idempotent: true })
+    const consumer = kafka.consumer({ groupId: 'ledger' })
+    await Promise.all([producer.connect(), consumer.connect()])
+    await consumer.subscribe({ topic, fromBeginning: true })
+    await consumer.run({
+      eachMessage: async ({ message: { value, offset } }) => {
+        if ((this.#consumed.get(`${value}`) ?? offset) !== offset) this.#storedTwice.push(`${value}`)
+        this.#consumed.set(`${value}`, offset)
+      }
+    })
+    void this.#produce(producer)
+  }
+
+  /** Waits for one more write, and until the group has had all acknowledged records. Prints the figures. */
+  async check(): Promise<void> {
+    const before = this.#acknowledged.length
+    await until('a write is acknowledged', WAIT_MS, () => this.#acknowledged.length > before || undefined)
+    const expected = [...this.#acknowledged]
+    await until(
+      'the group has every record',
+      WAIT_MS,
+      () => expected.every(each => this.#consumed.has(each)) || undefined
+    )
+    assert.deepEqual(this.#storedTwice, [])
+    console.log(`# ${expected.length} records so far; writes paused for at most ${Math.round(this.#longestPauseMs)} ms`)
+    this.#longestPauseMs = 0
+  }
+
+  /** `read` returns all values of the topic, one in each line. */
+  async checkStored(read: () => Promise<string>): Promise<void> {
+    const expected = [...this.#acknowledged]
+    const stored = new Set((await read()).split('\n'))
+    assert.deepEqual(expected.filter(each => !stored.has(each)).slice(0, 5), [])
+  }
+
+  async #produce(producer: kafkajs.Producer): Promise<void> {
+    let lastMs = performance.now()
+    for (let round = 0; ; round++) {
+      await pause(PAUSE_MS)
+      const messages = Array.from({ length: PARTITIONS }, (_, partition) => ({
+        partition,
+        value: `${round}/${partition}`
+      }))
+      const written = await producer.send({ topic, messages }).catch(error => console.log(`# a write failed: ${error}`))
+      if (written === undefined) continue
+      this.#acknowledged.push(...messages.map(each => each.value))
+      this.#longestPauseMs = Math.max(this.#longestPauseMs, performance.now() - lastMs)
+      lastMs = performance.now()
+    }
+  }
+}
