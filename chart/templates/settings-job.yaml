@@ -1,8 +1,8 @@
 {{- if include "moldau.jobsDo" (list . "trySettings") }}
 {{- $quorum := include "moldau.quorum" . | fromYaml }}
 {{- $files := include "moldau.files" (list . "start.sh" "trial.mjs") | fromYaml }}
-{{- /* Before an installation, the objects that these values name may not exist, because a parent chart creates them. */}}
-{{- $hooks := or .Values.extraEnv .Values.extraVolumes | empty | ternary "pre-install,pre-upgrade,pre-rollback" "pre-upgrade,pre-rollback" }}
+{{- /* Before an installation, a parent chart has not created the Secrets and volumes that the values may name. */}}
+{{- $hooks := .Chart.IsRoot | ternary "pre-install,pre-upgrade,pre-rollback" "pre-upgrade,pre-rollback" }}
 {{- range $role, $set := include "moldau.sets" . | fromYaml }}
 {{- $name := print (include "moldau.name" $) $set.suffix }}
 {{- $pods := printf "%s-0" $name }}

@@ -66,7 +66,9 @@ const VARIANTS: Readonly<Record<string, object>> = {
 
 interface Workload {
   readonly kind: string
-  readonly spec?: { readonly template?: { readonly metadata: object; readonly spec: { readonly volumes: object[] } } }
+  readonly spec?: {
+    readonly template?: { readonly metadata: object; readonly spec: { readonly volumes: { name: string }[] } }
+  }
 }
 
 /** Defines the kinds of the Prometheus Operator and of cert-manager, with any content. */
@@ -107,7 +109,10 @@ export async function checkAcceptance({ plane, checks, scratch }: Stage): Promis
       const templates = objects.flatMap(each => each.spec?.template ?? [])
       assert(templates.length >= 3)
       for (const { metadata, spec } of templates) {
-        const volumes = [...spec.volumes, { name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
+        const volumes = [
+          ...spec.volumes.filter(each => each.name !== 'data'),
+          { name: 'data', persistentVolumeClaim: { claimName: 'data' } }
+        ]
         const account = { serviceAccountName: 'default', serviceAccount: 'default' }
         const pod = { metadata: { ...metadata, name: 'pod' }, spec: { ...spec, ...account, volumes } }
         await plane.call('POST', `/api/v1/namespaces/${UNPLAYED}/pods?dryRun=All`, pod)

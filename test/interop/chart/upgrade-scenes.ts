@@ -1,5 +1,6 @@
 // Upgrades and rollbacks, with right and wrong values, beside a producer and a group.
 import assert from 'node:assert/strict'
+import { lookup } from 'node:dns/promises'
 import { VERSION } from '../../../broker/version.ts'
 import { NEWEST_RELEASE } from '../frame/cache.ts'
 import { until } from '../frame/suite.ts'
@@ -45,6 +46,12 @@ export async function playUpgraded(stage: Stage): Promise<void> {
     stage.names.cacheMs = 30_000
     await succeeds(release.tryValues({ settings: {} }, ['--reuse-values']))
     assert(await release.isSettled())
+    const { address } = await lookup(`moldau-0.moldau-brokers.${release.namespace}.svc.cluster.local`)
+    assert.equal(
+      address,
+      (await release.pod(0))?.status.podIP,
+      'the last pod is not ready before the cache has expired'
+    )
     await checkVersion(release, VERSION)
   })
   await scene(`a rollback to ${NEWEST_RELEASE}`, async () => {
