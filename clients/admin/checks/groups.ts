@@ -120,11 +120,17 @@ function unexplainedAmong(stored: readonly Generation[]): number {
   let hasAnyLeft = first.size === 0
   let wasChanged = false
   let count = 0
+  // Once all members are replaced, a rollback and a shutdown each remove them one by one.
+  let allowance = 2 * (Math.max(...stored.map(each => each.members.length)) - 1)
   for (const ids of later) {
     const left = [...before].filter(id => !ids.has(id))
     const joined = [...ids].filter(id => !before.has(id))
     const isChanged = left.length + joined.length > 0
-    if (left.some(id => replacements.has(id))) count += 2
+    if (left.some(id => replacements.has(id))) {
+      const areAllReplaced = [...before].every(id => replacements.has(id))
+      if (areAllReplaced && allowance > 0) allowance--
+      else count += 2
+    }
     if (!isChanged && !wasChanged && !isConnect) count++
     hasAnyLeft ||= left.length > 0
     if (hasAnyLeft) for (const id of joined) replacements.add(id)

@@ -43,6 +43,8 @@ test('moldau doctor reports a group that rebalances repeatedly, with the reason'
   shows(t, groupFindings(generations(deployed)), [{ level: 'ok' }], 'a rolling deployment')
   const ofConnect = generations(() => [member('a')]).map(each => ({ ...each, protocolType: 'connect' }))
   shows(t, groupFindings(ofConnect), [{ level: 'ok' }], 'changes of connectors')
+  const twice = generations(index => [0, 1, 2].map(place => member(`${index + place}`)))
+  shows(t, groupFindings(twice), [{ level: 'ok' }], 'a deployment and its rollback')
   const calm = groupFindings([...generations(() => []).slice(0, 3), ...generations(() => []).slice(2, 3)])
   shows(t, calm, [{ level: 'ok' }], 'a stored generation that is stored again is not a rebalance')
   t.end()
