@@ -54,7 +54,8 @@ export class QuorumAddresses {
   }
 
   #listed(nodeId: BrokerId): Address | null {
-    return this.among(this.#quorum.voterSet.voters.find(each => each.nodeId === nodeId)?.endpoints ?? [])
+    const { voterSet } = this.#quorum
+    return this.among(voterSet.voters.find(each => each.nodeId === nodeId)?.endpoints ?? [])
   }
 
   /** The addresses of controllers in this node's settings. */

@@ -1,5 +1,7 @@
 // The runbooks for the loss of a whole cluster: docs/running/backup.md and mirror.md. They lose the newest records, but
 // none from before the last backup or the last comparison, and the group skips nothing.
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
 import { GROUP, type Notes, TOPIC } from '../../../scripts/soak/load.ts'
@@ -65,4 +67,18 @@ test('an application moves to a mirror, which is reversed, and fails over when t
   await moved.loseCluster()
   await first.run('mirror promote back --now')
   await continueAt(t, first, moved.notes, safeOffsets)
+})
+
+test('the only replica of each partition is lost, and returns from the backup', async t => {
+  const site = await Site.start(t, 1, `moldau.remote.store=${pathToFileURL(temporaryDirectory())}`)
+  const before = await Application.start(t, site)
+  const safeOffsets = await firstCommits(site)
+  t.strictSame(await before.finish(), [])
+  await site.run('store backup')
+  await site.nodes.end(1, 'SIGTERM')
+  const checkpoints = ['moldau-synced-end-checkpoint', 'recovery-point-offset-checkpoint', '.kafka_cleanshutdown']
+  for (const name of [...PARTITIONS.map(index => `${TOPIC}-${index}`), ...checkpoints])
+    rmSync(join(site.nodes.directory(1), name), { recursive: true, force: true })
+  await site.start(1)
+  await continueAt(t, site, before.notes, safeOffsets)
 })

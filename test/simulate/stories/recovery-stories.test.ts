@@ -34,7 +34,7 @@ test('other survivors keep the records that the recovered node has missed', asyn
 
 test('the scenarios find planted bugs', longOnly, async t => {
   const plants = [
-    ['old', one('replication/controller/recovery.js', '+ SKIPPED_OFFSETS', '+ 1')],
+    ['apart', one('broker/quorum/metadata-log.js', 'this.#leaveFormerQuorum()', 'void 0')],
     ['rival', one('broker/quorum/answers.js', 'isRival &&', 'false &&')],
     ['ahead', one('broker/quorum/follower.js', 'this.#o.recoveryOffset()', '0')]
   ] as const
