@@ -5,6 +5,7 @@ import { isTiered } from '../../replication/controller/object-store/tiering-chec
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { keptTopics } from '../../replication/metadata/kept-topics.ts'
 import { isPromoted, mirrorsOf, promotedTopicsOf } from '../../replication/metadata/mirror-state.ts'
+import { recoveryOffsetOf } from '../../replication/metadata/recovery-state.ts'
 import { clientRulesOf } from '../../replication/metadata/replacements.ts'
 import { isRestoring } from '../../replication/metadata/store-state.ts'
 import { BACKUP_INTERVAL } from '../backup/coverage.ts'
@@ -53,7 +54,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.2.0': [transactions, logDirectories],
   '0.3.0': [tiering, schemas, clusterId],
   '0.4.0': [deletedTopics, mirrors],
-  '0.5.0': [replacements, queues, uncleanStart]
+  '0.5.0': [recovery, replacements, queues, uncleanStart]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -173,6 +174,15 @@ function* mirrors({ image }: RollbackFacts, target: Release): Iterable<RollbackF
       text: `${target} does not support the ${isPartlyPromoted ? 'partly promoted ' : ''}${isReversed ? 'reversed ' : ''}mirror ${name}`,
       commands: isPromoted(mirror) ? [deletion] : [['mirror promote', [name]], deletion]
     }
+  }
+}
+
+function* recovery({ image }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  if (recoveryOffsetOf(image) === 0) return
+  yield {
+    level: 'note',
+    text: `the cluster was recovered from a lost majority, and voters of ${target} would follow a node from before that`,
+    advice: 'erase the disks of all former nodes that have not rejoined'
   }
 }
 
