@@ -41,7 +41,7 @@ export class QuorumAddresses {
   /** The address of a voter or of the leader. Null for any other node. */
   of(nodeId: BrokerId): Address | null {
     const { epoch, voterSet } = this.#quorum
-    const listed = this.#listed(nodeId)
+    const listed = this.listed(nodeId)
     const leader = this.#leader
     const moved = this.#moved.get(nodeId)
     const isConfirmed = leader?.leaderId === nodeId && leader.leaderEpoch >= epoch && leader.isConfirmed
@@ -53,7 +53,8 @@ export class QuorumAddresses {
     return isBetter ? leader.address : (listed ?? leader.address)
   }
 
-  #listed(nodeId: BrokerId): Address | null {
+  /** The address in the voter set. */
+  listed(nodeId: BrokerId): Address | null {
     const { voterSet } = this.#quorum
     return this.among(voterSet.voters.find(each => each.nodeId === nodeId)?.endpoints ?? [])
   }
@@ -66,7 +67,7 @@ export class QuorumAddresses {
 
   /** Whether the settings suggest that the voter set has an outdated address of this voter. */
   mayHaveMoved(nodeId: BrokerId): boolean {
-    const textsOf = (ids: readonly BrokerId[]) => ids.flatMap(id => this.#listed(id) ?? []).map(addressText)
+    const textsOf = (ids: readonly BrokerId[]) => ids.flatMap(id => this.listed(id) ?? []).map(addressText)
     const listed = textsOf(this.#quorum.voterSet.voters.map(each => each.nodeId))
     const configured = this.configured.map(addressText)
     const isDropped = textsOf([nodeId]).some(each => !configured.includes(each))

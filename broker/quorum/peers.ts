@@ -200,8 +200,13 @@ export class QuorumPeers {
       this.#locateFromMs.set(text, Number.POSITIVE_INFINITY)
       const identity = (await identify(this.talkingTo(address), cluster.own))?.identity
       this.#locateFromMs.set(text, clock.monotonicMs() + LOCATE_MS)
-      // A voter that responds keeps its address, because a bootstrap server may be one name for several nodes.
       if (!identity || !(this.#troubles.has(identity.nodeId) || hasOtherResponded)) return
+      // A voter that responds keeps its address, because a bootstrap server may be one name for several nodes.
+      const listed = addresses.listed(identity.nodeId)
+      if (listed !== null && addressText(listed) !== text) {
+        const there = await identify(this.talkingTo(listed), cluster.own)
+        if (there?.identity?.directoryId === identity.directoryId) return
+      }
       if (addresses.foundAt(identity, address)) logger.info({ voter: identity.nodeId, address: text }, 'voter-found')
     }
     await Promise.all([...addresses.configured, ...addresses.all].map(ask))
