@@ -5,7 +5,7 @@ import { isTiered } from '../../replication/controller/object-store/tiering-chec
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { keptTopics } from '../../replication/metadata/kept-topics.ts'
 import { isPromoted, mirrorsOf, promotedTopicsOf } from '../../replication/metadata/mirror-state.ts'
-import { recoveryOffsetOf } from '../../replication/metadata/recovery-state.ts'
+import { loweredMinIsrsOf, recoveryOffsetOf } from '../../replication/metadata/recovery-state.ts'
 import { clientRulesOf } from '../../replication/metadata/replacements.ts'
 import { isRestoring } from '../../replication/metadata/store-state.ts'
 import { BACKUP_INTERVAL } from '../backup/coverage.ts'
@@ -183,6 +183,12 @@ function* recovery({ image }: RollbackFacts, target: Release): Iterable<Rollback
     level: 'note',
     text: `the cluster was recovered from a lost majority, and voters of ${target} would follow a node from before that`,
     advice: 'erase the disks of all former nodes that have not rejoined'
+  }
+  if (loweredMinIsrsOf(image).size === 0) return
+  yield {
+    level: 'blocker',
+    text: `the recovery has lowered min.insync.replicas of some topics, and ${target} would never restore it`,
+    advice: 'replace the lost nodes, and wait until their replicas are in sync'
   }
 }
 
