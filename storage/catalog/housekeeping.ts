@@ -4,6 +4,7 @@
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { Cleaner, type CleanerOptions } from '../cleaner/cleaner.ts'
 import { checkAges } from '../cleaner/trusted-timestamp.ts'
+import type { DiskSpace } from '../files/disk-space.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import { Periodic } from '../files/periodic.ts'
 import { expiryMs, type StorageClock } from '../files/storage-clock.ts'
@@ -33,6 +34,7 @@ export interface HousekeepingOptions {
   readonly files: CatalogFiles
   readonly logs: () => ReadonlyMap<string, Log>
   readonly openFiles: OpenFiles
+  readonly diskSpace: DiskSpace
   /** Called when periodic work has failed. */
   readonly fail: (error: unknown) => void
   readonly onEvent: CleanerOptions['onEvent']
@@ -46,6 +48,9 @@ export class Housekeeping {
   /** The logs with few new bytes that wait for a periodic checkpoint, in the order in which they began to wait. */
   readonly #waiting = new Set<Log>()
   #isStopping = false
+  #retention: Promise<void> | null = null
+  /** False during log.initial.task.delay.ms. */
+  #hasRetentionBegun = false
   #recording: { cancel(): void } | null = null
   #recorded: Promise<void> = Promise.resolve()
 
@@ -72,13 +77,17 @@ export class Housekeeping {
     this.#soon = [
       task(
         () => settings.highWatermarkCheckpointIntervalMs,
-        () => this.#writeEnds()
+        async () => {
+          await this.#writeEnds()
+          // Producers are refused until a trim or a shorter retention has taken effect.
+          if (this.#hasRetentionBegun && o.diskSpace.wasLow) await this.#runRetention()
+        }
       )
     ]
     this.#later = [
       task(
         () => settings.retentionCheckIntervalMs,
-        () => this.deleteOldSegments()
+        () => this.#runRetention()
       ),
       task(
         () => settings.flushOffsetCheckpointIntervalMs,
@@ -166,6 +175,14 @@ export class Housekeeping {
       this.#waiting.delete(log)
     }
     return due
+  }
+
+  #runRetention(): Promise<void> {
+    this.#hasRetentionBegun = true
+    this.#retention ??= this.deleteOldSegments().finally(() => {
+      this.#retention = null
+    })
+    return this.#retention
   }
 
   async deleteOldSegments(): Promise<void> {

@@ -115,8 +115,8 @@ export async function retireSegments(log: LogState, removed: readonly Segment[])
   deleteLater(log, removed, place.directory)
 }
 
-/** Deletes the `.deleted` files of the segments after file.delete.delay.ms. Until the log's first segment is recorded,
- *  they show that the segments before it are not lost. */
+/** Deletes the `.deleted` files of the segments after file.delete.delay.ms, or at once on a full disk. Until the log's
+ *  first segment is recorded, they show that the segments before it are not lost. */
 export function deleteLater(log: LogState, removed: readonly Segment[], directory: string): void {
   const { files, openFiles, clock } = log.options
   const place = { files, openFiles, directory }
@@ -140,5 +140,5 @@ export function deleteLater(log: LogState, removed: readonly Segment[], director
       })
     })
   }
-  deleteAfter(log.config.fileDeleteDelayMs)
+  deleteAfter(log.options.diskSpace.wasLow ? 0 : log.config.fileDeleteDelayMs)
 }

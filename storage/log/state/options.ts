@@ -31,6 +31,7 @@ export interface SharedStorage {
   readonly journal?: Journal | undefined
   /** `isLow` is true while free space is below the reserve. Records from clients are then refused. */
   readonly diskSpace: {
+    readonly wasLow?: boolean
     readonly isLow: boolean
     readonly spareBytes?: number
     note?(bytes: number): void
