@@ -58,6 +58,8 @@ export class Notes {
   onSilence: (ms: number) => void = () => {}
   /** Called with each acknowledged batch. */
   onAck: (partition: number) => void = () => {}
+  /** Called before a consumer notes a record. An exception fails its handler. */
+  onRecord: (id: number) => void = () => {}
 
   constructor(partitions: number) {
     this.acked = Array.from({ length: partitions }, () => [])
@@ -286,6 +288,7 @@ export class SoakConsumer {
   }
 
   #see(partition: number, offset: number, id: number): void {
+    this.#notes.onRecord(id)
     const seen = this.#notes.consumed[partition] as Map<number, number>
     const before = seen.get(offset)
     if (before === undefined) this.#notes.consumedRecords++

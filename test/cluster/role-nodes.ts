@@ -66,15 +66,15 @@ export class RoleNodes {
 
   /**
    * Starts moldau, or Apache Kafka with the program `kafka`. Resolves with the output as soon as the output matches
-   * `ready`.
+   * `ready`. `preload` is the URL of a module that moldau loads first.
    */
-  async start(nodeId: number, { kafka = '', ready = /is ready/ } = {}): Promise<string> {
+  async start(nodeId: number, { kafka = '', preload = '', ready = /is ready/ } = {}): Promise<string> {
     const file = this.file(nodeId)
     const output = `${file}.out`
     rmSync(output, { force: true })
     const child = kafka
       ? launch(kafka, ['kafka.Kafka', file], { env, output })
-      : launch(process.execPath, [CLI, 'start', file], { env, output })
+      : launch(process.execPath, [...(preload ? ['--import', preload] : []), CLI, 'start', file], { env, output })
     child.once('exit', () => keepLog(`node ${nodeId}`, readFileSync(output, 'utf8')))
     this.#running.set(nodeId, { child, ended: once(child, 'exit') })
     const read = (): string => {
@@ -83,6 +83,10 @@ export class RoleNodes {
       return text
     }
     return await eventually(read, text => ready.test(text), { what: `node ${nodeId} is ready` })
+  }
+
+  freeze(nodeId: number): void {
+    this.#running.get(nodeId)?.child.kill('SIGSTOP')
   }
 
   /** Resolves with the exit code. */

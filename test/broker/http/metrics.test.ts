@@ -177,6 +177,20 @@ test('metrics count open and finished transactions, and a transaction marker add
   })
 })
 
+test('transactions with old timestamps count as late only while the last stable offset stands still', async t => {
+  const world = await worldWithTopics(t)
+  // Its records have the timestamp -1.
+  const producer = await producerOn(world, 'copy', 2)
+  const late = async () =>
+    (await metricsOf(world)).get('kafka_server_replicamanager_partitionswithlatetransactionscount')
+  await producer.write('a', 'x')
+  t.equal(await late(), 1)
+  await producer.finish(true)
+  await producer.write('a', 'y')
+  t.equal(await late(), 0, 'the wait of MoldauHangingTransaction begins again')
+  t.equal(await late(), 1)
+})
+
 test('a group is up to date before aborted records, unless a committed one follows', async t => {
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 2)

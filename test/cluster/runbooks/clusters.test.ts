@@ -1,6 +1,6 @@
 // The runbooks for the loss of a whole cluster: docs/running/backup.md and mirror.md. They lose the newest records, but
 // none from before the last backup or the last comparison, and the group skips nothing.
-import { rmSync } from 'node:fs'
+import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
@@ -81,4 +81,26 @@ test('the only replica of each partition is lost, and returns from the backup', 
     rmSync(join(site.nodes.directory(1), name), { recursive: true, force: true })
   await site.start(1)
   await continueAt(t, site, before.notes, safeOffsets)
+})
+
+test('a lost cluster starts on copies of its directories', async t => {
+  const site = await Site.start(t, 3)
+  const application = await Application.start(t, site)
+  const safeOffsets = await firstCommits(site)
+  const directories = site.ids.map(id => site.nodes.directory(id))
+  // The files of killed nodes are what simultaneous file system snapshots contain.
+  await site.kill(...site.ids)
+  const safeEnds = application.notes.acked.map(each => each.at(-1)!.baseOffset + each.at(-1)!.count)
+  for (const each of directories) cpSync(each, `${each}-copy`, { recursive: true })
+  await site.start(...site.ids)
+  await application.continues()
+  await application.loseCluster()
+  for (const each of directories) renameSync(`${each}-copy`, each)
+  await site.start(...site.ids)
+  await site.inSync(...site.ids)
+  await eventually(
+    () => site.logs(),
+    logs => logs.every(({ length }, index) => length >= safeEnds[index]!)
+  )
+  await continueAt(t, site, application.notes, safeOffsets)
 })

@@ -5,9 +5,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { TOPIC } from '../../../scripts/soak/load.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
-import { until } from '../../harness/waiting.ts'
 import { needsUnix } from '../../systems.ts'
-import { moldau } from '../role-nodes.ts'
 import { Application, PARTITIONS, Site } from './site.ts'
 
 test('a disk fails with static voters, a node is replaced, and a disk fails with dynamic voters', async t => {
@@ -70,7 +68,7 @@ test('a majority is down, and is started with its data', async t => {
   const site = await Site.start(t, 3)
   const application = await Application.start(t, site)
   await site.kill(2, 3)
-  await until(async () => /2 of 3 voters are down/.test(await moldau('doctor', '-b', site.brokers.join())))
+  await site.diagnosis(/2 of 3 voters are down/)
   await site.start(2, 3)
   t.strictSame(await application.finish(), [])
 })
@@ -100,5 +98,18 @@ test('the only replica loses its journal, which is put back', async t => {
   renameSync(copy, journal)
   rmSync(join(site.nodes.directory(1), 'records-may-be-lost.txt'))
   await site.start(1)
+  t.strictSame(await application.finish(), [])
+})
+
+test('a frozen node is killed and started again', needsUnix('SIGSTOP'), async t => {
+  const site = await Site.start(t, 3)
+  const application = await Application.start(t, site)
+  await site.inSync(1, 2, 3)
+  site.nodes.freeze(3)
+  await site.diagnosis(/^(error|warning|problem).*(node|broker) 3/im)
+  await site.kill(3)
+  await application.continues()
+  await site.start(3)
+  await site.inSync(1, 2, 3)
   t.strictSame(await application.finish(), [])
 })

@@ -1,11 +1,14 @@
 // The runbooks for a lost majority (docs/troubleshooting/lost-majority.md) and for changed addresses
 // (docs/reference/roles-and-quorum.md).
-import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs'
+
+import { appendFileSync, cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
+import { TOPIC } from '../../../scripts/soak/load.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { eventually, until } from '../../harness/waiting.ts'
+import { withSlashes } from '../../systems.ts'
 import { moldau } from '../role-nodes.ts'
 import { Application, must, Site } from './site.ts'
 
@@ -34,7 +37,7 @@ test('two of three disks are lost', async t => {
   await site.run('topic create lonely -p 3 --replication-factor 1')
 
   await site.loseDisks(2, 3)
-  await until(async () => /voters are down/.test(await moldau('doctor', '-b', site.brokers.join())))
+  await site.diagnosis(/voters are down/)
   await site.kill(1)
   const before = filesIn(nodes.directory(1))
   t.match(await must(...recover, '--dry-run'), /lost nodes \(--lost\): 2, 3;.*lonely +no replica +all records/s)
@@ -136,4 +139,38 @@ test('all controller addresses change at kraft.version 1, and are then swapped',
     )
   }
   t.strictSame(await application.finish(), [])
+})
+
+test('the survivor has two log directories, and records that are only in the object store', async t => {
+  const site = await Site.configure(
+    t,
+    3,
+    `moldau.remote.store=${pathToFileURL(temporaryDirectory())}`,
+    'remote.log.manager.task.interval.ms=200',
+    'log.retention.check.interval.ms=200',
+    'log.initial.task.delay.ms=0'
+  )
+  const { nodes } = site
+  const directories = [nodes.directory(1), `${nodes.directory(1)}-second`]
+  appendFileSync(nodes.file(1), `log.dirs=${directories.map(withSlashes)}\n`)
+  await site.start(1, 2, 3)
+  const application = await Application.start(t, site)
+  t.ok(directories.every(each => readdirSync(each).some(name => name.startsWith(TOPIC))))
+  await site.run(`config set topic:${TOPIC} remote.storage.enable=true segment.ms=1000 local.retention.bytes=1`)
+  const log = directories.map(each => join(each, `${TOPIC}-0`)).find(existsSync)!
+  const segments = () => readdirSync(log).filter(name => name.endsWith('.log'))
+  const untilTiered = (names: string[]) =>
+    until(() => !segments().some(each => names.includes(each)), 'the segments are only in the store')
+  await untilTiered(segments())
+  await site.inSync(1, 2, 3)
+  await site.loseDisks(2, 3)
+  await site.kill(1)
+  t.match(await must('quorum', 'recover', nodes.file(1)), /0 out of sync, 0 without a replica/)
+  await site.start(1)
+  await application.continues()
+  await untilTiered(segments())
+  await site.start(2, 3)
+  await site.inSync(1, 2, 3)
+  t.strictSame(await application.finish(), [])
+  await site.run('store verify')
 })

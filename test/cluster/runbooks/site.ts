@@ -13,7 +13,7 @@ import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { CLI } from '../../harness/processes.ts'
 import { eventually, LIMIT_MS, until } from '../../harness/waiting.ts'
-import { RoleNodes } from '../role-nodes.ts'
+import { moldau, RoleNodes } from '../role-nodes.ts'
 
 export const PARTITIONS = [0, 1, 2]
 const SETTINGS = [
@@ -48,12 +48,17 @@ export class Site {
 
   /** Starts static voters. */
   static async start(t: Test, count: number, ...more: string[]): Promise<Site> {
+    const site = await Site.configure(t, count, ...more)
+    await site.start(...site.ids)
+    return site
+  }
+
+  static async configure(t: Test, count: number, ...more: string[]): Promise<Site> {
     const site = new Site(await RoleNodes.in(temporaryDirectory()), count, more)
     const { nodes, ids, settings } = site
     t.teardown(() => nodes.killAll())
     const voters = `controller.quorum.voters=${ids.map(id => `${id}@${nodes.address(id, 'controller')}`)}`
     for (const id of ids) nodes.configure(id, 'broker,controller', [], voters, ...settings)
-    await site.start(...ids)
     return site
   }
 
@@ -81,6 +86,12 @@ export class Site {
   /** The words of `line` are separated by spaces. */
   run(line: string): Promise<string> {
     return must(...line.split(' '), '-b', this.brokers.join())
+  }
+
+  /** Waits until `moldau doctor` reports this, and returns the matching text. */
+  async diagnosis(pattern: RegExp): Promise<string> {
+    const doctor = () => moldau('doctor', '-b', this.brokers.join())
+    return pattern.exec(await eventually(doctor, text => pattern.test(text)))![0]
   }
 
   /** Waits until each partition has these in-sync replicas. */
