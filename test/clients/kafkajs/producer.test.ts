@@ -332,3 +332,18 @@ test('text is not taken for acks 0 or for no compression', async t => {
   await t.rejects(send({ ...record, compression: 'gzip' as never }), /CompressionTypes/)
   t.equal((await send({ ...record, acks: 'all' as never }))[0]?.baseOffset, '0')
 })
+
+test('a send chooses other partitions if its topic was created again with fewer', async t => {
+  for (const idempotent of [false, true]) {
+    const stage = await new Stage(t, broker).create(5)
+    const { topic } = stage
+    const { send } = await stage.producer({ idempotent })
+    const messages = numbers(30).map(value => ({ key: value, value }))
+    await send({ topic, messages })
+    await stage.admin.deleteTopics({ topics: [topic] })
+    await stage.create(2)
+    const results = await send({ topic, messages })
+    t.strictSame(sorted(await stage.stored()), numbers(30))
+    t.strictSame([...new Set(results.map(each => each.partition))].sort(), [0, 1])
+  }
+})

@@ -80,7 +80,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a group begins added partitions at their end',
     expected: ['nothing-skipped'],
-    changes: [...ONLY_ADDED_PARTITIONS, ...one(GROUPS, 'this.#added.has(group)', 'false')]
+    changes: [...ONLY_ADDED_PARTITIONS, ...one(GROUPS, '&& this.#added.has(group)', '&& false')]
   },
   {
     name: 'kafkajs: the start of a partition without a commit is forgotten',

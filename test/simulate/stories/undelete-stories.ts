@@ -32,14 +32,14 @@ const FEW_PARTITIONS = { 'offsets.topic.num.partitions': 1, 'transaction.state.l
 
 const keptFiles = (node: SimNode): string[] => node.disk.filesUnder(DATA_DIRECTORY).filter(each => /\.kept/.test(each))
 const keptNames = (node: SimNode): string[] => keptTopics(node.services!.metadata.image).map(each => each.name)
-const logOf = (node: SimNode, topic: string) => node.services?.catalog.get({ topic, partition: 0 })
-const recordOf = (courier: Courier, value: string) => ({
+export const logOf = (node: SimNode, topic: string) => node.services?.catalog.get({ topic, partition: 0 })
+export const recordOf = (courier: Courier, value: string) => ({
   key: null,
   value: Buffer.from(value),
   timestamp: Math.floor(courier.room.clock.nowMs())
 })
 
-function remove(courier: Courier, name: string): Promise<void> {
+export function remove(courier: Courier, name: string): Promise<void> {
   return askUntil(
     courier,
     deleteTopics,
@@ -285,7 +285,7 @@ class Mistakes {
     await askUntil(courier, findCoordinator, 3, { key: 'billing' }, each => each.errorCode === ErrorCode.NONE)
     for (let round = 1; round <= 4; round++) {
       await this.#round(round)
-      await this.#whole()
+      await whole(this.#world, courier)
       await this.#checkRecords()
       assert.equal(await this.#position(), round, 'the group has its position')
     }
@@ -306,7 +306,7 @@ class Mistakes {
     let isDeleted = false
     const writing = this.#writeUntil(() => isDeleted)
     const strikesAt = dice.below(3)
-    const faults = strikesAt > 0 ? [this.#strike()] : []
+    const faults = strikesAt > 0 ? [strike(this.#world, courier)] : []
     await pause(courier.room.clock, dice.below(40))
     const isAnswered = await this.#delete()
     isDeleted = true
@@ -316,8 +316,8 @@ class Mistakes {
     this.#outcomes.set(`transaction ${round}`, committed)
     if (dice.below(2) === 0) await this.#reuseName(`orders-${round}`)
     // A request without an answer may still arrive, and would delete the topic again.
-    if (strikesAt === 2 || !isAnswered) await Promise.all(faults).then(() => this.#whole())
-    if (strikesAt !== 1) faults.push(this.#strike())
+    if (strikesAt === 2 || !isAnswered) await Promise.all(faults).then(() => whole(this.#world, courier))
+    if (strikesAt !== 1) faults.push(strike(this.#world, courier))
     const request = { name, topicId: this.#topicId, newName: this.#name }
     for (let tries = 0; ; tries++) {
       const answer = await undelete(courier, courier.anyNode(), request)
@@ -371,36 +371,6 @@ class Mistakes {
     courier.close()
   }
 
-  /** Begins within the next moments, so that it falls between the steps of a deletion or an undelete. */
-  async #strike(): Promise<void> {
-    const { dice, nodes, network } = this.#world
-    const { clock } = this.#courier.room
-    await pause(clock, dice.below(dice.pick([20, 80, 200])))
-    const node = dice.pick(nodes)
-    const fault = dice.pick(['kill', 'power', 'stop', 'all', ...(nodes.length > 1 ? ['wipe', 'isolate', 'pause'] : [])])
-    if (fault === 'kill' || fault === 'wipe') node.kill()
-    else if (fault === 'stop') await node.stop()
-    else if (fault === 'isolate') network.isolate(node.host)
-    else if (fault === 'pause') node.pause()
-    else for (const each of fault === 'all' ? nodes : [node]) each.powerOff()
-    if (fault === 'wipe') node.wipe()
-    await pause(clock, dice.below(dice.pick([500, 25_000])))
-    node.resume()
-    network.healAll()
-    await Promise.all(nodes.filter(each => each.process === null).map(each => each.start()))
-  }
-
-  async #whole(): Promise<void> {
-    const { nodes } = this.#world
-    const isWhole = ({ status, services }: SimNode): boolean =>
-      status === 'up' &&
-      [...services!.metadata.image.topicsById.values()].every(({ partitions }) =>
-        partitions.every(each => each.isr.length === each.replicas.length)
-      )
-    do await pause(this.#courier.room.clock, 3000)
-    while (!nodes.every(isWhole))
-  }
-
   #commit(committedOffset: number): Promise<void> {
     const topics = [{ name: this.#name, partitions: [{ partitionIndex: 0, committedOffset }] }]
     return askUntil(
@@ -439,10 +409,40 @@ class Mistakes {
   }
 }
 
-function valuesIn(batches: Buffer): Map<number, string> {
+export function valuesIn(batches: Buffer): Map<number, string> {
   const values = new Map<number, string>()
   for (let at = 0; at < batches.length; at += 12 + batches.readInt32BE(at + 8)) {
     for (const { offset, value } of decodeRecords(batches, at)) values.set(offset, String(value))
   }
   return values
+}
+
+/** Begins within the next moments, so that it falls between the steps of the next request. */
+export async function strike(world: SimulatedCluster, courier: Courier): Promise<void> {
+  const { dice, nodes, network } = world
+  const { clock } = courier.room
+  await pause(clock, dice.below(dice.pick([20, 80, 200])))
+  const node = dice.pick(nodes)
+  const fault = dice.pick(['kill', 'power', 'stop', 'all', ...(nodes.length > 1 ? ['wipe', 'isolate', 'pause'] : [])])
+  if (fault === 'kill' || fault === 'wipe') node.kill()
+  else if (fault === 'stop') await node.stop()
+  else if (fault === 'isolate') network.isolate(node.host)
+  else if (fault === 'pause') node.pause()
+  else for (const each of fault === 'all' ? nodes : [node]) each.powerOff()
+  if (fault === 'wipe') node.wipe()
+  await pause(clock, dice.below(dice.pick([500, 25_000])))
+  node.resume()
+  network.healAll()
+  await Promise.all(nodes.filter(each => each.process === null).map(each => each.start()))
+}
+
+export async function whole(world: SimulatedCluster, courier: Courier): Promise<void> {
+  const { nodes } = world
+  const isWhole = ({ status, services }: SimNode): boolean =>
+    status === 'up' &&
+    [...services!.metadata.image.topicsById.values()].every(({ partitions }) =>
+      partitions.every(each => each.isr.length === each.replicas.length)
+    )
+  do await pause(courier.room.clock, 3000)
+  while (!nodes.every(isWhole))
 }
