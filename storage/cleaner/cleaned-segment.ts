@@ -23,6 +23,13 @@ export function isCutSince(log: LogState, cuts: number): boolean {
   return log.truncation.isRunning || log.truncation.count !== cuts
 }
 
+/** A copy that filled the disk would make the appends of other logs fail. It may use a part of the reserve, because
+ *  compaction can be the only way to free space. */
+export function takeRoomForCopy(log: LogState, bytes: number): void {
+  if (log.options.diskSpace.takeRoom?.(bytes) === false)
+    throw new MoldauError('ERR_NO_SPACE', 'the disk has too little free space for a copy of the records')
+}
+
 export class CleanedSegment {
   readonly segment: Segment
   /** The end of the last batch that has lost a tombstone or a marker in this segment, or 0. */
@@ -67,6 +74,7 @@ export class CleanedSegment {
 
   #write(): void {
     if (this.#buffers.length === 0) return
+    takeRoomForCopy(this.#log, this.#bufferedBytes)
     this.#log.options.files.writev(this.#fd, this.#buffers, this.segment.writtenBytes)
     this.segment.writtenBytes += this.#bufferedBytes
     this.#buffers = []

@@ -3,7 +3,7 @@ import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, NO_LEADER_EPOCH, sizeInBytes } from '../../protocol/records/batch.ts'
 import { emptyBatch } from '../../protocol/records/empty-batch.ts'
-import { abandoned, CleanedSegment } from '../cleaner/cleaned-segment.ts'
+import { abandoned, CleanedSegment, takeRoomForCopy } from '../cleaner/cleaned-segment.ts'
 import { beingCompacted, beingRewritten } from '../cleaner/holds.ts'
 import { checkpoint } from '../log/checkpoint.ts'
 import type { DamagedRange, Log } from '../log/log.ts'
@@ -157,6 +157,7 @@ function abortedIn({ abortedIndex }: Segment): AbortedTransaction[] {
 
 async function setAside(log: LogState, range: DamagedRange, upto: number): Promise<string> {
   checkCurrent(log, range)
+  takeRoomForCopy(log, upto - range.start.position)
   const { files, openFiles } = log.options
   const { file } = range.segment
   const aside = setAsidePath(files, file.path)

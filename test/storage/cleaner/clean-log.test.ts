@@ -359,3 +359,13 @@ async function cutAt(t: Test, at: number): Promise<boolean> {
   t.strictSame((await contents(reopened)).records, records, `${at}: nor at the next start`)
   return true
 }
+
+test('a compaction without room for its copy leaves the log as it was', async t => {
+  const { log, written, files } = await filled(1)
+  log.state.options.diskSpace.takeRoom = () => false
+  await t.rejects(clean(log), { code: 'ERR_NO_SPACE' })
+  t.strictSame((await contents(log)).records, written)
+  t.notOk(files.readFileSync(`${log.state.segments.at(0)!.file.path}.cleaned`))
+  log.state.options.diskSpace.takeRoom = () => true
+  await t.resolves(clean(log))
+})
