@@ -31,17 +31,20 @@ function noteMember(client: Client, member: { groupId: string; memberId: string 
 /** Each fetcher of a consumer may join by itself. Handled at the same time, these requests would keep replacing each
  *  other until the consumer has no retries left. Apache Kafka handles the requests of a connection in turn. */
 const onJoinGroup = workaround(ROUTES.joinGroup.api, (request, { client, services: { kafkajs }, handle }) =>
-  client.inTurn(request.memberId, async () => {
-    // A Fetch may have told the member to join before its first heartbeat.
-    if (!kafkajs.grownTopics.isEmpty) await kafkajs.startOffsets.store(client)
-    return await askCoordinator(client, ROUTES.joinGroup, request, handle)
-  })
+  client.rejoins.join(request, memberId =>
+    client.inTurn(memberId, async () => {
+      // A Fetch may have told the member to join before its first heartbeat.
+      if (!kafkajs.grownTopics.isEmpty) await kafkajs.startOffsets.store(client)
+      return await askCoordinator(client, ROUTES.joinGroup, { ...request, memberId }, handle)
+    })
+  )
 )
 
 const onSyncGroup = workaround(ROUTES.syncGroup.api, async (request, { client, handle }) => {
   const response = await client.inTurn(request.memberId, () =>
     askCoordinator(client, ROUTES.syncGroup, request, handle)
   )
+  client.rejoins.note(request.groupId, response.errorCode)
   noteMember(client, request, response.errorCode)
   return response
 })

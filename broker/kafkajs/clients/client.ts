@@ -13,6 +13,7 @@ import type { Connection } from '../../net/connection.ts'
 import { PeerLink } from '../../net/peers.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isExpired } from './order-rules.ts'
+import { Rejoins } from './rejoins.ts'
 import type { Stamps } from './stamps.ts'
 import { isInCluster, knowsKafkajs, type Surroundings } from './surroundings.ts'
 import { versionOf } from './versions.ts'
@@ -48,6 +49,7 @@ export class Client {
   /** Set once the connection has served a member of a group. */
   groupId: string | null = null
   memberId = ''
+  readonly rejoins = new Rejoins()
   /** Whether the member takes this broker for its coordinator. */
   isCoordinatedHere = false
   producerId = NO_PRODUCER_ID

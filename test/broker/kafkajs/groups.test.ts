@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { startIn } from '../../../broker/kafkajs/start-offsets.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
+import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { until } from '../../harness/waiting.ts'
 import { Brokers, type Member, SPREAD, toEach, valuesOf } from './fixture.ts'
@@ -156,6 +157,20 @@ test('groups', async t => {
       (await joins).map(each => each.errorCode),
       [0, 0]
     )
+  })
+
+  await t.test('the fetchers of a removed member join as one member', async t => {
+    const request = { groupId: 'removed', sessionTimeoutMs: 60_000, protocolType: 'jobs', protocols: [{ name: 'any' }] }
+    const connection = await brokers.open(brokers.state(CONSUMER_OFFSETS)!.leader)
+    const joinAs = async (memberId: string) => (await connection.send(joinGroup, 5, { ...request, memberId })).memberId
+    const ids = new Set<string>()
+    await joinAs('unknown')
+    for (const removals of [1, 2]) {
+      const given = await Promise.all(['', '', ''].map(joinAs))
+      for (const each of given) ids.add(each)
+      t.equal(ids.size, removals)
+      await connection.send(leaveGroup, 3, { groupId: 'removed', members: [{ memberId: given[0]! }] })
+    }
   })
 
   await t.test('a member gets the offsets of a transaction that is ending', async t => {
