@@ -3,6 +3,7 @@
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
+import { entryOf } from '../backup/stored/folders.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -103,10 +104,12 @@ export class RoleChanges {
     if (partition.leaderEpoch < leaderEpoch || wasFollowing === null) this.resign(partition, leaderEpoch, leaderId)
     await partition.settled
     if (partition.log.isOffline || this.#o.isStopped()) return
-    const following = partition.becomeFollower({ leaderId, leaderEpoch, uncleanEpoch }, this.store)
+    const { topic, partition: index } = partition.topicPartition
+    const copy = entryOf(this.#o.metadata.image, 'compacted', { topicId: partition.topicId, partition: index })
+    const restoredEnd = copy.fillsUpTo ?? 0
+    const following = partition.becomeFollower({ leaderId, leaderEpoch, uncleanEpoch, restoredEnd }, this.store)
     this.store?.checkEpochs(partition)
     this.#o.fetchers?.follow(partition)
-    const { topic, partition: index } = partition.topicPartition
     if (following === wasFollowing) return
     this.#listeners.get(topic)?.followPartition?.(index, partition)
   }

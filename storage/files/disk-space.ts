@@ -102,12 +102,17 @@ export class DiskSpace {
     this.#bytesSinceCheck += bytes
   }
 
-  /** Counts bytes of files that recovery can rebuild. Returns false if they should not be written. */
-  takeRoom(bytes: number): boolean {
+  /** Whether these bytes would leave the part of the reserve that is for metadata and group commits. */
+  hasRoom(bytes: number): boolean {
     const { usage } = this
     if (this.#o.reserveFile?.isSpent) return false
-    const keptBytes = (usage?.reserveBytes ?? 0) * (1 - REBUILDABLE_SHARE)
-    if (usage !== null && usage.freeBytes - this.#bytesSinceCheck - bytes < keptBytes) return false
+    if (usage === null) return true
+    return usage.freeBytes - this.#bytesSinceCheck - bytes >= usage.reserveBytes * (1 - REBUILDABLE_SHARE)
+  }
+
+  /** Counts bytes of copies, and of files that recovery can rebuild. Returns false if they should not be written. */
+  takeRoom(bytes: number): boolean {
+    if (!this.hasRoom(bytes)) return false
     this.note(bytes)
     return true
   }

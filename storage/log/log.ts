@@ -228,6 +228,11 @@ export class Log {
     return this.state.options.diskSpace.isLow
   }
 
+  /** See `DiskSpace.hasRoom`. */
+  hasDiskRoom(bytes: number): boolean {
+    return this.state.options.diskSpace.hasRoom?.(bytes) ?? true
+  }
+
   /** See `DiskSpace.spareBytes`. */
   get spareDiskBytes(): number {
     return this.state.options.diskSpace.spareBytes ?? Number.POSITIVE_INFINITY

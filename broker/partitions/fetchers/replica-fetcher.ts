@@ -455,7 +455,7 @@ export class ReplicaFetcher {
     this.#denials.note('Fetch', answer.errorCode, this.leaderId)
     // If there is no disk space, the records are dropped. The other fields of the response are still applied, because
     // the leader's high watermark, its log start offset or a truncation may free disk space.
-    const isDropped = hasRecords && following.isShortOfRoom
+    const isDropped = hasRecords && !following.admits(answer.records!.length)
     following.answered(position, isDropped ? { ...answer, records: null } : answer)
     if (this.#session.isContinued) {
       if (answer.errorCode !== ErrorCode.NONE) this.#session.set(entry, null)

@@ -41,6 +41,8 @@ export interface FollowingOptions {
   readonly highWatermark: Offset
   /** The leader epoch that the last unclean election began, or -1. */
   readonly uncleanEpoch?: LeaderEpoch
+  /** The records below this offset were restored from the object store. */
+  readonly restoredEnd?: Offset
   /** The `copySource` at the end of the previous epoch. */
   readonly copySource: CopySource | null
   readonly logger: Logger | null
@@ -68,6 +70,8 @@ export class Following {
   #continuation: Continuation | null = null
   #hasEnded = false
   #hasWrongEpoch = false
+  /** The size of the last fetched records if they did not fit on the disk, and otherwise 0. */
+  #awaitedBytes = 0
   #cutting: Promise<void> | null = null
   /** Number of log start offset updates that are not synced to disk yet. */
   #startsUnderWay = 0
@@ -108,8 +112,21 @@ export class Following {
   /** True if the free disk space has fallen below the reserved amount. Ordinary topics may not use the reserved space,
    *  but internal topics may (storage/README.md, rule 8). */
   get isShortOfRoom(): boolean {
-    const { log } = this.#o
-    return !INTERNAL_TOPICS.has(log.topicPartition.topic) && log.isDiskSpaceLow
+    const { log, restoredEnd = 0 } = this.#o
+    const bytes = this.#awaitedBytes
+    if (INTERNAL_TOPICS.has(log.topicPartition.topic)) return false
+    if (log.isDiskSpaceLow) return true
+    if (bytes === 0) return false
+    // Like its leader, a restored partition leaves room for the producers of other topics.
+    return log.logEndOffset < restoredEnd ? log.spareDiskBytes < bytes : !log.hasDiskRoom(bytes)
+  }
+
+  /** Whether fetched records fit on the disk. If not, `isShortOfRoom` stays true until they would. */
+  admits(bytes: number): boolean {
+    this.#awaitedBytes = bytes
+    if (this.isShortOfRoom) return false
+    this.#awaitedBytes = 0
+    return true
   }
 
   /** Returns what to fetch, or null if there is nothing to fetch now. */

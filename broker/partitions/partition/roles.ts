@@ -1,5 +1,5 @@
 // The role of this broker in one partition according to the committed metadata.
-import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { type Partition, RECOVERING } from '../../../replication/metadata/partition.ts'
@@ -24,6 +24,7 @@ export interface FollowerRole {
   readonly leaderEpoch: LeaderEpoch
   /** The leader epoch that the last unclean election began, or -1. */
   readonly uncleanEpoch?: LeaderEpoch
+  readonly restoredEnd?: Offset
 }
 
 export function leaderRole(registered: Partition, image: MetadataImage, replicaLagTimeMaxMs: number): LeaderRole {

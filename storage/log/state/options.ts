@@ -35,6 +35,7 @@ export interface SharedStorage {
     readonly isLow: boolean
     readonly spareBytes?: number
     note?(bytes: number): void
+    hasRoom?(bytes: number): boolean
     takeRoom?(bytes: number): boolean
   }
 }
