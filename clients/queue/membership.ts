@@ -154,7 +154,7 @@ export class Membership {
     const previousId = this.#topicIds.get(topic) ?? topicId
     this.#topicIds.set(topic, topicId)
     if (previousId === topicId) return
-    const message = `topic ${topic} was recreated; unless share.auto.offset.reset is set, its first records may be skipped`
+    const message = `topic ${topic} was recreated; unless the old one is soft-deleted or share.auto.offset.reset is set, its first records may be skipped`
     this.#o.onWarning(new MoldauError('ERR_REQUEST_FAILED', message))
   }
 }

@@ -1,7 +1,7 @@
 // Asks the share coordinator to create and delete the states of a group's partitions. Before each call, the group
 // coordinator commits a record that lists the affected partitions. So after a failure, the group still lists every
 // state that may exist, and assigns no partition that lacks a state.
-import { isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { isStagedName, stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { StateResult } from '../../shares/state/persister.ts'
@@ -54,10 +54,20 @@ function missingStarts(group: ShareGroupState, { topics }: Context): TopicStart[
     const topic = topics.byName.get(name)
     const known = (topic && group.initialized.get(topic.topicId)) ?? []
     if (!topic || known.length >= topic.partitions.length) return []
-    const offsets = new Map(partitionsOf(topic).map(each => [each, known.length > 0 ? 0 : BY_RESET_POLICY]))
+    const start = known.length > 0 || isRecreated(group, topic, topics) ? 0 : BY_RESET_POLICY
+    const offsets = new Map(partitionsOf(topic).map(each => [each, start]))
     for (const partition of known) offsets.delete(partition)
     return [{ topic, offsets }]
   })
+}
+
+/** Whether a new topic has the name of a soft-deleted one that the group has read. All its records are then newer than
+ *  the subscription, and a replacement would take skipped ones for acknowledged. */
+function isRecreated(group: ShareGroupState, { name, topicId }: Topic, topics: Context['topics']): boolean {
+  if (topics.hasTakenOverName(topicId)) return false
+  // The list has the name that a topic had at its initialization.
+  const names = [name, stagedName(name)]
+  return group.lists.initializedTopics.some(each => names.includes(each.topicName) && topics.isKept(each.topicId))
 }
 
 /**

@@ -156,6 +156,23 @@ test('a running queue worker gets each job once', async t => {
   t.equal(seen, 'abc')
 })
 
+test('a running queue worker skips no job of the topic that was created in between', async t => {
+  const { broker, recreate } = await setUp(t, 1, {
+    'group.share.heartbeat.interval.ms': 300,
+    'group.share.min.heartbeat.interval.ms': 300
+  })
+  await broker.produce(topic, ['a'])
+  let seen = ''
+  for await (const job of queue(topic, { group: 'kitchen', bootstrap: broker.bootstrap })) {
+    await job.accept()
+    seen += job.text
+    if (seen !== 'a') break
+    await recreate()
+    await broker.produce(topic, ['b'])
+  }
+  t.equal(seen, 'ab')
+})
+
 test('a restore keeps a transaction that was open in the snapshot, and added partitions', async t => {
   const { broker, remote, texts } = await withStore(t)
   const producer = broker.kafka().producer({ transactionalId: 'shop' })
