@@ -3,7 +3,7 @@
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
-import { entryOf } from '../backup/stored/folders.ts'
+import { restoredEndOf } from '../../replication/metadata/store-state.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -105,8 +105,7 @@ export class RoleChanges {
     await partition.settled
     if (partition.log.isOffline || this.#o.isStopped()) return
     const { topic, partition: index } = partition.topicPartition
-    const copy = entryOf(this.#o.metadata.image, 'compacted', { topicId: partition.topicId, partition: index })
-    const restoredEnd = copy.fillsUpTo ?? 0
+    const restoredEnd = restoredEndOf(this.#o.metadata.image, { topicId: partition.topicId, partition: index })
     const following = partition.becomeFollower({ leaderId, leaderEpoch, uncleanEpoch, restoredEnd }, this.store)
     this.store?.checkEpochs(partition)
     this.#o.fetchers?.follow(partition)

@@ -2,7 +2,7 @@
 // resource type that no client can name, so every release and Kafka's tools can read such a log. The value of an entry is
 // a JSON object with a `sequence`. The entries of a deleted topic stay until its objects are deleted.
 import { NO_REMOTE_LOG, parseRemoteLog, type RemoteLog } from '../../protocol/cluster/remote-log.ts'
-import type { Uuid } from '../../protocol/types.ts'
+import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { ConfigResource } from './delta.ts'
 import type { MetadataImage } from './image.ts'
 
@@ -12,6 +12,8 @@ export const STORE_RESOURCE = 100
 export const OF_CLUSTER = 'cluster'
 /** The name of the entry with a partition's remote log. */
 export const REMOTE_LOG = 'log'
+/** The entry for the backup of a partition that is not tiered. */
+export const BACKUP_COPY = 'backup'
 
 export interface PartitionId {
   readonly topicId: Uuid
@@ -90,4 +92,12 @@ export function restoreOf(image: MetadataImage): Restore | null {
 
 export function restoredOf(image: MetadataImage): (Restore & { readonly finishedMs: number }) | null {
   return JSON.parse(storeEntry(image, OF_CLUSTER, RESTORED) ?? 'null')
+}
+
+/** The offset up to which a restored partition is filled from its backup, or 0. */
+export function restoredEndOf(image: MetadataImage, id: PartitionId): Offset {
+  const text = storeEntry(image, resourceOf(id), BACKUP_COPY)
+  if (text === null) return 0
+  const copy: RemoteLog & { readonly fillsUpTo?: Offset } = parseRemoteLog(text)
+  return copy.fillsUpTo ?? 0
 }

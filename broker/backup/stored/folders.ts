@@ -3,7 +3,13 @@
 import { NO_REMOTE_LOG, parseRemoteLog, type RemoteLog } from '../../../protocol/cluster/remote-log.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { type PartitionId, REMOTE_LOG, resourceOf, storeEntry } from '../../../replication/metadata/store-state.ts'
+import {
+  BACKUP_COPY,
+  type PartitionId,
+  REMOTE_LOG,
+  resourceOf,
+  storeEntry
+} from '../../../replication/metadata/store-state.ts'
 import { namesIn } from '../../../storage/remote/garbage.ts'
 import { TOPICS_FOLDER } from '../../../storage/remote/keys.ts'
 import type { ObjectStore, StoreEntry } from '../../../storage/store/store.ts'
@@ -13,7 +19,7 @@ export type Kind = 'tiered' | 'compacted'
 export const KINDS: readonly Kind[] = ['tiered', 'compacted']
 export const ROOTS: Readonly<Record<Kind, string>> = { tiered: TOPICS_FOLDER, compacted: 'compacted/' }
 /** The names of the entries in the resource of a partition. */
-export const ENTRIES: Readonly<Record<Kind, string>> = { tiered: REMOTE_LOG, compacted: 'backup' }
+export const ENTRIES: Readonly<Record<Kind, string>> = { tiered: REMOTE_LOG, compacted: BACKUP_COPY }
 
 /** The back-up of a partition that is not tiered: a full copy, followed by increments. `uploadedMs` is the time at which
  *  `endOffset` was the last stable offset. */

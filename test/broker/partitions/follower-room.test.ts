@@ -8,16 +8,17 @@ test('a follower waits until a response fits, and restored records get only the 
   const ignore = (): void => {}
   const role = { leaderId: 1, leaderEpoch: 0, highWatermark: 0, copySource: null }
   const listeners = { onHighWatermark: ignore, onLogStart: ignore, onOutdated: ignore, onStepFailed: ignore }
-  const setSpace = (spareBytes: number) =>
-    Object.assign(log.state.options.diskSpace, { spareBytes, hasRoom: (bytes: number) => bytes <= spareBytes + 50 })
+  let spareBytes = 0
+  t.intercept(log, 'spareDiskBytes', { get: () => spareBytes })
+  log.hasDiskRoom = bytes => bytes <= spareBytes + 50
   for (const isRestoring of [false, true]) {
     const restoredEnd = log.logEndOffset + Number(isRestoring)
     const limit = isRestoring ? 100 : 150
     const following = new Following({ log, ...role, restoredEnd, logger: null, store: null, ...listeners })
-    setSpace(100)
+    spareBytes = 100
     t.strictSame([following.admits(limit), following.isShortOfRoom], [true, false])
     t.strictSame([following.admits(limit + 1), following.isShortOfRoom], [false, true])
-    setSpace(101)
+    spareBytes = 101
     t.equal(following.isShortOfRoom, false)
   }
 })
