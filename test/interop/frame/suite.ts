@@ -55,6 +55,8 @@ export class Checks {
   passed = 0
   failed = 0
   skipped = 0
+  /** For the checks that have no limit of their own. */
+  limitMs = 60_000
   readonly #only: string | undefined
 
   constructor(suite: string, only?: string) {
@@ -70,7 +72,7 @@ export class Checks {
   /** Runs one check and returns whether it passed. */
   async check(name: string, body: () => Promise<unknown>, options: CheckOptions = {}): Promise<boolean> {
     if (!this.wants(name)) return true
-    const limitMs = options.limitMs ?? 60_000
+    const limitMs = options.limitMs ?? this.limitMs
     const begin = performance.now()
     let timer: NodeJS.Timeout | undefined
     try {

@@ -9,6 +9,8 @@ import { checkMainJob } from './main-job.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'moldau-main-job-'))
 const checks = new Checks(process.platform)
+// In an emulator, each command takes seconds to start.
+checks.limitMs = 180_000
 await checkMainJob(scratch, checks, process.argv[2])
 if (checks.failed === 0) removeTemporaryDirectory(scratch)
 else console.log(`# files kept in ${scratch}`)
