@@ -1,11 +1,13 @@
 // Kafka's tools change the voters of a moldau cluster. In the full test run, Apache Kafka and moldau also use each
 // other's directories at kraft.version 1.
+
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
 import type { ToolName, Tools } from '../../../scripts/kafka/tools.ts'
 import { moldau, RoleNodes } from '../../cluster/role-nodes.ts'
+import { checkHealth } from '../frame/health.ts'
 import { type Checks, type Suite, until } from '../frame/suite.ts'
 import { dump, filesOf } from '../java/files.ts'
 import { noTools } from '../java/tools.ts'
@@ -29,7 +31,14 @@ export const voters: Suite = {
 
 async function checkTools(nodes: RoleNodes, tools: Tools, checks: Checks): Promise<void> {
   const ids = [1, 2, 3, 4]
-  for (const id of ids) nodes.configure(id, id === 4 ? 'broker' : 'controller', [1], SNAPSHOTS)
+  for (const id of ids)
+    nodes.configure(
+      id,
+      id === 4 ? 'broker' : 'controller',
+      [1],
+      SNAPSHOTS,
+      `moldau.http.listener=${nodes.address(id, 'http')}`
+    )
   await Promise.all(ids.map(id => nodes.start(id)))
   const broker = `--bootstrap-server ${nodes.address(4, 'broker')}`
   const controller = `--bootstrap-controller ${nodes.address(2, 'controller')}`
@@ -52,6 +61,9 @@ async function checkTools(nodes: RoleNodes, tools: Tools, checks: Checks): Promi
     assert.match(await quorum(`${controller} describe --status`), /CurrentVoters:(.*"directoryId".*CONTROLLER:){3}/)
     assert.match(await quorum(`${broker} describe --replication`), /Leader.*Follower.*Follower.*Observer/s)
   })
+  // The next check leaves an even number of voters and a registered node that is down.
+  const httpAddresses = ids.map(id => nodes.address(id, 'http'))
+  await checkHealth({ bootstrap: nodes.address(4, 'broker'), httpAddresses }, nodes.home, checks)
   await checks.check('kafka-metadata-quorum removes the leader', async () => {
     const directoryId = /directory.id=(.*)/.exec(readFileSync(join(nodes.directory(1), 'meta.properties'), 'utf8'))?.[1]
     await quorum(`${broker} remove-controller --controller-id 1 --controller-directory-id=${directoryId}`)

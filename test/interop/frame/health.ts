@@ -29,10 +29,15 @@ const PATIENCE_MS = 10_000
 const SETTLING = { limitMs: 12_000, pauseMs: 2000 }
 
 export async function checkHealth(cluster: Monitored, scratch: string, checks: Checks): Promise<void> {
-  await checks.check('doctor has no warning', () => expectNone(() => warningsOf(cluster)))
+  await checks.check('doctor has no warning', () => expectNoWarning(cluster))
   if (cluster.httpAddresses.length === 0) return
   if (which('promtool') === undefined) return checks.skip('no alert fires', missingTool('promtool'))
   await checks.check('no alert fires', () => expectNone(() => firingAlerts(cluster.httpAddresses, scratch)))
+}
+
+/** For a cluster that exists only within one check. */
+export function expectNoWarning(cluster: Monitored): Promise<void> {
+  return expectNone(() => warningsOf(cluster))
 }
 
 /** For groups that a check puts into trouble on purpose. The rest of the cluster is still checked. */

@@ -1,5 +1,6 @@
 // Upgrades a cluster of release 0.3.0 node by node while its mirrors copy a few records a second. With mixed versions, each
 // command works, or names the node to upgrade and changes nothing. Node 1 goes last, because it follows the source's topics.
+
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import type { MirrorStatus } from '../../../clients/admin/mirror/status.ts'
@@ -17,6 +18,7 @@ import { eventually } from '../../harness/waiting.ts'
 import { notBuilt } from '../../missing-tools.ts'
 import { programOf, RELEASES } from '../frame/cache.ts'
 import { createTopics } from '../frame/cluster-requests.ts'
+import { checkHealth } from '../frame/health.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 
 const RELEASED = programOf(RELEASES['0.3.0'])
@@ -47,6 +49,7 @@ export const mirrorUpgrade: Suite = {
     const writers = new Map(TOPICS.map(topic => [topic, startWriter(remote, topic)]))
     try {
       await play({ source, standby, released, current, first, last, writers }, checks)
+      await checkHealth({ bootstrap: current.bootstrap, httpAddresses: [] }, scratch, checks)
     } finally {
       await Promise.allSettled(Array.from(writers.values(), stop => stop()))
       remote.close()

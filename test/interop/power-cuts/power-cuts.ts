@@ -1,7 +1,9 @@
 // The file system of a single broker loses power. No other replica can make up for a missing fsync.
+
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Disks, whyNoDisks } from '../frame/disks.ts'
+import { expectNoWarning } from '../frame/health.ts'
 import type { Node, Suite } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
 import { Ledger } from './ledger.ts'
@@ -89,6 +91,7 @@ async function play(scene: (stage: Stage) => Promise<void>, folder: string, disk
       await node.start()
       await ledger.verify()
     }
+    await expectNoWarning(broker)
   } finally {
     await broker.kill()
   }

@@ -17,6 +17,7 @@ import { Notes } from '../../../scripts/soak/load.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
 import { eventually } from '../../harness/waiting.ts'
+import type { Monitored } from '../frame/health.ts'
 import { Silences } from '../frame/silences.ts'
 import type { SecuringNode } from './securing-settings.ts'
 
@@ -34,6 +35,7 @@ export class Stage {
   readonly password: string = randomUUID()
   /** How the operator reaches the cluster: on the open ports until `logInAsAdmin` is called. */
   #operator: { readonly watch: Watch; readonly places: readonly Place[]; readonly flags: readonly string[] }
+  monitored: Monitored
 
   static async create(directory: string): Promise<Stage> {
     const layout = await layOutAnywhere({ directory, brokers: NODES })
@@ -61,6 +63,7 @@ export class Stage {
       onFailed: (nodeId, reason) => this.notes.wrong.push(`node ${nodeId} ended by itself: ${reason}`)
     })
     this.#operator = { watch: this.cluster.watch, places: nodes, flags: ['-b', this.cluster.bootstrap] }
+    this.monitored = { bootstrap: this.cluster.bootstrap, httpAddresses: [] }
   }
 
   makeCertificates(): Promise<void> {
@@ -81,6 +84,7 @@ export class Stage {
     const places = this.nodes.map(each => ({ ...each, port: each.loginPort }))
     this.#operator.watch.close()
     this.#operator = { watch: new Watch(network), places, flags: ['--config', file] }
+    this.monitored = { bootstrap: this.#loginServers.join(), httpAddresses: [], network }
     await this.inSync()
   }
 

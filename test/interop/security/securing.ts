@@ -1,5 +1,6 @@
 // Turns an open cluster into one with TLS, logins and ACLs in three rolling restarts, while kafkajs produces and
 // consumes. No acknowledged record is lost. The steps are those of docs/running/secure-running-cluster.md.
+
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { Partitioners } from 'kafkajs'
@@ -7,6 +8,7 @@ import { isFree } from '../../../clients/launch/processes/free-ports.ts'
 import { checkCopies, checkPartition } from '../../../scripts/soak/check.ts'
 import { GROUP, TOPIC } from '../../../scripts/soak/load.ts'
 import { eventually } from '../../harness/waiting.ts'
+import { checkHealth } from '../frame/health.ts'
 import { read } from '../frame/kafkajs-client.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { Application } from './securing-load.ts'
@@ -62,6 +64,7 @@ async function secureUnderLoad(stage: Stage, open: Application, secured: Applica
     }
     if (!(await checks.check(name, measured, { limitMs: STEP_LIMIT_MS }))) return
   }
+  await checkHealth(stage.monitored, stage.secrets, checks)
   await checks.check('no acknowledged record is lost, the group reads everything, and all replicas are equal', () =>
     expectAllRecords(stage, secured)
   )

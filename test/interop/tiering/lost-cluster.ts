@@ -1,5 +1,6 @@
 // Three nodes under transactional load are killed and lose their disks. Three new ones are restored from MinIO, by a
 // command that is killed once.
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -13,6 +14,7 @@ import { end, launch, run } from '../../../scripts/kafka/process.ts'
 import { optionsOf, QUICK } from '../../broker/backup/fixture.ts'
 import { TransactionalLoad, UNDER_LOAD } from '../../broker/backup/transactional-load.ts'
 import { CLI } from '../../harness/processes.ts'
+import { expectNoWarning } from '../frame/health.ts'
 import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
@@ -71,6 +73,7 @@ async function loseAndRestore(folder: string, load: Load, own: Readonly<Record<s
     const report = JSON.parse(stdout)
     assert.equal(report.state, 'finished')
     await load.check(remote, report.isChanged ? report : preview, cluster.bootstrap)
+    await expectNoWarning(cluster)
   } finally {
     for (const ending of endings.reverse()) await ending()
   }
