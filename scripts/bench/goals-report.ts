@@ -43,6 +43,10 @@ export const LIMITS: readonly Limit[] = [
       { row, figure: 'cpu', subject: PAGE_CACHE, against: FLOOR, is: '<=', limit }
     ]
   ),
+  ...Object.entries({ 'produce-100p': 0.85, 'produce-1000p': 1.1 }).flatMap(([row, limit]) => [
+    ofKafka(row, 'rate', limit),
+    ofKafka(row, 'cpu', 0.8)
+  ]),
   { ...ofKafka('produce-zstd', 'rate', 1), subject: PAGE_CACHE },
   absolute('one-busy', 'manyByOne', 1.2),
   absolute('partitions-10k', 'restartMs', 1000),

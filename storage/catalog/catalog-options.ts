@@ -91,6 +91,8 @@ export interface CatalogOptions {
   readonly segmentLimit?: MemoryLimit
   /** moldau.log.journal.bytes; 0 or absent: no journal is written. */
   readonly journalBytes?: number
+  /** How much of the journal a replay keeps in memory. Only tests set it. */
+  readonly replayBytes?: number
   /** Whether the journal's syncs may block the event loop while the disk is quick. */
   readonly mayBlockOnSync?: boolean
   readonly openFilesMax?: number

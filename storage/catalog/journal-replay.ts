@@ -9,15 +9,17 @@ import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { BATCH_HEADER_BYTES, baseOffset, crc, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
-import type { Files } from '../files/files.ts'
+import { allSynced, type Files } from '../files/files.ts'
 import { Limiter } from '../files/limiter.ts'
-import { type Entry, isDamaged, liveEntries, type Place } from '../journal/format.ts'
+import type { Entry, Place } from '../journal/format.ts'
 import { deleteJournal, type FoundFile, findJournal } from '../journal/journal-directory.ts'
+import { JournalContent } from '../journal/live-entries.ts'
 import { filePath } from '../log/segments/file-names.ts'
 import { positionsIn } from '../log/segments/scan.ts'
-import { replaceByCopy } from '../log/segments/segment-files.ts'
+import { copyBytes, replaceByCopy } from '../log/segments/segment-files.ts'
 import { setAsidePath } from '../log/state/set-aside.ts'
 import { isValidBatch } from '../log/state/walk.ts'
+import { readBack } from '../log/write/read-back.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { differInOneBit } from './directory/checkpoints.ts'
 import { parseDirectoryName, takeStock } from './directory/partition-names.ts'
@@ -27,8 +29,10 @@ import { asFailure } from './directory-failure.ts'
 
 /** Number of logs that are restored concurrently. */
 const AT_ONCE = 16
+/** How much of the journal is in memory at once. */
+const PART_BYTES = 32 * 1024 * 1024
 
-export interface ReplayOptions extends Pick<CatalogOptions, 'files' | 'clock' | 'onEvent'> {
+export interface ReplayOptions extends Pick<CatalogOptions, 'files' | 'clock' | 'onEvent' | 'replayBytes'> {
   readonly directory: string
   readonly directoryId: Uuid
   /** The entries of the log directory. */
@@ -71,13 +75,17 @@ interface Outcome {
   /** The number of bytes that the segment files had lost. */
   restoredBytes: number
   readonly skips: Skip[]
+  readonly topicId: Uuid | null
+  /** The segment files that have entries, with the ranges of positions that were written. */
+  readonly files: Map<string, [from: number, upto: number][]>
 }
 
 export async function replayJournal(o: ReplayOptions): Promise<void> {
   const { files, directory } = o
   const { own, foreign, lack } = findJournal(files, directory, o.directoryId)
-  const outcomes = await restoreLogs(o, own)
-  const damaged = own.find(each => isDamaged(each.bytes))
+  const content = new JournalContent(own)
+  const outcomes = await restoreLogs(o, content)
+  const damaged = own.find(each => content.isDamaged(each))
   const loss = lack ?? (damaged ? `${damaged.name} is corrupt` : null)
   const skipped = outcomes.filter(each => each.skips.length > 0)
   const short = skipped.filter(each => each.skips.some(skip => skip.reason !== SKIPPED.otherTopic))
@@ -98,22 +106,40 @@ function journaledLogs(names: readonly string[]): string[] {
 }
 
 /** Keeps a copy of a journal file in the log directory, where Kafka ignores it. */
-async function setAside({ files, directory, onEvent }: ReplayOptions, { name, bytes }: FoundFile): Promise<void> {
-  if (liveEntries([bytes]).size === 0 && !isDamaged(bytes)) return
-  const file = setAsidePath(files, path.join(directory, path.basename(name)))
-  await files.writeFileAtomically(file, bytes)
+async function setAside({ files, directory, onEvent }: ReplayOptions, found: FoundFile): Promise<void> {
+  const content = new JournalContent([found])
+  if (content.parts(1).next().done && !content.isDamaged(found)) return
+  const file = setAsidePath(files, path.join(directory, path.basename(found.name)))
+  const fd = files.open(path.join(directory, found.name), 'read')
+  await copyBytes(files, fd, { from: 0, upto: found.sizeInBytes }, file).finally(() => files.close(fd, true))
+  await files.syncDirectory(directory)
   onEvent('warn', 'journal-set-aside', { file })
 }
 
-async function restoreLogs(o: ReplayOptions, journal: readonly FoundFile[]): Promise<Outcome[]> {
-  const { directory, onEvent } = o
-  const live = [...liveEntries(journal.map(each => each.bytes))]
-  const slots = new Limiter(AT_ONCE, { clock: o.clock })
-  const results = await Promise.allSettled(live.map(([name, entries]) => slots.run(() => restoreLog(o, name, entries))))
-  const outcomes = results.map(result => {
-    if (result.status === 'rejected') throw result.reason
-    return result.value
-  })
+/** Waits for all work, also after a failure, because each failed sync has to be recorded. */
+async function forEach<T>(
+  { clock }: ReplayOptions,
+  items: Iterable<T>,
+  work: (item: T) => Promise<void>
+): Promise<void> {
+  const slots = new Limiter(AT_ONCE, { clock })
+  await allSynced(Array.from(items, item => slots.run(() => work(item))))
+}
+
+async function restoreLogs(o: ReplayOptions, content: JournalContent): Promise<Outcome[]> {
+  const { files, directory, onEvent } = o
+  const byName = new Map<string, Outcome>()
+  for (const part of content.parts(o.replayBytes ?? PART_BYTES)) {
+    await forEach(o, part, async ([name, entries]) => {
+      if (!byName.has(name)) {
+        const topicId = await topicIdIn(files, path.join(directory, name))
+        byName.set(name, { name, topicId, restoredBytes: 0, skips: [], files: new Map() })
+      }
+      await restoreEntries(o, byName.get(name)!, entries)
+    })
+  }
+  const outcomes = [...byName.values()]
+  await forEach(o, outcomes, outcome => makeDurable(o, outcome))
   for (const { name, skips } of outcomes) {
     for (const skip of skips) onEvent('warn', 'journal-entries-skipped', { directory, partition: name, ...skip })
   }
@@ -124,35 +150,43 @@ async function restoreLogs(o: ReplayOptions, journal: readonly FoundFile[]): Pro
   return outcomes
 }
 
-async function restoreLog(o: ReplayOptions, name: string, entries: readonly Entry[]): Promise<Outcome> {
+async function restoreEntries(o: ReplayOptions, outcome: Outcome, entries: readonly Entry[]): Promise<void> {
   const { files } = o
-  const directory = path.join(o.directory, name)
-  const outcome: Outcome = { name, restoredBytes: 0, skips: [] }
-  const note = ({ batches, endOffset }: Run, result: number | SkipReason): void => {
-    if (typeof result === 'number') outcome.restoredBytes += result
-    else outcome.skips.push({ reason: result, baseOffset: baseOffset(batches[0]!, 0), endOffset })
+  const { topicId, skips } = outcome
+  const directory = path.join(o.directory, outcome.name)
+  const skip = ({ batches, endOffset }: Run, reason: SkipReason): void => {
+    const first = baseOffset(batches[0]!, 0)
+    const earlier = skips.at(-1)?.endOffset === first && skips.at(-1)?.reason === reason ? skips.pop() : undefined
+    skips.push({ reason, baseOffset: earlier?.baseOffset ?? first, endOffset })
   }
-  const topicId = await topicIdIn(files, directory)
   const isOurs = (entry: Entry): boolean =>
     entry.topicId === null || topicId === null || entry.topicId === topicId || differInOneBit(entry.topicId, topicId)
   for (const runs of runsBySegment(entries.filter(entry => !isOurs(entry))).values()) {
-    for (const run of runs) note(run, SKIPPED.otherTopic)
+    for (const run of runs) skip(run, SKIPPED.otherTopic)
   }
   for (const [segmentBase, runs] of runsBySegment(entries.filter(isOurs))) {
     const file = filePath(directory, segmentBase, 'log')
     if (files.sizeOf(file) === null) {
-      for (const run of runs) note(run, SKIPPED.noSegment)
+      for (const run of runs) skip(run, SKIPPED.noSegment)
       continue
     }
+    const written = outcome.files.get(file) ?? []
+    outcome.files.set(file, written)
     const fd = files.open(file, 'write')
     try {
-      for (const run of runs) note(run, await restoreRun(o, file, fd, run))
-      await makeDurable(o, name, file, fd)
+      for (const run of runs) {
+        const result = await restoreRun(o, file, fd, run)
+        if (typeof result !== 'number') skip(run, result)
+        else if (result > 0) {
+          outcome.restoredBytes += result
+          const from = run.end - result
+          written.push([written.at(-1)?.[1] === from ? written.pop()![0] : from, run.end])
+        }
+      }
     } finally {
       files.close(fd, true)
     }
   }
-  return outcome
 }
 
 /** Null if the topic id is unknown. A damaged partition.metadata is reported when the log is opened. */
@@ -163,15 +197,30 @@ function topicIdIn(files: Files, directory: string): Promise<Uuid | null> {
   })
 }
 
-/** The file needs a sync even if it was complete: after the end of a process, its data may be only in the page cache. */
-async function makeDurable({ files, suspects }: ReplayOptions, name: string, file: string, fd: number): Promise<void> {
-  if (suspects.has(name)) {
-    await replaceByCopy(files, file, fd, files.sizeOf(file) as number)
-    await files.syncDirectory(path.dirname(file))
-    return
+/** A file needs a sync even if it was complete: after the end of a process, its data may be only in the page cache. */
+async function makeDurable(o: ReplayOptions, { name, files: written }: Outcome): Promise<void> {
+  const { files, suspects } = o
+  for (const [file, ranges] of written) {
+    const fd = files.open(file, 'write')
+    try {
+      if (suspects.has(name)) {
+        await replaceByCopy(files, file, fd, files.sizeOf(file) as number)
+        await files.syncDirectory(path.dirname(file))
+        continue
+      }
+      await markingFailure(o, name, async () => {
+        await files.fdatasync(fd)
+        for (const [from, upto] of ranges) await readBack(files, fd, file, from, upto)
+      })
+    } finally {
+      files.close(fd, true)
+    }
   }
+}
+
+async function markingFailure({ suspects }: ReplayOptions, name: string, sync: () => Promise<void>): Promise<void> {
   try {
-    await files.fdatasync(fd)
+    await sync()
   } catch (error) {
     const { topic, partition } = parseDirectoryName(name) as TopicPartition
     await suspects.mark({ topic, partition, durableEndOffset: 0, reason: asFailure(error).message })

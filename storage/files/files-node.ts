@@ -4,6 +4,7 @@
 // threads and are divided into slices, so that syncs do not wait long for consumers that read old records. When the
 // process has no file descriptor left, idle files are closed, then spare descriptors are released. Otherwise this
 // shortage would look like a broken disk.
+
 import fs from 'node:fs'
 import { release, tmpdir } from 'node:os'
 import path from 'node:path'
@@ -11,8 +12,10 @@ import { performance } from 'node:perf_hooks'
 import { promisify } from 'node:util'
 import { countedBlockBytes, fragmentBytes } from './block-size.ts'
 import { FEW_DESCRIPTORS } from './descriptors.ts'
+import { openDirect, type PoolCall } from './direct-writes.ts'
 import {
   type BlockingSyncs,
+  type DirectFile,
   type DiskUsage,
   type FileStat,
   type Files,
@@ -254,23 +257,34 @@ export class NodeFiles implements Files {
   }
 
   fdatasync(fd: number, urgent = false): Promise<void> {
+    if (urgent) return this.#syncUrgently(this.#paths.get(fd) ?? `file ${fd}`, done => this.#calls.fdatasync(fd, done))
+    return new Promise((resolve, reject) => {
+      const sync = { fd, pending: this.syncTimes.begin(), resolve, reject }
+      if (this.#syncs < this.#syncsMax) this.#startSync(sync)
+      else this.#waiting.push(sync)
+    })
+  }
+
+  #syncUrgently(file: string, call: PoolCall): Promise<void> {
     return new Promise((resolve, reject) => {
       const pending = this.syncTimes.begin()
-      if (urgent) {
-        const idleBeforeMs = performance.nodeTiming.idleTime
-        const isCrowded = this.#syncs > 0
-        this.#urgentSyncs++
-        this.#calls.fdatasync(fd, error => {
-          this.#urgentSyncs--
-          const ms = this.syncTimes.end(pending)
-          if (error) return reject(this.#failure('sync', fd, error))
-          this.blockingSyncs.credit.ranInPool(ms)
-          this.syncSpeed.add(ms, performance.nodeTiming.idleTime - idleBeforeMs, isCrowded)
-          resolve()
-        })
-      } else if (this.#syncs < this.#syncsMax) this.#startSync({ fd, pending, resolve, reject })
-      else this.#waiting.push({ fd, pending, resolve, reject })
+      const idleBeforeMs = performance.nodeTiming.idleTime
+      const isCrowded = this.#syncs > 0
+      this.#urgentSyncs++
+      call(error => {
+        this.#urgentSyncs--
+        const ms = this.syncTimes.end(pending)
+        if (error) return reject(storageFailure('sync', file, error))
+        this.blockingSyncs.credit.ranInPool(ms)
+        this.syncSpeed.add(ms, performance.nodeTiming.idleTime - idleBeforeMs, isCrowded)
+        resolve()
+      })
     })
+  }
+
+  openDirect(file: string): DirectFile | null {
+    if (process.platform !== 'linux' || this.skipsSyncs || this.#hasSpares) return null
+    return openDirect(file, call => this.#syncUrgently(file, call))
   }
 
   #syncBlocking(fd: number): void {

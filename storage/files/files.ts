@@ -47,6 +47,14 @@ export interface OverlappingSyncs {
   fdatasync(fd: number): Promise<void>
 }
 
+/** A file that is written without the page cache. No other write or sync of the file may run at the same time. */
+export interface DirectFile {
+  /** Fills the last page with zeros, and resolves with true when the bytes are durable. With false, they have to be written
+   *  in the usual way. A rejection counts as a failed sync. `position` is the start of a page. */
+  write(bytes: Uint8Array, position: number): Promise<boolean>
+  close(): void
+}
+
 /** When it is cheaper for a slow disk to write bytes twice than to sync one more file. */
 export interface WriteSizes {
   /** Always up to this size. */
@@ -83,6 +91,8 @@ export interface Files {
   readonly syncSpeed: SyncSpeed
   /** Absent if a failed write might be reported to the wrong one of several syncs. */
   readonly overlappingSyncs?: OverlappingSyncs | undefined
+  /** Null if the system cannot do that. The file must exist. */
+  openDirect?(path: string): DirectFile | null
   /** Absent on real disks. Simulated disks have smaller sizes, as their records do. */
   readonly writeSizes?: WriteSizes | undefined
   /** True if syncs do not reach the drive, because the data need not outlive the process. */

@@ -15,6 +15,8 @@ export interface OpenFile extends Linked<OpenFile> {
   pins: number
   /** The period of OpenFiles in which the file was used last. */
   usedIn?: number
+  /** Set when the file is closed because it is idle. Its owner may reset it. */
+  wasEvicted?: boolean
   /** Called when the file was closed because it was idle. Data that is cached for the file can then be released too. */
   readonly onIdle: () => void
 }
@@ -161,6 +163,7 @@ export class OpenFiles {
 
   #evict(file: OpenFile): void {
     this.close(file, true)
+    file.wasEvicted = true
     file.onIdle()
   }
 

@@ -1,7 +1,7 @@
 // The files of a broker. An operation that fails for lack of space is tried again after the reserve file of its log
 // directory has given up space (reserve-file.ts). A sync is never tried again.
 import path from 'node:path'
-import { type DiskUsage, type FileStat, type Files, isOutOfSpace, type OpenMode } from './files.ts'
+import { type DirectFile, type DiskUsage, type FileStat, type Files, isOutOfSpace, type OpenMode } from './files.ts'
 import { ReserveFile } from './reserve-file.ts'
 import type { Sendfile } from './sendfile.ts'
 
@@ -108,6 +108,10 @@ export class ReservingFiles implements Files {
       if (isOutOfSpace(error)) await this.#files.unlink(`${file}.tmp`).catch(() => {})
       throw error
     }
+  }
+
+  openDirect(file: string): DirectFile | null {
+    return this.#files.openDirect?.(file) ?? null
   }
 
   onShortage(relieve: () => boolean): void {

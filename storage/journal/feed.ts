@@ -2,12 +2,17 @@
 // since its last sync round began. Invariant: a commit gets these batches only if they directly follow, in the same
 // file, bytes that are durable in that file or are in an earlier commit. A replay ends at a missing commit, so it never
 // finds a gap before an entry.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import { crc } from '../../protocol/records/batch.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import { type CommitEncoder, type LogName, type Place, TOPIC_ID_BYTES } from './format.ts'
 import type { Journal, Source } from './journal.ts'
+import { LOG_BYTES_MAX } from './size-policy.ts'
+
+/** Smaller writes are copied, because each of them would keep a large slab of the memory pool from being reused. */
+const HELD_BYTES_MIN = 8 * 1024
 
 /** The log's writer, as the feed sees it. */
 export interface FeedOwner {
@@ -29,7 +34,7 @@ export class Feed implements Source {
   /** Where the copied batches begin. Null if there are none. */
   #first: Place | null = null
   #copies: Buffer[] = []
-  /** Keeps the memory of medium writes, which are in `#copies` themselves. */
+  /** Keeps the memory of larger writes, which are in `#copies` themselves. */
   #holds: Holds | null = null
   #copiedBytes = 0
   #writtenEnd: Offset = 0
@@ -43,8 +48,8 @@ export class Feed implements Source {
   #isWaiting = false
   /** The number of unacknowledged commits with an entry of this log. */
   #openCommits = 0
-  journaledBytes = 0
-  journaledEntries = 0
+  /** The size of the entries since a sync of the segments began or was asked for. */
+  #journaledBytes = 0
 
   constructor(journal: Journal, name: string, topicId: Uuid | null, owner: FeedOwner) {
     this.#journal = journal
@@ -61,6 +66,11 @@ export class Feed implements Source {
   /** True if the journal has entries of this log, or is about to get one. */
   get isInJournal(): boolean {
     return this.isSubmitted || this.#entriesEnd !== null
+  }
+
+  /** False if the log has changes that only a sync of its segments makes durable. */
+  get hasAllChanges(): boolean {
+    return !this.#isIncomplete
   }
 
   /** True while a start would still restore entries that were released. */
@@ -90,8 +100,7 @@ export class Feed implements Source {
       this.needsSegmentSync()
       return
     }
-    // Small batches are copied, because each of them would keep a large slab of the memory pool from being reused.
-    if (sizeInBytes <= smallBytes) this.#copies.push(Buffer.concat(batches, sizeInBytes))
+    if (sizeInBytes <= Math.min(smallBytes, HELD_BYTES_MIN)) this.#copies.push(Buffer.concat(batches, sizeInBytes))
     else this.#hold(batches)
     this.#first ??= place
     this.#copiedBytes += sizeInBytes
@@ -116,7 +125,7 @@ export class Feed implements Source {
   segmentSyncBegan(): void {
     this.#dropCopies()
     this.#isIncomplete = false
-    this.journaledBytes = this.journaledEntries = 0
+    this.#journaledBytes = 0
   }
 
   /** Called after a truncation. The batch before the next write is then unknown. */
@@ -154,8 +163,7 @@ export class Feed implements Source {
     if (this.#first === null) return null
     commit.addBatches(this.#name, this.#first, this.#writtenEnd, this.#copies, this.#copiedBytes)
     this.#entriesEnd = this.#writtenEnd
-    this.journaledBytes += this.#copiedBytes
-    this.journaledEntries++
+    this.#journaledBytes += this.#copiedBytes
     this.#isWaiting = false
     this.#openCommits++
     this.#dropCopies()
@@ -165,6 +173,8 @@ export class Feed implements Source {
   committed(end: Offset): void {
     this.#openCommits--
     this.#owner.onCommitted(end)
+    // The log reports a failure itself.
+    if (this.#journaledBytes >= LOG_BYTES_MAX) this.syncSegments().catch(() => {})
   }
 
   declined(): void {
@@ -179,6 +189,7 @@ export class Feed implements Source {
   }
 
   syncSegments(): Promise<unknown> {
+    this.#journaledBytes = 0
     return this.#entriesEnd === null ? Promise.resolve() : this.#owner.flush()
   }
 

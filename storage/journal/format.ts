@@ -8,7 +8,8 @@
 //             for the kind `batches` also: topic id (16), base offset of the segment (8), position in its file (8),
 //             size (4) and checksum (4) of the batch before that position, size of the batches (4), batches
 //
-// A commit follows the previous one directly, or begins on a new page if that one was not yet durable.
+// A commit follows the previous one directly, or begins on a new page if that one was not yet durable, or if
+// one of the two was written without the page cache.
 //
 // Version 2, which moldau 0.3 writes, lacks the two numbers: each commit was durable before the next was written.
 // Version 1, which moldau 0.2.0 writes, also has no owner and no topic ids.
@@ -18,7 +19,7 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { int64, putInt64 } from '../../protocol/records/batch.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
-import type { Offset, Uuid } from '../../protocol/types.ts'
+import { type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 
 export const HEADER_BYTES = 24
 export const OWNER_BYTES = 24
@@ -30,6 +31,9 @@ const VERSION = 3
 const COMMIT_HEADER_BYTES = SALT_BYTES + 8
 const NUMBERS_BYTES = 8
 const ENTRIES_AT = COMMIT_HEADER_BYTES + NUMBERS_BYTES
+const PIECE_BYTES = 4 * 1024 * 1024
+/** More than the releases of 100,000 logs. A larger size is from a torn commit. */
+const COMMIT_BYTES_MAX = 64 * 1024 * 1024
 const BATCHES = 1
 const RELEASE = 2
 /** The size of an entry without its name and its batches, at most. */
@@ -151,102 +155,93 @@ function versionOf(file: Buffer): number {
   return file.readUInt32BE(4)
 }
 
-/** Whether the file has lost bytes that were synced: its header, or a commit that a later one knew to be durable. A crash
- *  cannot do that, because the header lies within one sector. */
-export function isDamaged(file: Buffer): boolean {
-  if (generationOf(file) === null) return file.subarray(0, HEADER_BYTES).some(byte => byte !== 0)
-  return contentOf(file).isDamaged
+/** A journal file. */
+export interface JournalBytes {
+  readonly sizeInBytes: number
+  /** The result is shorter at the end of the file, and stays valid. */
+  read(position: number, length: number): Buffer
 }
 
-interface Content {
-  /** The entries of each valid commit. */
-  readonly commits: readonly Buffer[]
-  /** The commits from this index on follow one that a crash has lost, so they were never acknowledged. */
-  readonly unacknowledgedFrom: number
-  readonly isDamaged: boolean
+export interface Commit {
+  readonly version: number
+  /** The number of valid commits before it. */
+  readonly index: number
+  /** The distance from the previous valid commit, or from the header. */
+  readonly gapBytes: number
+  /** Null before version 3. */
+  readonly numbers: { readonly earlier: number; readonly durable: number } | null
+  readonly entries: Buffer
 }
 
-function contentOf(file: Buffer): Content {
-  const found = [...commitsOf(file)]
-  if (versionOf(file) < 3) return { commits: found, unacknowledgedFrom: found.length, isDamaged: hasGap(file, found) }
-  const missing = found.findIndex((commit, index) => commit.readUInt32BE(0) !== index)
-  const isDamaged = missing >= 0 && found.at(-1)!.readUInt32BE(4) > missing
-  return {
-    commits: found.map(commit => commit.subarray(NUMBERS_BYTES)),
-    unacknowledgedFrom: missing < 0 || isDamaged ? found.length : missing,
-    isDamaged
+/** Yields each valid commit. The search continues after a damaged commit, because a later commit may release entries that
+ *  must not be restored. */
+export function* commitsOf(file: JournalBytes, pieceBytes = PIECE_BYTES): Generator<Commit, void, undefined> {
+  const header = file.read(0, HEADER_BYTES)
+  if (generationOf(header) === null) return
+  const version = versionOf(header)
+  const salt = header.subarray(12, 12 + SALT_BYTES)
+  let piece = header
+  let pieceAt = 0
+  /** At least `length` bytes from `position`, which never decreases. */
+  const bytesAt = (position: number, length: number): Buffer => {
+    if (position + length > pieceAt + piece.length) {
+      piece = file.read(position, Math.max(length, pieceBytes))
+      pieceAt = position
+    }
+    return piece.subarray(position - pieceAt)
   }
-}
-
-/** For the versions 1 and 2. */
-function hasGap(file: Buffer, commits: readonly Buffer[]): boolean {
-  let expected = file.byteOffset + HEADER_BYTES + (versionOf(file) === 1 ? 0 : OWNER_BYTES)
-  for (const entries of commits) {
-    if (entries.byteOffset !== expected + COMMIT_HEADER_BYTES) return true
-    expected = entries.byteOffset + entries.length
-  }
-  return false
-}
-
-/** Returns the entries that were not released, by partition, oldest first. The files may be given in any order. */
-export function liveEntries(files: readonly Buffer[]): Map<string, Entry[]> {
-  const live = new Map<string, Entry[]>()
-  const used = files.filter(file => generationOf(file) !== null)
-  used.sort((one, other) => (generationOf(one) as number) - (generationOf(other) as number))
-  for (const file of used) {
-    const { commits, unacknowledgedFrom } = contentOf(file)
-    for (const [index, entries] of commits.entries())
-      applyCommit(entries, versionOf(file), index < unacknowledgedFrom, live)
-  }
-  return live
-}
-
-/** Yields the checked part of each valid commit. The search continues after a damaged commit, because a later commit may
- *  release entries that must not be restored. */
-function* commitsOf(file: Buffer): Generator<Buffer, void, undefined> {
-  const salt = file.subarray(12, 12 + SALT_BYTES)
-  let at = file.indexOf(salt, HEADER_BYTES)
-  while (at >= 0 && at + COMMIT_HEADER_BYTES < file.length) {
-    const from = at + COMMIT_HEADER_BYTES
-    const upto = from + file.readUInt32BE(at + SALT_BYTES)
-    const entries = file.subarray(from, upto)
-    // A torn commit can have zeros after its salt, and zero is the checksum of no bytes.
-    const isValid = upto > from && upto <= file.length && crc32c(entries) === file.readUInt32BE(at + SALT_BYTES + 4)
-    if (isValid) yield entries
-    at = file.indexOf(salt, isValid ? upto : at + 1)
-  }
-}
-
-/** A release counts in any commit, because it is written only after the sync of the segments. */
-function applyCommit(bytes: Buffer, version: number, takesBatches: boolean, live: Map<string, Entry[]>): void {
-  for (let at = 0; at < bytes.length; ) {
-    const kind = bytes[at]
-    const nameEnd = at + 3 + bytes.readUInt16BE(at + 1)
-    const name = bytes.toString('utf8', at + 3, nameEnd)
-    const end = int64(bytes, nameEnd)
-    const earlier = live.get(name) ?? []
-    at = nameEnd + 8
-    if (kind === RELEASE) {
-      const kept = earlier.filter(entry => entry.end > end)
-      if (kept.length > 0) live.set(name, kept)
-      else live.delete(name)
+  let previousEnd = HEADER_BYTES + (version === 1 ? 0 : OWNER_BYTES)
+  let index = 0
+  for (let at = HEADER_BYTES; at + COMMIT_HEADER_BYTES < file.sizeInBytes; ) {
+    const bytes = bytesAt(at, COMMIT_HEADER_BYTES)
+    if (bytes.length < COMMIT_HEADER_BYTES) return
+    const saltAt = bytes.indexOf(salt)
+    if (saltAt !== 0) {
+      at += saltAt > 0 ? saltAt : bytes.length - SALT_BYTES + 1
       continue
     }
-    const topicId = bytes.subarray(at, version === 1 ? at : at + TOPIC_ID_BYTES)
-    at += topicId.length
-    const batches = bytes.subarray(at + 28, at + 28 + bytes.readUInt32BE(at + 24))
-    const entry = {
-      topicId: topicId.some(byte => byte !== 0) ? topicId.toString('base64url') : null,
-      segmentBase: int64(bytes, at),
-      position: int64(bytes, at + 8),
-      previousSize: bytes.readUInt32BE(at + 16),
-      previousCrc: bytes.readUInt32BE(at + 20),
-      end,
-      batches
+    const size = COMMIT_HEADER_BYTES + bytes.readUInt32BE(SALT_BYTES)
+    // A torn commit can have zeros after its salt, and zero is the checksum of no bytes.
+    const isPlausible = size > COMMIT_HEADER_BYTES && size <= Math.min(COMMIT_BYTES_MAX, file.sizeInBytes - at)
+    const checked = isPlausible ? bytesAt(at, size).subarray(COMMIT_HEADER_BYTES, size) : null
+    if (checked === null || crc32c(checked) !== bytes.readUInt32BE(SALT_BYTES + 4)) {
+      at++
+      continue
     }
-    at += 28 + batches.length
-    if (!takesBatches) continue
-    earlier.push(entry)
-    live.set(name, earlier)
+    const numbers = version < 3 ? null : { earlier: checked.readUInt32BE(0), durable: checked.readUInt32BE(4) }
+    const entries = checked.subarray(numbers === null ? 0 : NUMBERS_BYTES)
+    yield { version, index: index++, gapBytes: at - previousEnd, numbers, entries }
+    at += size
+    previousEnd = at
+  }
+}
+
+/** `decode` is null for a release. The first pass of a replay needs neither it nor `name` for most entries. */
+export function visitEntries(
+  { entries: bytes, version }: Commit,
+  visit: (name: () => string, end: Offset, decode: (() => Entry) | null) => void
+): void {
+  const idBytes = version === 1 ? 0 : TOPIC_ID_BYTES
+  for (let at = 0; at < bytes.length; ) {
+    const nameAt = at + 3
+    const endAt = nameAt + bytes.readUInt16BE(at + 1)
+    const placeAt = endAt + 8 + idBytes
+    const end = int64(bytes, endAt)
+    const isRelease = bytes[at] === RELEASE
+    const nextAt = isRelease ? endAt + 8 : placeAt + 28 + bytes.readUInt32BE(placeAt + 24)
+    const decode = (): Entry => {
+      const topicId = bytes.toString('base64url', placeAt - idBytes, placeAt)
+      return {
+        topicId: topicId === '' || topicId === ZERO_UUID ? null : topicId,
+        segmentBase: int64(bytes, placeAt),
+        position: int64(bytes, placeAt + 8),
+        previousSize: bytes.readUInt32BE(placeAt + 16),
+        previousCrc: bytes.readUInt32BE(placeAt + 20),
+        end,
+        batches: bytes.subarray(placeAt + 28, nextAt)
+      }
+    }
+    visit(() => bytes.toString('utf8', nameAt, endAt), end, isRelease ? null : decode)
+    at = nextAt
   }
 }

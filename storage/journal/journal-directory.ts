@@ -7,7 +7,7 @@
 import path from 'node:path'
 import type { Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
-import { encodeHeader, generationOf, HEADER_BYTES, OWNER_BYTES, SALT_BYTES } from './format.ts'
+import { encodeHeader, generationOf, HEADER_BYTES, type JournalBytes, OWNER_BYTES, SALT_BYTES } from './format.ts'
 
 /** Exists from the start of a broker until its clean stop (../catalog/in-use.ts). */
 export const IN_USE_DIRECTORY = 'in-use-by-moldau'
@@ -20,10 +20,11 @@ const NOTICE_BYTES = HEADER_BYTES + OWNER_BYTES
 /** The generations of a journal file begin at 1. */
 const NOTICE_GENERATION = 0
 
-export interface FoundFile {
+export interface FoundFile extends JournalBytes {
   /** Relative to the log directory. */
   readonly name: string
-  readonly bytes: Buffer
+  /** The header and the owner. */
+  readonly head: Buffer
 }
 
 export interface FoundJournal {
@@ -72,18 +73,14 @@ export async function deleteJournal(files: Files, directory: string, names: read
 
 /** Reads what the log directory has of a journal. Throws ERR_WRONG_DIRECTORY if a later release has written it. */
 export function findJournal(files: Files, directory: string, directoryId: Uuid): FoundJournal {
-  const read = (names: readonly string[]): FoundFile[] =>
-    names.flatMap(name => {
-      const bytes = files.readFileSync(path.join(directory, name))
-      return bytes === null ? [] : [{ name, bytes }]
-    })
-  const announced = read(NOTICES).find(isNotice)?.bytes.subarray(HEADER_BYTES)
+  const read = (names: readonly string[]): FoundFile[] => names.flatMap(name => findFile(files, directory, name) ?? [])
+  const announced = read(NOTICES).find(isNotice)?.head.subarray(HEADER_BYTES)
   const expected = announced ?? Buffer.from(directoryId, 'base64url')
-  const isOwn = ({ bytes }: FoundFile): boolean =>
-    bytes.subarray(HEADER_BYTES, HEADER_BYTES + expected.length).equals(expected)
+  const isOwn = ({ head }: FoundFile): boolean =>
+    head.subarray(HEADER_BYTES, HEADER_BYTES + expected.length).equals(expected)
   const current = read(JOURNAL_FILES)
   const own = [...read(VERSION_1_FILES).filter(each => !isNotice(each)), ...current.filter(isOwn)]
-  own.sort((one, other) => (generationOf(one.bytes) ?? 0) - (generationOf(other.bytes) ?? 0))
+  own.sort((one, other) => (generationOf(one.head) ?? 0) - (generationOf(other.head) ?? 0))
   const foreign = current.filter(each => !isOwn(each))
   const absent = JOURNAL_FILES.find(name => !own.some(each => each.name === name))
   if (announced === undefined || absent === undefined) return { own, foreign, lack: null }
@@ -91,8 +88,24 @@ export function findJournal(files: Files, directory: string, directoryId: Uuid):
   return { own, foreign, lack: `${absent} is ${isReplaced ? 'not the file that was written here' : 'missing'}` }
 }
 
-function isNotice({ bytes }: FoundFile): boolean {
-  return bytes.length === NOTICE_BYTES && generationOf(bytes) === NOTICE_GENERATION
+function findFile(files: Files, directory: string, name: string): FoundFile | null {
+  const file = path.join(directory, name)
+  const sizeInBytes = files.sizeOf(file)
+  if (sizeInBytes === null) return null
+  const read = (position: number, length: number): Buffer => {
+    const buffer = Buffer.allocUnsafe(Math.min(length, sizeInBytes - position))
+    const fd = files.open(file, 'read')
+    try {
+      return buffer.subarray(0, files.readSync(fd, buffer, position))
+    } finally {
+      files.close(fd, true)
+    }
+  }
+  return { name, sizeInBytes, read, head: read(0, NOTICE_BYTES) }
+}
+
+function isNotice({ head, sizeInBytes }: FoundFile): boolean {
+  return sizeInBytes === NOTICE_BYTES && generationOf(head) === NOTICE_GENERATION
 }
 
 /** Whether moldau 0.2.0 has left a journal. `names` are the entries of the log directory. */

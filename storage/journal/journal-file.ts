@@ -1,7 +1,7 @@
 // One of the two files of a journal. The file is filled from the start, retired, and then overwritten.
 import assert from 'node:assert/strict'
 import path from 'node:path'
-import { type BlockingSyncs, type Files, PAGE_BYTES } from '../files/files.ts'
+import { type BlockingSyncs, type DirectFile, type Files, PAGE_BYTES } from '../files/files.ts'
 import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
 
 /** A file grows in steps of zeros. A sync within the written part of a file takes less than half as long as one that
@@ -11,6 +11,8 @@ const STEP_BYTES = 128 * 1024
 const LARGE_COMMIT_BYTES = STEP_BYTES / 2
 /** How many commits may wait for their acknowledgement. */
 export const OPEN_COMMITS_MAX = 4
+/** A truncation blocks the event loop while the kernel frees the cached pages. */
+const ERASE_STEP_BYTES = 16 * 1024 * 1024
 const ZEROS = Buffer.alloc(PAGE_BYTES)
 
 /** Rounds a position up to a multiple of `unit`, but not beyond `limit`. */
@@ -26,6 +28,9 @@ export class JournalFile {
   readonly #fd: number
   /** One for each sync that may be running, beginning with `#fd`. Overlapping syncs use them in turn. */
   readonly #syncFds: number[] = []
+  readonly #path: string
+  /** Undefined until it is needed. Null if the system refuses direct writes. */
+  #direct: DirectFile | null | undefined
   #lastSyncFdAt = 0
   #commits = 0
   #salt: Buffer = Buffer.alloc(0)
@@ -40,9 +45,10 @@ export class JournalFile {
     this.name = name
     this.#owner = owner
     this.#files = files
+    this.#path = path.join(directory, name)
     const count = files.overlappingSyncs ? OPEN_COMMITS_MAX : 1
     try {
-      while (this.#syncFds.length < count) this.#syncFds.push(files.open(path.join(directory, name), 'write'))
+      while (this.#syncFds.length < count) this.#syncFds.push(files.open(this.#path, 'write'))
     } catch (error) {
       this.close()
       throw error
@@ -54,6 +60,10 @@ export class JournalFile {
     return this.position > 0
   }
 
+  get sizeInBytes(): number {
+    return this.#sizeInBytes
+  }
+
   begin(generation: number, salt: Buffer): void {
     this.#salt = salt
     this.#commits = 0
@@ -61,9 +71,9 @@ export class JournalFile {
     this.position = this.#header.length
   }
 
-  /** Writes the encoder's commit. Adds no zeros beyond `fullBytes`. Returns the number of bytes by which the file has
-   *  grown. `openCommits` earlier commits are not known to be durable, and their pages are left alone. */
-  write(encoder: CommitEncoder, fullBytes: number, openCommits: number): number {
+  /** Writes the encoder's commit. Adds no zeros beyond `fullBytes`.
+   *  `openCommits` earlier commits are not known to be durable, and their pages are left alone. */
+  write(encoder: CommitEncoder, fullBytes: number, openCommits: number): void {
     assert(openCommits < this.#syncFds.length && openCommits <= this.#commits)
     const commit = encoder.finish(this.#salt, this.#commits, this.#commits - openCommits)
     this.#commits++
@@ -77,22 +87,41 @@ export class JournalFile {
     this.#files.writev(this.#fd, buffers, this.#header === null ? this.position : 0)
     this.#header = null
     this.position = end
-    if (end <= this.#sizeInBytes) return 0
+    if (end <= this.#sizeInBytes) return
     const savesBytes = commit.length >= LARGE_COMMIT_BYTES && this.#files.syncSpeed.isSlow
-    return this.#grow(end, savesBytes ? pageEnd : roundUp(end, STEP_BYTES, fullBytes))
+    this.#grow(end, savesBytes ? pageEnd : roundUp(end, STEP_BYTES, fullBytes))
+  }
+
+  /** The first commit shares its page with the header. */
+  canWriteDirect(): boolean {
+    if (this.#direct === undefined) this.#direct = this.#files.openDirect?.(this.#path) ?? null
+    return this.#direct !== null && this.#header === null
+  }
+
+  /** Durably writes the encoder's commit to pages of its own. All earlier commits must be durable, and the next one must
+   *  wait, because the kernel does not keep concurrent direct and cached writes consistent. */
+  async writeDirect(encoder: CommitEncoder): Promise<void> {
+    const commit = encoder.finish(this.#salt, this.#commits, this.#commits)
+    const at = roundUp(this.position, PAGE_BYTES)
+    this.#commits++
+    this.position = roundUp(at + commit.length, PAGE_BYTES)
+    this.#sizeInBytes = Math.max(this.#sizeInBytes, this.position)
+    if (await this.#direct!.write(commit, at)) return
+    this.#direct!.close()
+    this.#direct = null
+    this.#files.writev(this.#fd, [commit], at)
+    await this.sync()
   }
 
   /** Writes one page at a time. A larger write would make the kernel cache the range as one large folio, all of which
    *  becomes dirty with each commit. */
-  #grow(from: number, upto: number): number {
+  #grow(from: number, upto: number): void {
     for (let at = from; at < upto; ) {
       const count = roundUp(at + 1, PAGE_BYTES, upto) - at
       this.#files.writev(this.#fd, [ZEROS.subarray(0, count)], at)
       at += count
     }
-    const growth = upto - this.#sizeInBytes
     this.#sizeInBytes = upto
-    return growth
   }
 
   /** The sync is urgent, because the appends of all logs wait for it. */
@@ -122,13 +151,15 @@ export class JournalFile {
   /** Durably removes the commits of all earlier uses. */
   async erase(): Promise<void> {
     assert(!this.isInUse)
-    if (this.#sizeInBytes === 0) return
-    this.#files.ftruncate(this.#fd, HEADER_BYTES + this.#owner.length)
-    this.#sizeInBytes = 0
-    await this.sync()
+    while (this.#sizeInBytes > 0) {
+      this.#sizeInBytes = Math.max(0, this.#sizeInBytes - ERASE_STEP_BYTES)
+      this.#files.ftruncate(this.#fd, Math.max(this.#sizeInBytes, HEADER_BYTES + this.#owner.length))
+      await this.#files.fdatasync(this.#fd)
+    }
   }
 
   close(): void {
+    this.#direct?.close()
     for (const fd of this.#syncFds) this.#files.close(fd, true)
   }
 }

@@ -1,13 +1,14 @@
 // The journal of a log directory. It makes the small appends of all logs durable with one write and one sync, where
 // each log would otherwise need a sync of its own. A commit takes what has arrived since the previous one began. On a
 // quick disk one commit runs at a time; on a slow disk several may, and they are acknowledged in order. When a file is
-// full, the commits continue in the other file, and the logs with entries in the full file sync their segments. The
+// large enough (size-policy.ts), the commits continue in the other file, and the logs with entries in the first sync
+// their segments. The
 // journal may decline any append; the log then syncs its segment itself.
+
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import { type BlockingSyncs, type Files, isOutOfSpace } from '../files/files.ts'
-import { Limiter } from '../files/limiter.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import { CommitOrder } from './commit-order.ts'
 import { CommitEncoder, SALT_BYTES } from './format.ts'
@@ -15,6 +16,8 @@ import { createJournal, deleteJournal, JOURNAL_FILES, ownerOf } from './journal-
 import { JournalFile, OPEN_COMMITS_MAX } from './journal-file.ts'
 import { MediumWrites, WRITE_SIZES } from './medium-writes.ts'
 import { OverlapPolicy } from './overlap-policy.ts'
+import { syncPaced } from './paced-syncs.ts'
+import { QUIET_FILE_BYTES, SHRINK_AFTER_MS, switchBytes } from './size-policy.ts'
 
 /** A commit takes no further logs once it has this size. */
 const COMMIT_BYTES = 1024 * 1024
@@ -24,24 +27,14 @@ const BLOCKING_BYTES_MAX = 30 * 1024
 const COLLECT_MS = 1
 /** The journal uses at most this share of its disk, because retention cannot reclaim the space. */
 const DISK_SHARE = 0.01
-/** A log with this many bytes in the journal syncs its segments without waiting for the file to be full. A commit waits
- *  for all data that the disk is writing, so many short syncs delay it less than a few long ones. */
-const EARLY_SYNC_BYTES = 256 * 1024
-/** On a slow disk, the log also waits for this many entries or bytes, or medium writes would save few syncs. */
-const SLOW_EARLY_SYNC = { entries: 64, bytes: 2 * 1024 * 1024 }
 /** Overlapping commits take a page each, so the file is full sooner, and each log in it then needs a sync. With more
  *  logs than this, those syncs would use up the disk's operations. */
 const OVERLAP_LOGS_MAX = 2000
-/** Number of logs that sync their segments concurrently for a full file. More would delay the commits. */
-const RETIRED_AT_ONCE = 4
 /** An erasure syncs all logs that have entries, so the requests of this time share one. */
 const ERASE_DELAY_MS = 5000
 
 /** One log, as the journal sees it (feed.ts). */
 export interface Source {
-  /** The size of the batches that the log has added to commits since the last sync of its segments. */
-  readonly journaledBytes: number
-  readonly journaledEntries: number
   /** Adds the log's waiting batches to the commit. Returns their end offset, or null if there are none. */
   addTo(commit: CommitEncoder): Offset | null
   /** The commit with the batches up to `end` is durable, and so are all earlier commits. */
@@ -60,7 +53,7 @@ export interface JournalOptions {
   readonly directoryId: Uuid
   readonly clock: StorageClock
   readonly random: { uuid(): Uuid }
-  /** moldau.log.journal.bytes: the size of both files together. */
+  /** moldau.log.journal.bytes: the largest size of both files together. */
   readonly bytes: number
   readonly diskSpace: Pick<DiskSpace, 'isLow' | 'note' | 'usage'>
   /** Absent if no sync may block the event loop. */
@@ -108,6 +101,7 @@ export class Journal {
   /** After a failure, syncs can still run although no commit is open. */
   #runningSyncs = 0
   #newestSyncFromMs = 0
+  #isNewestDirect = false
   /** True from the scheduling of a commit until it is written. */
   #isScheduled = false
   #spacing: { cancel(): void } | null = null
@@ -115,7 +109,9 @@ export class Journal {
   /** The creation of the files, or the retirement of the other file. */
   #background: Promise<void> | null = null
   #failure: { readonly error: unknown } | null = null
-  #isSyncingEarly = false
+  #currentSinceMs = 0
+  #shrinkTimer: { cancel(): void } | null = null
+  #writtenBytes = 0
   #eraseTimer: { cancel(): void } | null = null
   /** The files with bytes that have to be erased. The current file is switched for that, even if it is not full. */
   readonly #toErase = new Set<JournalFile>()
@@ -145,9 +141,9 @@ export class Journal {
     return this.isDiskSlow && this.#medium.wrote(name, bytes, unsyncedBytes, this.#o.clock.monotonicMs())
   }
 
-  /** False if the logs have copied as much as a file can take. This bounds their memory while the disk is stalled. */
+  /** Bounds the memory of the copies while the disk is stalled. */
   get wantsCopies(): boolean {
-    return this.copiedBytes < this.#fileBytes
+    return this.copiedBytes < Math.min(this.#fileBytes, QUIET_FILE_BYTES)
   }
 
   /** Queues a log for the next commit. Returns false if the journal takes no batches at present. */
@@ -207,7 +203,23 @@ export class Journal {
 
   get #isSwitchDue(): boolean {
     const current = this.#files![0]
-    return (current.position >= this.#fileBytes || this.#toErase.has(current)) && this.#maySwitch
+    return this.#maySwitch && (this.#toErase.has(current) || current.position >= this.#switchBytes(this.#sources.size))
+  }
+
+  #switchBytes(logs: number): number {
+    return switchBytes({ logs, ageMs: this.#o.clock.monotonicMs() - this.#currentSinceMs, bytesMax: this.#fileBytes })
+  }
+
+  /** Erases the files when the load that has made them large is over. */
+  #watchSize(): void {
+    const sizes = this.#files?.map(file => file.sizeInBytes) ?? []
+    if (this.#isClosed || sizes.every(bytes => bytes <= QUIET_FILE_BYTES + 2 * COMMIT_BYTES)) return
+    const filledAt = sizes.reduce((sum, bytes) => sum + bytes, this.#writtenBytes)
+    this.#shrinkTimer ??= this.#o.clock.after(SHRINK_AFTER_MS, () => {
+      this.#shrinkTimer = null
+      if (this.#writtenBytes < filledAt) this.erase()
+      this.#watchSize()
+    })
   }
 
   /** Waits for running work and closes the files. `isDrained`: all logs have synced their segments, so the files are
@@ -215,6 +227,7 @@ export class Journal {
   async close(isDrained: boolean): Promise<void> {
     this.#isClosed = true
     this.#eraseTimer?.cancel()
+    this.#shrinkTimer?.cancel()
     await this.#background
     while (this.#isBusy) await new Promise<void>(resolve => this.#onIdle.push(resolve))
     const olderFirst = this.#files?.toReversed() ?? []
@@ -248,6 +261,7 @@ export class Journal {
 
   #begin(file: JournalFile): void {
     const salt = Buffer.from(this.#o.random.uuid(), 'base64url').subarray(-SALT_BYTES)
+    this.#currentSinceMs = this.#o.clock.monotonicMs()
     file.begin(++this.#generation, salt)
   }
 
@@ -264,6 +278,7 @@ export class Journal {
   /** How long the next commit waits, or null if it waits for the end of a sync. */
   #waitMs(): number | null {
     if (this.#open.size === 0) return 0
+    if (this.#isNewestDirect) return null
     if (!this.isDiskSlow || this.#waiting.length === 0 || this.#sources.size > OVERLAP_LOGS_MAX) return null
     const { files, clock } = this.#o
     const [current, other] = this.#files as [JournalFile, JournalFile]
@@ -315,7 +330,12 @@ export class Journal {
     for (const { name, end } of releases) this.#encoder.addRelease(name, end)
     const taken = this.#takeBatches(file)
     const { isEmpty, sizeInBytes } = this.#encoder
+    const sizeBefore = file.sizeInBytes
     if (!isEmpty) this.#store(file, { taken, releases, sizeInBytes, overlaps: this.#open.size > 0 })
+    if (file.sizeInBytes > sizeBefore) {
+      this.#o.diskSpace.note(file.sizeInBytes - sizeBefore)
+      this.#watchSize()
+    }
     this.#isScheduled = false
     this.#next()
   }
@@ -324,20 +344,27 @@ export class Journal {
     const blocks = this.#mayBlock && commit.sizeInBytes <= BLOCKING_BYTES_MAX
     const earlier = this.#open.size
     this.#open.add(commit)
+    this.#writtenBytes += commit.sizeInBytes
+    // A slow disk gains more from overlapping commits.
+    this.#isNewestDirect =
+      earlier === 0 && commit.sizeInBytes > this.smallBytes && !this.isDiskSlow && file.canWriteDirect()
+    if (this.#isNewestDirect) {
+      this.#awaitSync(commit, file.writeDirect(this.#encoder))
+      return
+    }
     try {
-      this.#o.diskSpace.note(file.write(this.#encoder, this.#fileBytes, earlier))
+      file.write(this.#encoder, this.#fileBytes, earlier)
       if (blocks) file.syncBlocking(this.#o.blockingSyncs as BlockingSyncs)
     } catch (error) {
       this.#fail(error)
       return
     }
     if (blocks) this.#synced(commit)
-    else this.#syncInPool(file, commit)
+    else this.#awaitSync(commit, commit.overlaps ? file.syncOverlapping() : file.sync())
   }
 
-  #syncInPool(file: JournalFile, commit: Commit): void {
+  #awaitSync(commit: Commit, sync: Promise<void>): void {
     const fromMs = this.#o.clock.monotonicMs()
-    const sync = commit.overlaps ? file.syncOverlapping() : file.sync()
     this.#newestSyncFromMs = fromMs
     this.#runningSyncs++
     sync.then(
@@ -365,27 +392,8 @@ export class Journal {
   #synced(commit: Commit): void {
     for (const { taken, releases } of this.#open.synced(commit)) {
       for (const { resolve } of releases) resolve()
-      this.#syncEarly(taken)
       for (const { source, end } of taken) source.committed(end)
     }
-  }
-
-  #isDueEarly({ journaledBytes, journaledEntries }: Source): boolean {
-    if (journaledBytes < EARLY_SYNC_BYTES) return false
-    return !this.isDiskSlow || journaledEntries >= SLOW_EARLY_SYNC.entries || journaledBytes >= SLOW_EARLY_SYNC.bytes
-  }
-
-  /** One log at a time, because logs with the same rate reach the limit together. */
-  #syncEarly(taken: readonly Taken[]): void {
-    if (this.#isSyncingEarly) return
-    const due = taken.find(({ source }) => this.#isDueEarly(source))?.source
-    if (due === undefined) return
-    this.#isSyncingEarly = true
-    // The log reports a failure itself.
-    const ended = (): void => {
-      this.#isSyncingEarly = false
-    }
-    due.syncSegments().then(ended, ended)
   }
 
   /** The next commit starts at the end of the turn, so that it includes the appends of this turn. */
@@ -395,8 +403,8 @@ export class Journal {
     else if (!this.#isBusy) for (const resume of this.#onIdle.splice(0)) resume()
   }
 
-  /** Switches to the other file if the current one is full. While the other file is still in use, the current one grows
-   *  beyond its size, but only by releases. */
+  /** Switches to the other file if that is due. While the other file is still in use, the current one grows to its
+   *  maximum size, and beyond that only by releases. */
   #fileForCommit(): JournalFile {
     const [current, other] = this.#files as [JournalFile, JournalFile]
     // A replay finds a missing commit only within one file.
@@ -428,10 +436,13 @@ export class Journal {
   }
 
   async #retire(file: JournalFile, sources: Set<Source>): Promise<void> {
-    const limiter = new Limiter(RETIRED_AT_ONCE)
-    const synced = await Promise.allSettled([...sources].map(source => limiter.run(() => source.syncSegments())))
+    const filled = (): number =>
+      this.#toErase.size > 0 || this.#isClosed
+        ? Number.POSITIVE_INFINITY
+        : this.#files![0].position / this.#switchBytes(sources.size)
+    const areSynced = await syncPaced([...sources], filled)
     // A log that cannot sync has reported its failure. The file stays in use, because the next start needs its entries.
-    if (synced.every(each => each.status === 'fulfilled') && this.#failure === null) await file.retire()
+    if (areSynced && this.#failure === null) await file.retire()
   }
 
   /** A failed write or sync is never retried (rule 5 in storage/README.md). It needs no mark on the disk, because the

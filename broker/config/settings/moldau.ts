@@ -14,8 +14,8 @@ export const ownSettings = {
     'With group-commit, a write counts as durable when it is fsynced to disk. With page-cache, it counts as durable when it is written to the file, as in Kafka.'
   ),
   'moldau.log.journal.bytes': long(
-    67108864,
-    'The size of the journal (a write-ahead log shared by all partitions) in each log directory, at most 1% of the disk. With group-commit, one fsync of the journal makes the small appends of all partitions durable. 0: each partition fsyncs its own file.',
+    536870912,
+    'The maximum size of the journal (a write-ahead log shared by all partitions) in each log directory, at most 1% of the disk. It exceeds 64 MiB only under heavy load. With group-commit, one fsync of the journal makes the small appends of all partitions durable. 0: each partition fsyncs its own file.',
     { min: 0, max: 1073741824 }
   ),
   'moldau.log.blocking.syncs': boolean(

@@ -2,8 +2,9 @@
 // durable bytes of the journal files are read, so the checkers do not depend on what the broker claims.
 import path from 'node:path'
 import { type MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
-import { type Entry, liveEntries } from '../../../storage/journal/format.ts'
+import type { Entry } from '../../../storage/journal/format.ts'
 import { JOURNAL_FILES } from '../../../storage/journal/journal-directory.ts'
+import { liveEntries } from '../../../storage/journal/live-entries.ts'
 import { parseFileName } from '../../../storage/log/segments/file-names.ts'
 
 /** The size of a durable file is unknown, so it is read into buffers of growing size. */

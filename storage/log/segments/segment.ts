@@ -46,6 +46,8 @@ export class Segment {
   readonly rollJitterMs: number
   sizeInBytes: number
   writtenBytes: number
+  /** In a log that uses the journal: where the bytes begin that no sync has covered, or -1 if there are none. */
+  unsyncedFrom = -1
   /** Largest timestamp of the first batch, from which segment.ms counts. Null until it is read from the file. */
   #rollTimestamp: TimestampMs | null
   /** True until the largest timestamp is verified for retention by age (../cleaner/trusted-timestamp.ts). */
@@ -70,6 +72,7 @@ export class Segment {
       fd: CLOSED,
       pins: 0,
       usedIn: 0,
+      wasEvicted: false,
       older: null,
       newer: null,
       onIdle: () => this.unloadIndexes()

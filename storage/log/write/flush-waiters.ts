@@ -5,6 +5,8 @@ import type { Offset } from '../../../protocol/types.ts'
 
 interface Waiter {
   readonly round: number
+  /** The round must reach this offset. */
+  readonly end: Offset
   readonly resolve: (durableEnd: Offset) => void
   readonly reject: (error: MoldauError) => void
 }
@@ -17,10 +19,15 @@ export class FlushWaiters {
     return this.#waiters.length === 0
   }
 
-  /** Resolves with the durable end offset when the running round has ended, or the next one. */
-  wait(round: 'running' | 'next'): Promise<Offset> {
+  /** Whether a round that begins now and reaches `end` would end a wait. */
+  areServedBy(end: Offset): boolean {
+    return this.#waiters.length > 0 && this.#waiters[0]!.end <= end
+  }
+
+  /** Resolves with the end offset of the first round that reaches `end`, from the running round or the next one on. */
+  wait(round: 'running' | 'next', end: Offset): Promise<Offset> {
     return new Promise((resolve, reject) => {
-      this.#waiters.push({ round: round === 'next' ? this.#round + 1 : this.#round, resolve, reject })
+      this.#waiters.push({ round: round === 'next' ? this.#round + 1 : this.#round, end, resolve, reject })
     })
   }
 
@@ -31,8 +38,9 @@ export class FlushWaiters {
   roundEnded(durableEnd: Offset): void {
     if (this.isEmpty) return
     const waiters = this.#waiters
-    this.#waiters = waiters.filter(waiter => waiter.round > this.#round)
-    for (const waiter of waiters) if (waiter.round <= this.#round) waiter.resolve(durableEnd)
+    const isServed = ({ round, end }: Waiter): boolean => round <= this.#round && end <= durableEnd
+    this.#waiters = waiters.filter(waiter => !isServed(waiter))
+    for (const waiter of waiters) if (isServed(waiter)) waiter.resolve(durableEnd)
   }
 
   rejectAll(error: MoldauError): void {

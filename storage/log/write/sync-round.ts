@@ -2,9 +2,12 @@
 // files. The syncs run in parallel, and all files stay pinned (held open) until the last sync has ended. Each failure
 // is reported immediately, and the end of the round is reported after the last sync. In the common case of one file, a
 // round allocates only two promises.
+
 import assert from 'node:assert/strict'
 import type { Files } from '../../files/files.ts'
 import type { OpenFile, OpenFiles } from '../../files/open-files.ts'
+import type { Segment } from '../segments/segment.ts'
+import { readBack } from './read-back.ts'
 
 export interface SyncRoundOptions {
   readonly files: Files
@@ -15,6 +18,8 @@ export interface SyncRoundOptions {
   /** Called when all syncs of the round have ended, successfully or not. */
   readonly onOver: () => void
 }
+
+type Unsynced = Pick<Segment, 'file' | 'unsyncedFrom' | 'writtenBytes'>
 
 export class SyncRound {
   readonly #o: SyncRoundOptions
@@ -32,36 +37,41 @@ export class SyncRound {
   }
 
   /** Starts a round. `onOver` is never called before this function returns. */
-  start(files: Iterable<{ readonly file: OpenFile }>, directory: string | null): void {
+  start(segments: Iterable<Unsynced>, directory: string | null): void {
     assert(this.#running === 0, 'one round at a time')
-    for (const { file } of files) this.#await(this.#sync(file))
+    for (const segment of segments) this.#await(this.#sync(segment))
     if (directory !== null) this.#await(this.#o.files.syncDirectory(directory))
     if (this.#running === 0) this.#await(Promise.resolve())
   }
 
   /** Syncs one file. If too many files are pinned (held open), the round waits before it pins its first file, but never
    *  before it pins further files: two rounds that each waited while holding pinned files could deadlock. */
-  #sync(file: OpenFile): Promise<void> {
+  #sync(segment: Unsynced): Promise<void> {
     const { openFiles, isUrgent } = this.#o
-    if (this.#firstPinned !== null) return this.#firstPinned.then(() => this.#pinAndSync(file))
-    if (isUrgent || this.#pinned.length > 0 || !openFiles.isCrowded) return this.#pinAndSync(file)
-    const pinned = openFiles.pinSoon(file)
+    if (this.#firstPinned !== null) return this.#firstPinned.then(() => this.#pinAndSync(segment))
+    if (isUrgent || this.#pinned.length > 0 || !openFiles.isCrowded) return this.#pinAndSync(segment)
+    const pinned = openFiles.pinSoon(segment.file)
     const settle = (): void => {}
     this.#firstPinned = pinned.then(settle, settle)
-    return pinned.then(fd => this.#syncPinned(file, fd))
+    return pinned.then(fd => this.#syncPinned(segment, fd))
   }
 
-  #pinAndSync(file: OpenFile): Promise<void> {
+  #pinAndSync(segment: Unsynced): Promise<void> {
     try {
-      return this.#syncPinned(file, this.#o.openFiles.pin(file))
+      return this.#syncPinned(segment, this.#o.openFiles.pin(segment.file))
     } catch (error) {
       return Promise.reject(error)
     }
   }
 
-  #syncPinned(file: OpenFile, fd: number): Promise<void> {
+  #syncPinned(segment: Unsynced, fd: number): Promise<void> {
+    const { files, isUrgent } = this.#o
+    const { file, unsyncedFrom, writtenBytes } = segment
+    segment.unsyncedFrom = -1
     this.#pinned.push(file)
-    return this.#o.files.fdatasync(fd, this.#o.isUrgent)
+    const synced = files.fdatasync(fd, isUrgent)
+    if (unsyncedFrom < 0 || !file.wasEvicted) return synced
+    return synced.then(() => readBack(files, fd, file.path, unsyncedFrom, writtenBytes))
   }
 
   #await(synced: Promise<void>): void {

@@ -1,7 +1,7 @@
 // Writes the appends of a log to its files and syncs them. Appends are queued, and soon written together. With the
 // flush policy group-commit, a new sync starts when the previous one returns, and covers everything written since. It
-// is a commit of the directory's journal if little was written, and otherwise an fdatasync of the segments. Only commits
-// may overlap each other.
+// is a commit of the directory's journal if little was written, and otherwise an fdatasync of the segments. Commits
+// may overlap each other, and a sync of the segments whose batches the journal has already.
 // An end offset is published only when all files with data below that offset are synced, as well as the directory if a
 // file is new. So after a new segment has begun, nothing is published before the previous segment is durable. A failed
 // write or sync is final: it is never repeated, it is reported once, and nothing is published afterwards.
@@ -75,6 +75,8 @@ export class LogWriter {
   readonly #syncs: SyncRound
   /** End offset of the data that the running sync round covers. */
   #syncingEnd: Offset = 0
+  /** True if the running round covers only what is durable in the journal, so that no acknowledgement waits for it. */
+  #isSyncingInBackground = false
   #isRecoveredUnsynced = false
   readonly #waiters = new FlushWaiters()
   /** Null until the first write, and while the log does not use a journal. */
@@ -257,8 +259,13 @@ export class LogWriter {
     this.#o.files.writev(fd, run.buffers, run.position)
     segment.writtenBytes += run.sizeInBytes
     this.#feed ??= this.#newFeed()
-    if (isFirst) this.#feed?.beginsEmpty()
-    this.#feed?.wrote(segment.baseOffset, run.position, run.buffers, run.sizeInBytes, run.end)
+    if (this.#feed === null) return
+    if (segment.unsyncedFrom < 0) {
+      segment.unsyncedFrom = run.position
+      segment.file.wasEvicted = false
+    }
+    if (isFirst) this.#feed.beginsEmpty()
+    this.#feed.wrote(segment.baseOffset, run.position, run.buffers, run.sizeInBytes, run.end)
   }
 
   #newFeed(): Feed | null {
@@ -313,7 +320,7 @@ export class LogWriter {
     // Data stays queued while the directory is missing or no descriptor is free. That data needs a sync too.
     const isDirty = this.#dirty.size > 0 || this.#isDirectoryDirty || this.hasQueued
     if (!isDirty && !this.#syncs.isRunning) return Promise.resolve(this.#durableEnd)
-    const synced = this.#waiters.wait(isDirty ? 'next' : 'running')
+    const synced = this.#waiters.wait(isDirty ? 'next' : 'running', this.#queuedEnd)
     this.#wantedEnd = this.#writtenEnd
     this.#sync()
     return synced
@@ -338,12 +345,30 @@ export class LogWriter {
     return this.#syncs.isRunning || this.#feed?.isSubmitted === true
   }
 
-  /** Makes everything durable that is written. A sync of the segments overlaps no other sync or commit of this log. */
+  /** Makes everything durable that is written, and syncs the segments for the calls of `flush`. */
   #sync(): void {
-    if (this.#syncs.isRunning || this.#failure || this.#make !== null || this.#shortage !== null) return
-    if (this.#wantedEnd <= this.#durableEnd && this.#waiters.isEmpty) return
-    if (this.#waiters.isEmpty && !this.#isDirectoryDirty && !this.#isJournalPaused) this.#feed?.submit()
-    if (this.#feed?.isSubmitted) return
+    if (this.#failure || this.#make !== null || this.#shortage !== null) return
+    if (this.#syncs.isRunning && !this.#isSyncingInBackground) return
+    const isDue = this.#wantedEnd > this.#durableEnd
+    if (!isDue && this.#waiters.isEmpty) return
+    const usesJournal = this.#feed?.hasAllChanges === true && !this.#isDirectoryDirty && !this.#isJournalPaused
+    if (usesJournal) this.#feed?.submit()
+    if (this.#syncs.isRunning) return
+    if (!this.#feed?.isSubmitted) this.#syncAll(usesJournal && !isDue)
+    else if (usesJournal && this.#waiters.areServedBy(this.#durableEnd)) this.#syncCommitted()
+  }
+
+  /** The round ends where an entry ends, so that a release can cancel all entries below its end. The segments stay dirty,
+   *  because the later entries need another round. */
+  #syncCommitted(): void {
+    this.#isSyncingInBackground = true
+    this.#waiters.roundBegan()
+    this.#syncingEnd = this.#durableEnd
+    this.#syncs.start(this.#dirty, null)
+  }
+
+  #syncAll(isInBackground: boolean): void {
+    this.#isSyncingInBackground = isInBackground
     this.#waiters.roundBegan()
     this.#feed?.segmentSyncBegan()
     this.#syncingEnd = this.#writtenEnd
@@ -365,7 +390,7 @@ export class LogWriter {
   /** Called when a sync of the segments or a commit of the journal has ended. */
   #synced(end: Offset): void {
     if (!this.#failure) {
-      this.#durableEnd = end
+      this.#durableEnd = Math.max(this.#durableEnd, end)
       if (end === this.#writtenEnd && this.#flushTimer) {
         this.#flushTimer.cancel()
         this.#flushTimer = null

@@ -1,7 +1,7 @@
 // Changes the log directories of a killed broker as a power failure could, so that only the journal has some records.
 import { existsSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
-import { liveEntries } from '../../../storage/journal/format.ts'
+import { liveEntries } from '../../../storage/journal/live-entries.ts'
 import { SMALL } from '../settings.ts'
 
 /** A checkpoint would fsync the segments and release the journal's entries. */

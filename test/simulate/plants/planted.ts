@@ -94,7 +94,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a commit of the journal is not synced',
     expected: ['enough-copies'],
-    changes: one('storage/journal/journal.js', 'file.sync();', 'Promise.resolve();')
+    changes: one('storage/journal/journal.js', 'file.sync());', 'Promise.resolve());')
   },
   {
     name: 'commits of the journal are acknowledged out of order',
@@ -128,7 +128,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a file of the journal is reused before its logs have synced their segments',
     expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
-    changes: one('storage/journal/journal.js', 'source.syncSegments())));', 'Promise.resolve())));'),
+    changes: one('storage/journal/journal.js', 'syncPaced([...sources],', 'syncPaced([],'),
     kinds: ['power-loss', 'power-loss-all', 'torn-write']
   },
   {

@@ -27,11 +27,17 @@ export class Story {
   #serial = 0
 
   constructor(seed: number) {
-    const isSlow = seed % 4 !== 0
-    // Overlapping commits leave gaps, so they need more room.
-    const journalBytes = (isSlow ? 4000 : 1000) * (1 + (seed % 7))
+    const isDirect = seed % 6 === 5
+    const isSlow = seed % 4 !== 0 && !isDirect
+    // Overlapping and direct commits leave gaps, so they need more room.
+    const journalBytes = (isDirect ? 16_000 : isSlow ? 4000 : 1000) * (1 + (seed % 7))
     const disk = { syncSpeed: { isSlow }, writeSizes: seed % 2 === 1 ? TINY_WRITES : undefined }
-    this.#machine = new Machine({ journalBytes, mayBlockOnSync: seed % 3 === 0 }, seed, disk)
+    this.#machine = new Machine(
+      { journalBytes, replayBytes: 300 * (1 + (seed % 11)), mayBlockOnSync: seed % 3 === 0 },
+      seed,
+      disk
+    )
+    if (isDirect) this.#machine.allowsDirectWrite = () => this.#machine.dice.below(30) > 0
     this.#all = [0, 1, 2].map(partition => ({
       partition,
       log: null,

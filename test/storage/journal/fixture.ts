@@ -1,9 +1,11 @@
 // A log directory with a journal on the in-memory disk. System calls and ends of turns complete in a seeded order.
+
 import type { MoldauError } from '../../../protocol/failure.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { Catalog, type CatalogOptions } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
+import { type DirectFile, PAGE_BYTES } from '../../../storage/files/files.ts'
 import { MemoryFiles, type MemoryFilesOptions } from '../../../storage/files/files-memory.ts'
 import type { CrashKind, Dice } from '../../../storage/files/memory-disk.ts'
 import type { Log } from '../../../storage/log/log.ts'
@@ -28,6 +30,8 @@ export class Machine {
   maySyncBlock = (): boolean => this.dice.below(2) === 0
   /** While it is set, syncs are added to this list, and end only when the test calls them. */
   heldSyncs: (() => void)[] | null = null
+  /** Null if the disk has no direct writes. */
+  allowsDirectWrite: (() => boolean) | null = null
   files: MemoryFiles
   catalog!: Catalog
   readonly #stores = new MemoryKeyStores()
@@ -70,8 +74,22 @@ export class Machine {
     this.files.onOperation = (operation, file) => {
       if (operation === 'sync') this.synced.push(file)
     }
+    Object.assign(this.files, { openDirect: (file: string) => this.#openDirect(file) })
     this.catalog = await Catalog.open({ ...this.options, ...options })
     return this.catalog
+  }
+
+  #openDirect(file: string): DirectFile | null {
+    const { files, allowsDirectWrite } = this
+    if (allowsDirectWrite === null) return null
+    const fd = files.open(file, 'write')
+    const write = async (bytes: Uint8Array, position: number): Promise<boolean> => {
+      if (!allowsDirectWrite()) return false
+      files.writev(fd, [bytes, Buffer.alloc(-bytes.length & (PAGE_BYTES - 1))], position)
+      await files.fdatasync(fd)
+      return true
+    }
+    return { write, close: () => files.close(fd) }
   }
 
   get options(): CatalogOptions {

@@ -181,12 +181,6 @@ test('the journal takes at most a hundredth of the disk', async t => {
   for (const file of machine.journalFiles) t.ok((machine.files.sizeOf(file) as number) < 4500, file)
 })
 
-test('a busy log syncs its segment long before the file is full', async t => {
-  const [machine, ...logs] = await Machine.withLogs(1, { journalBytes: 1 << 24 })
-  for (let round = 0; round < 60; round++) await machine.append(logs, 'x'.repeat(10_000))
-  t.equal(machine.synced.filter(file => file === segmentOf(0)).length, 2)
-})
-
 test("below the disk reserve, the broker's own appends do not use the journal", async t => {
   const reserve = { ...settings, diskReserveBytes: 1 << 20 }
   const [machine, log] = (await Machine.withLogs(1, { settings: reserve })) as [Machine, Log]

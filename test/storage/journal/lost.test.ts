@@ -1,9 +1,11 @@
 // What a start does with a journal that is missing, damaged, of another directory, or of the previous format.
+
 import { test } from 'tap'
 import { putInt64 } from '../../../protocol/records/batch.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { writeTopicId } from '../../../storage/catalog/directory/topic-id.ts'
-import { type Entry, encodeHeader, generationOf, liveEntries } from '../../../storage/journal/format.ts'
+import { type Entry, encodeHeader, generationOf } from '../../../storage/journal/format.ts'
+import { liveEntries } from '../../../storage/journal/live-entries.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
 import { topicId } from '../catalog/fixture.ts'

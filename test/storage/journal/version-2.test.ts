@@ -1,7 +1,9 @@
 // The journal that a crashed moldau 0.3 leaves behind.
+
 import { test } from 'tap'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
-import { HEADER_BYTES, isDamaged, OWNER_BYTES } from '../../../storage/journal/format.ts'
+import { HEADER_BYTES, OWNER_BYTES } from '../../../storage/journal/format.ts'
+import { bytesIn, JournalContent } from '../../../storage/journal/live-entries.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { alarmsOf, JOURNAL, Machine } from './fixture.ts'
 
@@ -30,5 +32,6 @@ test('a journal of moldau 0.3 is replayed, and its damage is found', async t => 
   await machine.agenda.settled(machine.files.writeFileAtomically(JOURNAL, journal))
   t.strictSame([await machine.valuesAfter('drop'), alarmsOf(machine)], [['first', 'second', 'third', 'fourth'], []])
   journal.write('T', journal.indexOf('third'))
-  t.equal(isDamaged(journal), true)
+  const bytes = bytesIn(journal)
+  t.equal(new JournalContent([bytes]).isDamaged(bytes), true)
 })

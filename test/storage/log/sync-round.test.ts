@@ -22,7 +22,7 @@ test('a sync round reports each failed sync at once, but ends only after its las
   const pending: (() => void)[] = []
   const real = files.fdatasync.bind(files)
   files.fdatasync = fd => new Promise<void>(resolve => pending.push(resolve)).then(() => real(fd))
-  const some = opened.map(file => ({ file }))
+  const some = opened.map(file => ({ file, unsyncedFrom: -1, writtenBytes: 0 }))
   files.inject({ operation: 'sync', path: '/data/a', code: 'EIO', times: 1 })
   round.start(some, '/data')
   t.equal(round.isRunning, true)
