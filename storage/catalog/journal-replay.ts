@@ -76,7 +76,7 @@ interface Outcome {
   restoredBytes: number
   readonly skips: Skip[]
   readonly topicId: Uuid | null
-  /** The segment files that have entries, with the ranges of positions that were written. */
+  /** The segment files that have entries, with the ranges of positions in which the entries were found or written. */
   readonly files: Map<string, [from: number, upto: number][]>
 }
 
@@ -170,17 +170,17 @@ async function restoreEntries(o: ReplayOptions, outcome: Outcome, entries: reado
       for (const run of runs) skip(run, SKIPPED.noSegment)
       continue
     }
-    const written = outcome.files.get(file) ?? []
-    outcome.files.set(file, written)
+    const ranges = outcome.files.get(file) ?? []
+    outcome.files.set(file, ranges)
     const fd = files.open(file, 'write')
     try {
       for (const run of runs) {
         const result = await restoreRun(o, file, fd, run)
         if (typeof result !== 'number') skip(run, result)
-        else if (result > 0) {
+        else {
           outcome.restoredBytes += result
-          const from = run.end - result
-          written.push([written.at(-1)?.[1] === from ? written.pop()![0] : from, run.end])
+          const from = run.place.position
+          ranges.push([ranges.at(-1)?.[1] === from ? ranges.pop()![0] : from, run.end])
         }
       }
     } finally {
@@ -197,25 +197,29 @@ function topicIdIn(files: Files, directory: string): Promise<Uuid | null> {
   })
 }
 
-/** A file needs a sync even if it was complete: after the end of a process, its data may be only in the page cache. */
-async function makeDurable(o: ReplayOptions, { name, files: written }: Outcome): Promise<void> {
+/** A file needs a sync even if it was complete: after the end of a process, its data may be only in the page cache. Pages
+ *  whose write has failed may have left the cache since they were compared, so all batches are read back. */
+async function makeDurable(o: ReplayOptions, { name, files: segments }: Outcome): Promise<void> {
   const { files, suspects } = o
-  for (const [file, ranges] of written) {
+  const isSuspect = suspects.has(name)
+  for (const [file, ranges] of segments) {
+    if (isSuspect) await renew(files, file)
     const fd = files.open(file, 'write')
     try {
-      if (suspects.has(name)) {
-        await replaceByCopy(files, file, fd, files.sizeOf(file) as number)
-        await files.syncDirectory(path.dirname(file))
-        continue
-      }
       await markingFailure(o, name, async () => {
-        await files.fdatasync(fd)
+        if (!isSuspect) await files.fdatasync(fd)
         for (const [from, upto] of ranges) await readBack(files, fd, file, from, upto)
       })
     } finally {
       files.close(fd, true)
     }
   }
+}
+
+async function renew(files: Files, file: string): Promise<void> {
+  const fd = files.open(file, 'write')
+  await replaceByCopy(files, file, fd, files.sizeOf(file) as number).finally(() => files.close(fd, true))
+  await files.syncDirectory(path.dirname(file))
 }
 
 async function markingFailure({ suspects }: ReplayOptions, name: string, sync: () => Promise<void>): Promise<void> {

@@ -39,5 +39,13 @@ export function openDirect(file: string, runAsSync: (call: PoolCall) => Promise<
     )
     return isComplete
   }
-  return { write, close: () => fs.close(fd, () => {}) }
+  // Synchronous, because the file's directory is removed next, which NFS refuses while the file is open.
+  const close = (): void => {
+    try {
+      fs.closeSync(fd)
+    } catch {
+      // Each write has reported its own result.
+    }
+  }
+  return { write, close }
 }

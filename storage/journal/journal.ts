@@ -2,8 +2,7 @@
 // each log would otherwise need a sync of its own. A commit takes what has arrived since the previous one began. On a
 // quick disk one commit runs at a time; on a slow disk several may, and they are acknowledged in order. When a file is
 // large enough (size-policy.ts), the commits continue in the other file, and the logs with entries in the first sync
-// their segments. The
-// journal may decline any append; the log then syncs its segment itself.
+// their segments. The journal may decline any append; the log then syncs its segment itself.
 
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'

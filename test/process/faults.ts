@@ -37,6 +37,8 @@ function inject(faultFile: string): void {
   fs.writevSync = guard('write', writevSync)
   fs.fdatasync = guard('fdatasync', fdatasync)
   fs.fdatasyncSync = guard('fdatasync', fdatasyncSync)
+  // A direct write of the journal is also its sync.
+  fs.write = guard('write', guard('fdatasync', fs.write))
   fs.read = guard('read', read)
   fs.readSync = guard('read', readSync)
 }

@@ -23,6 +23,12 @@ function slowDown(bytesPerSecond: number): void {
   fs.fdatasync = ((fd: number, done: (error: Error | null) => void) => {
     setTimeout(done, syncMs(fd), null)
   }) as typeof fs.fdatasync
+  // A direct write would be durable without a sync.
+  const { openSync } = fs
+  fs.openSync = (path, flags, mode) => {
+    if (typeof flags === 'number' && flags & fs.constants.O_DIRECT) throw new Error('the disk has no direct writes')
+    return openSync(path, flags, mode)
+  }
   fs.fdatasyncSync = fd => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, syncMs(fd))
 }
 

@@ -15,8 +15,12 @@ const PARTITIONS = [...Array(16).keys()]
 const LIMIT_MS = 30_000
 const TRANSACTIONAL_ID = 'ledger'
 const TRANSACTION_COORDINATOR = 1
-/** The larger batches bypass the journal. */
-const paddingOf = (partition: number): Buffer => Buffer.alloc(partition === 0 ? 200_000 : 1500)
+/** The batches of partition 0 bypass the journal. Outside of transactions, the others add up to a commit that a fast disk
+ *  writes directly. */
+function paddingOf(partition: number, isTransactional: boolean): Buffer {
+  if (partition === 0) return Buffer.alloc(200_000)
+  return Buffer.alloc(isTransactional ? 1500 : 30_000)
+}
 
 interface Producer {
   readonly transactionalId: string | null
@@ -133,7 +137,11 @@ export class Ledger {
     const { transactionalId, ...producer } = write.producer
     const header = { ...producer, baseSequence: write.baseSequence, transactional: transactionalId !== null }
     const partitionData = PARTITIONS.map(index => {
-      const record = { timestamp: Date.now(), key: Buffer.from(write.key), value: paddingOf(index) }
+      const record = {
+        timestamp: Date.now(),
+        key: Buffer.from(write.key),
+        value: paddingOf(index, header.transactional)
+      }
       return { index, records: buildBatch({ ...header, records: [record] }) }
     })
     const topicData = [{ name: write.topic, partitionData }]

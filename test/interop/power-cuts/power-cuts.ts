@@ -1,7 +1,12 @@
 // The file system of a single broker loses power. No other replica can make up for a missing fsync.
 
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { commitsOf, generationOf } from '../../../storage/journal/format.ts'
+import { JOURNAL_FILES } from '../../../storage/journal/journal-directory.ts'
+import { bytesIn } from '../../../storage/journal/live-entries.ts'
 import { Disks, whyNoDisks } from '../frame/disks.ts'
 import { expectNoWarning } from '../frame/health.ts'
 import type { Node, Suite } from '../frame/suite.ts'
@@ -10,6 +15,9 @@ import { Ledger } from './ledger.ts'
 
 const ROUNDS = 4
 const LIMIT_MS = 180_000
+/** Five appends of the ledger fill one of the two files. */
+const JOURNAL_BYTES = 4 * 1024 * 1024
+const FAST_DISK = new URL('fast-disk.js', import.meta.url)
 
 interface Stage {
   readonly node: Node
@@ -40,6 +48,30 @@ async function durationOf(work: () => Promise<void>): Promise<number> {
   return performance.now() - beganMs
 }
 
+async function appendUntil(
+  { node, ledger, oldTopic }: Stage,
+  what: string,
+  holds: (journalFile: Buffer) => boolean
+): Promise<void> {
+  const files = JOURNAL_FILES.map(name => join(node.dataDirectory, name))
+  for (let count = 0; !files.some(file => existsSync(file) && holds(readFileSync(file))); count++) {
+    assert(count < 200, `the journal has no ${what}`)
+    await ledger.append(oldTopic)
+  }
+}
+
+async function restartWithFastDisk(node: Node): Promise<void> {
+  const { NODE_OPTIONS = '' } = process.env
+  await node.stop()
+  process.env.NODE_OPTIONS = `${NODE_OPTIONS} --import ${FAST_DISK}`
+  await node.start().finally(() => Object.assign(process.env, { NODE_OPTIONS }))
+}
+
+/** On a fast disk, only a direct write leaves a gap. */
+function hasDirectCommit(file: Buffer): boolean {
+  return [...commitsOf(bytesIn(file))].some(commit => commit.gapBytes > 0)
+}
+
 const SCENES: Record<string, (stage: Stage) => Promise<void>> = {
   async 'while topics are created and first written'(stage) {
     const writeMs = await durationOf(() => write(stage))
@@ -54,6 +86,14 @@ const SCENES: Record<string, (stage: Stage) => Promise<void>> = {
   async 'after the first records of a topic'({ ledger, cutPower }) {
     await ledger.append(await ledger.addTopic())
     await cutPower()
+  },
+  async 'after a switch of journal files and a direct write'(stage) {
+    await restartWithFastDisk(stage.node)
+    // The third generation overwrites the first.
+    const generation = stage.progress < 0.5 ? 2 : 3
+    const isReached = (file: Buffer) => (generationOf(file) ?? 0) >= generation && hasDirectCommit(file)
+    await appendUntil(stage, `direct commit in generation ${generation}`, isReached)
+    await stage.cutPower()
   },
   async 'during a graceful shutdown'(stage) {
     await write(stage)
@@ -79,7 +119,7 @@ const SCENES: Record<string, (stage: Stage) => Promise<void>> = {
 async function play(scene: (stage: Stage) => Promise<void>, folder: string, disks: Disks): Promise<void> {
   const disk = join(folder, 'data')
   await disks.create(disk)
-  const broker = await startBroker({ kind: 'moldau' }, folder, {})
+  const broker = await startBroker({ kind: 'moldau' }, folder, { 'moldau.log.journal.bytes': String(JOURNAL_BYTES) })
   try {
     const node = broker.nodes[0]!
     const cutPower = () => disks.cutPower(disk, () => node.kill())

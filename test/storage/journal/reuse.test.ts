@@ -75,6 +75,19 @@ test('appends are acknowledged while their segment is synced, and its release ke
   }
 })
 
+test('an append waits for the sync of an earlier batch that the journal lacks', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  const held: (() => void)[] = []
+  machine.heldSyncs = held
+  await machine.append([log], 'x'.repeat(40_000))
+  machine.heldSyncs = null
+  await machine.append([log], 'fourth')
+  t.strictSame([held.length, log.syncedEndOffset], [1, 2])
+  held[0]!()
+  await machine.agenda.drain()
+  t.equal(log.syncedEndOffset, 4)
+})
+
 test('a write that is lost while its file is closed is noticed before its entry is released', async t => {
   const [machine, intact, log] = (await Machine.withLogs(2)) as [Machine, Log, Log]
   const { files, agenda } = machine
@@ -88,6 +101,25 @@ test('a write that is lost while its file is closed is noticed before its entry 
   await agenda.drain()
   shows(t, machine.offline, [{ message: /sync .*t-1.*EIO/ }])
   t.strictSame(await machine.valuesAfter('kill', 1), ['first', 'second', 'third'])
+})
+
+test('a replay keeps the journal if a batch leaves the page cache after it was compared', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  await machine.append([log], 'third')
+  // The first failure makes the log a suspect, so the second start copies the segment.
+  for (const way of ['synced', 'copied']) {
+    machine.end('kill')
+    const { files } = machine
+    const open = files.open.bind(files)
+    let opened = 0
+    files.open = (file, mode) => {
+      const fd = open(file, mode)
+      if (file === segmentOf(0) && ++opened === 2) files.writev(fd, [Buffer.alloc(8)], files.sizeOf(file)! - 8)
+      return fd
+    }
+    await t.rejects(machine.start(), { message: /sync .*t-0.*EIO/ }, way)
+  }
+  t.strictSame(await machine.valuesAfter('kill'), ['first', 'second', 'third'])
 })
 
 test('a file gives the same commits in pieces of any size, also after a damaged commit', async t => {
