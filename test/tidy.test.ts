@@ -31,6 +31,7 @@ const ROOMS: Record<string, readonly string[]> = {
   kafkajs: ['clients/'],
   aws4: ['storage/store/s3/'],
   'node:fs': [
+    'storage/files/direct-writes.ts',
     'storage/files/file-lock.ts',
     'storage/files/files-node.ts',
     'storage/files/spare-descriptors.ts',
