@@ -64,7 +64,8 @@ export class Progress<T extends Assembled = Assembled> {
     if (!config.get('moldau.ready.when.in.sync')) return 'ready'
     this.#hasBeenInSync ||= isInSync(metadata.image.topicsById.values(), nodeId)
     if (!this.#hasBeenInSync) return 'catching-up'
-    this.#hasBeenReached ||= health.isReachedByAll
+    // Without the controller's verdicts, one broker that is cut off would keep every restarted one unready.
+    this.#hasBeenReached ||= health.isReachedByAll || config.get('moldau.progress.timeout.ms') === 0
     return this.#hasBeenReached ? 'ready' : 'unreachable'
   }
 

@@ -41,6 +41,7 @@ test('a broker is ready once the others have reached it', async t => {
   const progress = progressWith([], true, health)
   t.equal(progress.readiness, 'unreachable')
   t.equal(progressWith([], false, health).readiness, 'ready', 'without the setting')
+  t.equal(progressWith([], true, health, 'moldau.progress.timeout.ms=0').readiness, 'ready', 'links are not judged')
   health.isReachedByAll = true
   t.equal(progress.readiness, 'ready')
   health.isReachedByAll = false
