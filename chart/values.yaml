@@ -60,7 +60,7 @@ security:
   issuerRef: {}
   # A Secret with one key for each user, including moldau-node and admin. Empty: the chart generates the passwords.
   passwordSecret: ""
-  # Lets `helm template` generate passwords and certificates. They differ each time, so never apply a second rendering.
+  # `helm template` prints the generated Secrets instead of a job that creates them. Never apply a second such rendering.
   generateOffline: false
 
 # Access from outside of Kubernetes, through one Service for each broker and one bootstrap Service.
@@ -128,8 +128,8 @@ minReadySeconds: 0
 jobs:
   # Starts a node with the new image and settings in a job, before any pod is changed.
   trySettings: true
-  # Helm waits until all pods are replaced and ready. This creates a Role for the release's own pods and StatefulSets.
-  awaitRollout: true
+  # Helm waits until all pods are replaced, and fails if one keeps crashing. This creates a Role for the release's pods.
+  awaitRollout: false
   # Values for cpu and ephemeral-storage that are missing here are those of the brokers.
   resources:
     requests: { cpu: 50m, memory: 128Mi }

@@ -1,8 +1,10 @@
 #!/bin/bash
 # Starts the node of a pod. The pods of a StatefulSet share one template, so the settings that differ between them are
-# derived here from the pod's number. The arguments are those of `moldau start`.
+# derived here from the pod's number. Arguments replace the command `start`, as in: start.sh quorum recover --dry-run
 set -eu
 
+# A copy that `kubectl debug` has made of a pod has another name, but the same host name.
+if [ $# != 0 ]; then POD_NAME=${HOSTNAME%%.*}; fi
 number=${POD_NAME##*-}
 host=$POD_NAME.$POD_DOMAIN
 listeners='' advertised=''
@@ -42,4 +44,4 @@ fi
 
 export KAFKA_NODE_ID=$((FIRST_NODE_ID + number)) KAFKA_PROCESS_ROLES="$roles"
 export KAFKA_LISTENERS="$listeners" KAFKA_ADVERTISED_LISTENERS="$advertised"
-exec /opt/moldau/entry start "$@"
+exec /opt/moldau/entry "${@:-start}" "${TRIED_SETTINGS:-/etc/moldau/config/server.properties}"

@@ -2,34 +2,22 @@
 // node is empty, and the other voter is a socket of this program, so it touches neither the cluster nor the object store.
 // A node has accepted its settings, certificates and files when it contacts that voter.
 import { spawn } from 'node:child_process'
-import { generateKeyPairSync, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
+import { setTimeout as pause } from 'node:timers/promises'
+import { issue } from './certificates.mjs'
 
-const { FIRST_NODE_ID, POD_DOMAIN, TRIED_PODS, VOTING_PODS } = process.env
+const { FIRST_NODE_ID, POD_DOMAIN, TRIED_EXTRAS, TRIED_OPTIONS, TRIED_PODS, VOTING_PODS } = process.env
 const SETTINGS = '/tmp/server.properties'
 const OTHER_VOTER_ID = 9999
+const DRAIN_MS = 1000
 
-function selfSignedFiles() {
-  const { pki, md } = createRequire('/opt/moldau/node_modules/moldau/')('node-forge')
-  const { publicKey, privateKey } = generateKeyPairSync('rsa', {
-    modulusLength: 2048,
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' }
-  })
-  const name = [{ name: 'commonName', value: 'trial' }]
-  const certificate = pki.createCertificate()
-  certificate.serialNumber = '01'
-  certificate.publicKey = pki.publicKeyFromPem(publicKey)
-  certificate.validity.notAfter = new Date(Date.now() + 365 * 86_400_000)
-  certificate.setSubject(name)
-  certificate.setIssuer(name)
-  certificate.setExtensions([{ name: 'subjectAltName', altNames: [{ type: 2, value: `*.${POD_DOMAIN}` }] }])
-  certificate.sign(pki.privateKeyFromPem(privateKey), md.sha256.create())
-  const pem = pki.certificateToPem(certificate)
-  return { 'tls.key': privateKey, 'tls.crt': pem, 'ca.crt': pem }
+function tlsFiles() {
+  const authority = issue({ commonName: 'trial authority', days: 365 })
+  const files = issue({ commonName: 'trial', days: 365, hosts: [`*.${POD_DOMAIN}`], authority })
+  return { ...files, 'ca.crt': authority['tls.crt'] }
 }
 
 /** Helm creates the Secrets of a release after this job. Substitutes stand in for those that do not exist yet. */
@@ -42,33 +30,60 @@ function writeSettings() {
     for (const [name, text] of Object.entries(makeFiles())) writeFileSync(`/tmp/${volume}/${name}`, text)
     settings = settings.replaceAll(new RegExp(`${mounted}(?=[/:])`, 'g'), `/tmp/${volume}`)
   }
-  substitute('tls', 'tls.crt', selfSignedFiles)
+  substitute('tls', 'tls.crt', tlsFiles)
   substitute('login', 'password', () => ({ password: randomUUID() }))
   writeFileSync(SETTINGS, settings)
 }
 
-async function starts(pod) {
+/** Returns the error output of a node that exits, or null if it starts. */
+async function failureOf(pod) {
   const number = Number(pod.split('-').at(-1))
   const voter = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
   await once(voter, 'listening')
   const voters = [`${OTHER_VOTER_ID}@127.0.0.1:${voter.address().port}`]
   if (number < Number(VOTING_PODS)) voters.push(`${Number(FIRST_NODE_ID) + number}@127.0.0.1:9093`)
   const isolation = ['--set', `controller.quorum.voters=${voters}`, '--set', `log.dirs=/data/${pod}`]
-  const node = spawn('bash', ['/etc/moldau/config/start.sh', SETTINGS, ...isolation], {
-    env: { ...process.env, POD_NAME: pod },
-    stdio: 'inherit'
+  const node = spawn('bash', ['/etc/moldau/config/start.sh', 'start', ...isolation], {
+    env: { ...process.env, HOSTNAME: pod, NODE_OPTIONS: TRIED_OPTIONS, TRIED_SETTINGS: SETTINGS },
+    stdio: ['ignore', 'inherit', 'pipe']
+  })
+  let errors = ''
+  node.stderr.on('data', chunk => {
+    errors += chunk
+    process.stderr.write(chunk)
   })
   const ended = once(node, 'exit')
+  // A background process of an init script may keep the pipe open.
+  const drained = Promise.race([once(node, 'close'), ended.then(() => pause(DRAIN_MS))])
   const hasStarted = await Promise.race([once(voter, 'connection').then(() => true), ended.then(() => false)])
   node.kill('SIGKILL')
-  await ended
+  await drained
+  node.stderr.destroy()
   voter.close()
-  return hasStarted
+  return hasStarted ? null : errors
+}
+
+/** The kubelet's own entries in a volume begin with two dots. */
+function isEmpty(path) {
+  return statSync(path).isDirectory() && readdirSync(path).every(name => name.startsWith('..'))
+}
+
+/** The variables and volumes that may explain a failure, because a real pod will have other content in them. */
+function unavailableExtras(errors) {
+  const { variables, paths, hasParent } = JSON.parse(TRIED_EXTRAS)
+  // A parent chart updates its Secrets and ConfigMaps after this job.
+  const volumes = paths.filter(path => errors.includes(path) && (hasParent || isEmpty(path)))
+  return [...variables.filter(name => !(name in process.env)), ...volumes]
 }
 
 writeSettings()
 for (const pod of TRIED_PODS.split(' ')) {
-  if (await starts(pod)) continue
-  console.error(`${pod} would not start with this image and these settings.`)
-  process.exit(1)
+  const errors = await failureOf(pod)
+  if (errors === null) continue
+  const unavailable = unavailableExtras(errors)
+  if (unavailable.length === 0) {
+    console.error(`${pod} would not start with this image and these settings.`)
+    process.exit(1)
+  }
+  console.error(`The settings of ${pod} cannot be checked without the content of ${unavailable.join(', ')}.`)
 }

@@ -1,10 +1,5 @@
 {{/* What the jobs have in common. With --reuse-values, the values of an earlier chart lack the key jobs. */}}
 
-{{/* Takes a list: the root, and the name of a switch below jobs. Not empty if it is on. */}}
-{{- define "moldau.jobsDo" -}}
-{{- if dig (last .) true ((first .).Values.jobs | default dict) }}true{{ end -}}
-{{- end -}}
-
 {{/* A quota refuses a container that lacks one of its limits, so the brokers' values fill the gaps. */}}
 {{- define "moldau.jobResources" -}}
 {{- $defaults := dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "512Mi") -}}
@@ -17,27 +12,37 @@
 {{- end -}}
 
 {{/*
-Takes a dictionary with root, name and hooks; and optionally with the prefix of the name, the weight of the hook, and the
-annotations of moldau.files. The object ends within its list of containers.
+The object ends within its list of containers. Takes a dictionary with root and name, and optionally:
+  prefix         of the name
+  hooks, weight  for a hook; annotations for another job
+  files          the result of moldau.files
+  hasChecksum    other values give another name, because kubectl cannot change a job that exists
 */}}
 {{- define "moldau.job" -}}
 {{- $ := .root -}}
 {{- $jobs := $.Values.jobs | default dict -}}
+{{- $metadata := include "moldau.metadata" (list $ (printf "%s-%s" (.prefix | default "") .name)) | fromYaml -}}
+{{- if .hasChecksum -}}
+{{- $checksum := list $.Values $.Chart.Version .files | toJson | sha256sum | trunc 6 -}}
+{{- $_ := set $metadata "name" (printf "%s-%s" (trunc 56 $metadata.name) $checksum) -}}
+{{- end -}}
+{{- $annotations := .annotations | default (dict
+  "helm.sh/hook" .hooks
+  "helm.sh/hook-weight" (.weight | default "0")
+  "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
+  "helm.sh/hook-output-log-policy" "hook-failed"
+) -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "moldau.metadata" (list $ (printf "%s-%s" (.prefix | default "") .name)) | nindent 2 }}
-  {{- $hook := dict
-    "helm.sh/hook" .hooks
-    "helm.sh/hook-weight" (.weight | default "0")
-    "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
-    "helm.sh/hook-output-log-policy" "hook-failed"
-  }}
+  {{- toYaml $metadata | nindent 2 }}
   annotations:
-    {{- merge $hook ($jobs.annotations | default dict) | toYaml | nindent 4 }}
+    {{- merge dict $annotations ($jobs.annotations | default dict) | toYaml | nindent 4 }}
 spec:
+  {{- if .hooks }}
   backoffLimit: 0
   ttlSecondsAfterFinished: 86400
+  {{- end }}
   template:
     metadata:
       labels:

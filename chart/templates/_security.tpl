@@ -41,3 +41,16 @@
 {{- end -}}
 {{- toYaml $names -}}
 {{- end -}}
+
+{{/*
+Not empty if secrets-job.yaml generates the Secrets. Without access to the cluster, as in Argo CD, each rendering of
+secrets.yaml would replace them. An API server returns a list object even for an empty or missing namespace.
+*/}}
+{{- define "moldau.generatesInCluster" -}}
+{{- with .Values.security -}}
+{{- $hasOwn := and .passwordSecret (or .tlsSecret .issuerRef) -}}
+{{- if and .enabled (not $hasOwn) (not .generateOffline) -}}
+{{- if not (lookup "v1" "Secret" $.Release.Namespace "") }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

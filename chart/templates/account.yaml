@@ -28,7 +28,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ incl
 subjects:
   - { kind: ServiceAccount, name: {{ include "moldau.name" . }}, namespace: {{ quote .Release.Namespace }} }
 {{- end }}
-{{- if include "moldau.jobsDo" (list . "awaitRollout") }}
+{{- if (.Values.jobs).awaitRollout }}
 {{- $name := include "moldau.name" . }}
 {{- $sets := list }}
 {{- $pods := list }}

@@ -1,6 +1,6 @@
 {{- $wanted := dict "brokers" (until (int .Values.replicas)) "voters" (include "moldau.quorum" . | fromYaml).ids "topics" .Values.topics -}}
 {{- $name := include "moldau.name" . -}}
-{{- $awaitsRollout := include "moldau.jobsDo" (list . "awaitRollout") -}}
+{{- $awaitsRollout := (.Values.jobs).awaitRollout -}}
 {{- $logins := omit (include "moldau.logins" . | fromYaml) "moldau-node" -}}
 {{- if .Values.security.enabled -}}
 {{- $users := list -}}

@@ -65,15 +65,3 @@
 {{- fail "security.enabled cannot change while the nodes run, because old and new nodes could not reach each other; run helm uninstall, which keeps the volumes, and then helm install" -}}
 {{- end -}}
 {{- end -}}
-
-{{- if and $security.enabled (not $security.generateOffline) -}}
-{{- $missing := list -}}
-{{- if not $security.passwordSecret }}{{ $missing = append $missing "security.passwordSecret" }}{{ end -}}
-{{- if not (or $security.tlsSecret $security.issuerRef) }}{{ $missing = append $missing "security.tlsSecret (or security.issuerRef)" }}{{ end -}}
-{{- if $missing -}}
-{{- /* An API server returns a list object even for an empty or missing namespace. */ -}}
-{{- if not (lookup "v1" "Secret" .Release.Namespace "") -}}
-{{- fail (printf "without access to the cluster, as in helm template or Argo CD, each rendering would replace the generated Secrets under the running nodes; set %s. For a preview, use --dry-run=server or security.generateOffline=true" (join " and " $missing)) -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}

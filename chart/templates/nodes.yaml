@@ -83,7 +83,7 @@ spec:
       containers:
         - name: moldau
           {{- include "moldau.container" $ | nindent 10 }}
-          command: [bash, /etc/moldau/config/start.sh, /etc/moldau/config/server.properties]
+          command: [bash, /etc/moldau/config/start.sh]
           env:
             {{- include "moldau.nodeVariables" (list $ $role) | nindent 12 }}
             {{- if dig "limits" "memory" "" ($set.resources | default dict) }}

@@ -2,8 +2,9 @@
 {{- if .Values.security.enabled }}
 {{- $name := include "moldau.name" . }}
 {{- $names := include "moldau.certificateNames" . | fromYaml }}
+{{- $generates := not (include "moldau.generatesInCluster" .) }}
 {{- range $user, $login := include "moldau.logins" . | fromYaml }}
-{{- if $login.isGenerated }}
+{{- if and $generates $login.isGenerated }}
 ---
 apiVersion: v1
 kind: Secret
@@ -34,7 +35,7 @@ spec:
   renewBefore: 960h
   privateKey: { encoding: PKCS8 }
   usages: [digital signature, key encipherment, server auth, client auth]
-{{- else if not .Values.security.tlsSecret }}
+{{- else if and $generates (not .Values.security.tlsSecret) }}
 {{- $authority := dict }}
 {{- with lookup "v1" "Secret" .Release.Namespace (printf "%s-authority" $name) }}
 {{- $authority = buildCustomCert (get .data "tls.crt") (get .data "tls.key") }}

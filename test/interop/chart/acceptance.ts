@@ -25,7 +25,7 @@ const VARIANTS: Readonly<Record<string, object>> = {
     ...MONITORED
   },
   'cert-manager and load balancers': {
-    security: { enabled: true, generateOffline: true, issuerRef: { name: 'own', kind: 'ClusterIssuer' } },
+    security: { enabled: true, issuerRef: { name: 'own', kind: 'ClusterIssuer' } },
     external: {
       enabled: true,
       type: 'LoadBalancer',
@@ -41,7 +41,7 @@ const VARIANTS: Readonly<Record<string, object>> = {
     firstVoters: 5,
     spread: 'required',
     minReadySeconds: 30,
-    jobs: { awaitRollout: false, podAnnotations: { note: 'false' }, tolerations: [{ operator: 'Exists' }] },
+    jobs: { awaitRollout: true, podAnnotations: { note: 'false' }, tolerations: [{ operator: 'Exists' }] },
     readNodeZone: false,
     refuseManualScaling: false,
     resources: { limits: null },
@@ -58,8 +58,11 @@ const VARIANTS: Readonly<Record<string, object>> = {
     },
     priorityClassName: 'system-cluster-critical',
     podSecurityContext: { runAsUser: null, runAsGroup: null, fsGroup: null },
-    extraEnv: [{ name: 'TZ', value: 'UTC' }],
-    extraVolumes: [{ name: 'more', emptyDir: {} }],
+    extraEnv: [
+      { name: 'TZ', value: 'UTC' },
+      { name: 'A', valueFrom: { configMapKeyRef: { name: 'a', key: 'a' } } }
+    ],
+    extraVolumes: [{ name: 'more', projected: { sources: [{ secret: { name: 'a' } }] } }],
     extraVolumeMounts: [{ name: 'more', mountPath: '/more' }]
   }
 }

@@ -69,6 +69,8 @@ const PROXY_FLAGS = {
 export class Kubelet {
   /** The names of the claims that get no volume for the present, so that their pods cannot start. */
   readonly held = new Set<string>()
+  /** The directory of each claim, by namespace and name. */
+  readonly #volumes = new Map<string, string>()
   readonly #plane: ControlPlane
   readonly #scratch: string
 
@@ -115,19 +117,19 @@ export class Kubelet {
   }
 
   eraseVolume({ metadata }: Pod): void {
-    rmSync(join(this.#scratch, `${metadata.namespace}.data-${metadata.name}`, 'log'), { recursive: true })
+    rmSync(join(this.#volumes.get(`${metadata.namespace}.data-${metadata.name}`)!, 'log'), { recursive: true })
   }
 
   async #provideVolumes(): Promise<void> {
     for (const { metadata, spec } of await this.#plane.list<Claim>('/api/v1/persistentvolumeclaims')) {
       const { namespace, name, uid } = metadata
       if (spec.volumeName !== undefined || this.held.has(name)) continue
-      const volume = `${namespace}.${name}`
-      const path = join(this.#scratch, volume)
+      const path = join(this.#scratch, uid)
+      this.#volumes.set(`${namespace}.${name}`, path)
       mkdirSync(join(path, 'lost+found'), { recursive: true })
       const inZone = { key: 'topology.kubernetes.io/zone', operator: 'In', values: [ZONE] }
       await this.#plane.send('POST', '/api/v1/persistentvolumes', {
-        metadata: { name: volume },
+        metadata: { name: uid },
         spec: {
           claimRef: { namespace, name, uid },
           accessModes: spec.accessModes,

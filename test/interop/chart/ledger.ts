@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type * as kafkajs from 'kafkajs'
 import { until } from '../frame/suite.ts'
 import { PARTITIONS } from './load.ts'
-import { CLONE, WAIT_MS } from './release.ts'
+import { CLONE, type Release, WAIT_MS } from './release.ts'
 
 const topic = 'orders'
 const PAUSE_MS = 50
@@ -71,4 +71,14 @@ export class Ledger {
       lastMs = performance.now()
     }
   }
+}
+
+/** Returns a function that plays a scene, and then checks the ledger. */
+export function scenesBeside(release: Release, ledger: Ledger) {
+  return (name: string, body: () => Promise<unknown>): Promise<void> =>
+    release.scene(name, async () => {
+      await body()
+      await ledger.check()
+      await ledger.checkStored(() => release.moldau('consume orders --exit'))
+    })
 }

@@ -1,4 +1,4 @@
-// Releases that begin without security: one broker that becomes three, and separate controllers.
+// Releases that begin without security: one broker that becomes three, separate controllers, and extra volumes.
 import assert from 'node:assert/strict'
 import type { QuorumDescription } from '../../../clients/remote/quorum.ts'
 import { until } from '../frame/suite.ts'
@@ -48,6 +48,43 @@ export async function playGrown(stage: Stage): Promise<void> {
     assert.match(stderr, /is a voter, so the cluster cannot shrink to 1/)
     assert.notEqual(await release.pod(2), undefined)
     await succeeds(release.tool('helm', 'uninstall', 'moldau'))
+  })
+}
+
+export async function playExtras(stage: Stage): Promise<void> {
+  const release = new Release(stage, 'extras', {
+    replicas: 1,
+    settings: { 'moldau.topics.file': '/late/topics' },
+    extraVolumes: [
+      { name: 'late', secret: { secretName: 'late' } },
+      { name: 'claimed', persistentVolumeClaim: { claimName: 'late' } }
+    ],
+    extraVolumeMounts: [
+      { name: 'late', mountPath: '/late' },
+      { name: 'claimed', mountPath: '/claimed' }
+    ]
+  })
+  const create = (kind: string, content: object) =>
+    stage.plane.call('POST', `/api/v1/namespaces/extras/${kind}`, { metadata: { name: 'late' }, ...content })
+  await release.scene('missing volumes do not excuse a mistyped setting', async () => {
+    await stage.plane.addNamespace(release.namespace)
+    const { stderr } = await release.tryValues({ settings: { 'compression.type': 'zstandard' } })
+    assert.match(stderr, /zstandard.*would not start/s)
+    await succeeds(release.tool('helm', 'uninstall', 'moldau'))
+  })
+  await release.scene('a Secret and a claim are created after the trial', async () => {
+    const createLate = async (): Promise<void> => {
+      await until('the pod exists', WAIT_MS, () => release.pod(0))
+      await create('secrets', { stringData: { topics: 'orders' } })
+      const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } }
+      await create('persistentvolumeclaims', { spec })
+    }
+    await Promise.all([release.setValues({}), createLate()])
+    assert.match(await release.moldau('topic list'), /orders/)
+  })
+  await release.scene('a wrong file name in an existing Secret is refused', async () => {
+    const { stderr } = await release.tryValues({ settings: { 'moldau.topics.file': '/late/none' } })
+    assert.match(stderr, /late.none.*would not start/s)
   })
 }
 

@@ -11,6 +11,7 @@ import type { Pod, StatefulSet, Texts } from './objects.ts'
 
 export const CLONE = fileURLToPath(new URL('../../../..', import.meta.url)).replace(/\/$/, '')
 export const CHART = `${CLONE}/chart`
+export const PREVIOUS_CHART = '/mnt/previous/chart'
 export const WAIT_MS = 240_000
 
 export interface Stage {
@@ -70,7 +71,7 @@ export class Release {
 
   async setValues(changes: object): Promise<void> {
     await succeeds(this.tryValues(changes))
-    assert(await this.isSettled(), 'Helm has waited for all pods')
+    await this.settled()
     for (const { metadata, status } of await this.stage.plane.list<Pod>(this.#pods))
       assert.equal(status.containerStatuses?.[0]?.restartCount, 0, `${metadata.name} has not crashed`)
   }
@@ -102,8 +103,14 @@ export class Release {
     return Promise.all([0, 1, 2].map(async number => (await this.pod(number))?.metadata.uid))
   }
 
-  /** Kills and deletes pods, and waits until their replacements are ready. */
+  /** Replaces pods, and waits until the new ones are ready. */
   async lose(numbers: readonly (number | string)[], { withVolume = false } = {}): Promise<void> {
+    await this.replace(numbers, { withVolume })
+    await this.settled()
+  }
+
+  /** Kills and deletes pods. */
+  async replace(numbers: readonly (number | string)[], { withVolume = false } = {}): Promise<void> {
     const { kubelet, plane } = this.stage
     const loseOne = async (number: number | string): Promise<void> => {
       const pod = (await this.pod(number))!
@@ -114,7 +121,6 @@ export class Release {
       if (withVolume) kubelet.eraseVolume(pod)
     }
     await kubelet.whileCordoned(() => Promise.all(numbers.map(loseOne)))
-    await this.settled()
   }
 
   async logged(number: number | string, text: string): Promise<void> {

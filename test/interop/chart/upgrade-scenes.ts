@@ -5,25 +5,14 @@ import { VERSION } from '../../../broker/version.ts'
 import { NEWEST_RELEASE } from '../frame/cache.ts'
 import { until } from '../frame/suite.ts'
 import { succeeds } from './control-plane.ts'
-import { Ledger } from './ledger.ts'
+import { Ledger, scenesBeside } from './ledger.ts'
 import { PARTITIONS } from './load.ts'
-import { Release, type Stage, WAIT_MS } from './release.ts'
+import { PREVIOUS_CHART, Release, type Stage, WAIT_MS } from './release.ts'
 
-const PREVIOUS_CHART = '/mnt/previous/chart'
 const topics = [{ name: 'orders', partitions: PARTITIONS }]
 const MISTYPED = { settings: { 'compression.type': 'zstandard' } }
 /** Only a node with data refuses this, so it passes the trial. */
 const OTHER_CLUSTER = { settings: { 'moldau.cluster.id': 'b3RoZXItY2x1c3Rlci1pZA' } }
-
-/** Returns a function that plays a scene, and then checks the ledger. */
-function scenesBeside(release: Release, ledger: Ledger) {
-  return (name: string, body: () => Promise<unknown>): Promise<void> =>
-    release.scene(name, async () => {
-      await body()
-      await ledger.check()
-      await ledger.checkStored(() => release.moldau('consume orders --exit'))
-    })
-}
 
 export async function playUpgraded(stage: Stage): Promise<void> {
   const release = new Release(stage, 'upgraded', { topics })
@@ -45,7 +34,7 @@ export async function playUpgraded(stage: Stage): Promise<void> {
   await scene('an upgrade with the old values and a DNS cache of 30 s', async () => {
     stage.names.cacheMs = 30_000
     await succeeds(release.tryValues({ settings: {} }, ['--reuse-values']))
-    assert(await release.isSettled())
+    await release.settled()
     const { address } = await lookup(`moldau-0.moldau-brokers.${release.namespace}.svc.cluster.local`)
     assert.equal(
       address,
@@ -54,9 +43,18 @@ export async function playUpgraded(stage: Stage): Promise<void> {
     )
     await checkVersion(release, VERSION)
   })
+  await scene(
+    'a setting that conflicts with the data stops at one pod, and a rollback with --wait ends that',
+    async () => {
+      stage.names.cacheMs = 0
+      // With the hooks, Helm fails or succeeds, depending on whether moldau-apply runs before the pod stops.
+      await succeeds(release.tryValues(OTHER_CLUSTER, ['--no-hooks']))
+      await release.logged(2, OTHER_CLUSTER.settings['moldau.cluster.id'])
+      await succeeds(release.tool('helm', 'rollback', 'moldau', '--wait'))
+      assert(await release.isSettled())
+    }
+  )
   await scene(`a rollback to ${NEWEST_RELEASE}`, async () => {
-    // The nodes of that release are ready before others can reach them.
-    stage.names.cacheMs = 0
     await succeeds(release.tool('helm', 'rollback', 'moldau', '1'))
     await release.settled()
     await checkVersion(release, NEWEST_RELEASE)
@@ -64,7 +62,11 @@ export async function playUpgraded(stage: Stage): Promise<void> {
 }
 
 export async function playMistaken(stage: Stage): Promise<void> {
-  const release = new Release(stage, 'mistaken', { topics, resources: { limits: { cpu: 1 } } })
+  const release = new Release(stage, 'mistaken', {
+    topics,
+    jobs: { awaitRollout: true },
+    resources: { limits: { cpu: 1 } }
+  })
   const ledger = new Ledger()
   const scene = scenesBeside(release, ledger)
   await scene('under a quota, an upgrade repairs an install in which all pods crash', async () => {

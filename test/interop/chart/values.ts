@@ -8,9 +8,6 @@ import { CHART } from './release.ts'
 
 const SECURE = 'security.enabled=true'
 const WRONG: readonly (readonly [values: string, message: RegExp])[] = [
-  [SECURE, /set security.passwordSecret and security.tlsSecret/],
-  [`${SECURE},security.issuerRef.name=own`, /set security.passwordSecret\./],
-  [`${SECURE},security.passwordSecret=own`, /set security.tlsSecret/],
   ['replicaCount=3', /replicaCount/],
   ['replicas=0', /replicas.*minimum/],
   ['replicas=2', /needs separate controllers/],
@@ -54,10 +51,13 @@ export async function checkValues(scratch: string, checks: Checks): Promise<void
     ])
       assert.equal(stdout.match(once)?.length, 1, String(once))
   })
-  await checks.check('with own Secrets, two renderings are equal', async () => {
-    const values = `${SECURE},security.passwordSecret=a,security.tlsSecret=b,users[0].name=shop`
-    const render = () => succeeds(helm('template', CHART, '--set', values))
-    assert.equal(await render(), await render())
+  await checks.check('two renderings are equal, and only generated Secrets need a Role', async () => {
+    const render = (values: string) => succeeds(helm('template', CHART, '--set', `${SECURE},${values}`))
+    const own = ['security.passwordSecret=a', 'security.tlsSecret=b']
+    for (const values of ['users[0].name=shop', ...own]) assert.equal(await render(values), await render(values))
+    assert.doesNotMatch(await render(own.join()), /^kind: (Role|Secret)$/m)
+    const printed = await render('security.generateOffline=true')
+    assert.deepEqual(printed.match(/(?<=^kind: )(Role|Secret)$/gm), Array(4).fill('Secret'))
   })
   await checks.check('the jobs inherit the values for pods, unless they have their own', async () => {
     const values = 'podAnnotations.mesh=in,jobs.podAnnotations.mesh=out,nodeAffinity.a=b,resources.limits.cpu=7'
