@@ -5,9 +5,9 @@ WORKDIR /source
 COPY . .
 RUN npm ci && npm pack --pack-destination /tmp
 WORKDIR /moldau
-RUN npm install --omit=dev --no-audit --no-fund /tmp/moldau-*.tgz
 # The packed file lacks the compiled code, which shortens a start but fits only this build of Node.js.
-RUN cp /source/build/bin/*.cache node_modules/moldau/build/bin/
+RUN npm install --omit=dev --no-audit --no-fund /tmp/moldau-*.tgz \
+  && cp /source/build/bin/*.cache node_modules/moldau/build/bin/
 
 FROM debian:bookworm-slim
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
