@@ -19,10 +19,10 @@ import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { isFirstBroker } from '../controller/first-broker.ts'
 import type { RequestContext } from '../net/request-context.ts'
-import { Rounds } from '../runtime/rounds.ts'
 import { catchUp, type KeptParts, takeStep } from './parts.ts'
 import { Pauses } from './pauses.ts'
 import { expired, missingBytes, tooMany } from './surplus.ts'
+import { Upkeep } from './upkeep.ts'
 
 const ROUND_MS = 1000
 const CATCH_UP_MS = 2000
@@ -33,47 +33,40 @@ const LATE_START_MS = 60_000
 
 export class KeptTopics {
   readonly parts: KeptParts
-  readonly #rounds: Rounds
+  readonly #upkeep: Upkeep
   readonly #pauses: Pauses
   #all: readonly KeptTopic[] = []
   #byName: ReadonlyMap<string, readonly KeptTopic[]> = new Map()
-  #isRunning = false
   /** Those who wait for the next question to the controller. */
   readonly #unsure = new Set<(isCurrent: boolean) => void>()
   #isCatchingUp = false
 
   constructor(parts: KeptParts) {
-    const { clock, logger, metadata } = parts
     this.parts = parts
     this.#pauses = new Pauses(parts)
-    this.#rounds = new Rounds({
-      clock,
-      work: () => this.#round(),
-      ignores: () => !this.#isRunning,
-      onFirstFailure: error => logger.warn({ err: error }, 'kept-topics-upkeep-failed'),
-      onBug: error => logger.error({ err: error }, 'kept-topics-upkeep-failed'),
-      onEnd: () => this.#schedule(ROUND_MS)
+    this.#upkeep = new Upkeep(parts, {
+      intervalMs: ROUND_MS,
+      isNeeded: () => this.#all.length > 0,
+      work: () => this.#round()
     })
-    metadata.onChange((image, delta) => {
+    parts.metadata.onChange((image, delta) => {
       if (!haveKeptTopicsChanged(delta)) return
       this.#all = keptTopics(image)
       this.#byName = groupedBy(this.#all, each => each.name)
-      this.#schedule(0)
+      this.#upkeep.schedule(0)
     })
   }
 
   start(): void {
-    this.#isRunning = true
     this.#pauses.start()
     // Producers can use up the margin of a small disk between two rounds. A round also checks the space itself.
     for (const { diskSpace } of this.parts.catalog.members)
-      diskSpace.onBelowMargin = () => this.#schedule(this.#rounds.isRunning ? ROUND_MS : 0)
-    this.#schedule(0)
+      diskSpace.onBelowMargin = () => this.#upkeep.schedule(this.#upkeep.isWorking ? ROUND_MS : 0)
+    this.#upkeep.start()
   }
 
   stop(): void {
-    this.#isRunning = false
-    this.#rounds.cancel()
+    this.#upkeep.stop()
     this.#pauses.stop()
   }
 
@@ -153,10 +146,6 @@ export class KeptTopics {
     this.#isCatchingUp = false
   }
 
-  #schedule(delayMs: number): void {
-    if (this.#isRunning && this.#all.length > 0) this.#rounds.within(delayMs)
-  }
-
   async #round(): Promise<void> {
     const { config, dataClock, catalog } = this.parts
     for (const member of catalog.online) await this.#drop(await this.#inTheWayOn(member), 'disk-short')
@@ -189,7 +178,7 @@ export class KeptTopics {
   }
 
   async #drop(surplus: readonly KeptTopic[], reason: 'disk-short' | 'too-many' | 'expired'): Promise<void> {
-    if (surplus.length === 0 || !this.#isRunning) return
+    if (surplus.length === 0 || !this.#upkeep.isStarted) return
     const { logger, catalog } = this.parts
     const topics = surplus.slice(0, TOPICS_PER_STEP)
     await takeStep(this.parts, { kind: 'drop', topics })

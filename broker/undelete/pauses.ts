@@ -10,9 +10,9 @@ import {
   pausesOf
 } from '../../replication/metadata/replacements.ts'
 import { isFirstBroker } from '../controller/first-broker.ts'
-import { Rounds } from '../runtime/rounds.ts'
 import { type KeptParts, takeStep } from './parts.ts'
 import { allFacts } from './survey.ts'
+import { Upkeep } from './upkeep.ts'
 
 const ROUND_MS = 100
 const KINDS = [PAUSED_WRITES, PAUSED_READS] as const
@@ -25,39 +25,28 @@ const LIMITS_MS: Readonly<Record<PauseKind, number>> = {
 
 export class Pauses {
   readonly #o: KeptParts
-  readonly #rounds: Rounds
+  readonly #upkeep: Upkeep
   /** When this broker first saw each pause, by topic id and token. */
   #sinceMs = new Map<string, number>()
-  #isRunning = false
 
   constructor(o: KeptParts) {
-    const { clock, logger, metadata } = o
     this.#o = o
-    this.#rounds = new Rounds({
-      clock,
-      work: () => this.#round(),
-      ignores: () => !this.#isRunning,
-      onFirstFailure: error => logger.warn({ err: error }, 'kept-topics-upkeep-failed'),
-      onBug: error => logger.error({ err: error }, 'kept-topics-upkeep-failed'),
-      onEnd: () => this.#schedule(ROUND_MS)
+    this.#upkeep = new Upkeep(o, {
+      intervalMs: ROUND_MS,
+      isNeeded: () => this.#all().length > 0,
+      work: () => this.#round()
     })
-    metadata.onChange((_, delta) => {
-      if (havePausesChanged(delta)) this.#schedule(0)
+    o.metadata.onChange((_, delta) => {
+      if (havePausesChanged(delta)) this.#upkeep.schedule(0)
     })
   }
 
   start(): void {
-    this.#isRunning = true
-    this.#schedule(0)
+    this.#upkeep.start()
   }
 
   stop(): void {
-    this.#isRunning = false
-    this.#rounds.cancel()
-  }
-
-  #schedule(delayMs: number): void {
-    if (this.#isRunning && this.#all().length > 0) this.#rounds.within(delayMs)
+    this.#upkeep.stop()
   }
 
   #all(): { pause: PauseKind; topicId: Uuid; token: string }[] {

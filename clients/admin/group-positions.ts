@@ -1,4 +1,5 @@
 // The position of a group in each partition: committed offset, end, and the time of the next record to read.
+
 import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -12,11 +13,10 @@ import { unlessDenied } from '../remote/denied.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { lagOf, type Position, positionsOf } from '../remote/groups.ts'
 import { boundsOf } from '../remote/places.ts'
+import { FETCH_BY_NAME } from '../remote/reader.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { END, keyOf, offsetsAt, type TopicInfo, topicsOf } from '../remote/topics.ts'
 
-/** The newest version of Fetch that contains topic names. Later versions contain topic ids. */
-const FETCH_BY_NAME = 12
 const READS_AT_ONCE = 32
 /** For one position. A large aborted transaction must not hold up the whole report. */
 const READS_MAX = 100

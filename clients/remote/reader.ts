@@ -74,7 +74,7 @@ const PAUSE_MS = 100
 const STORAGE_NOTED_MS = 1000
 const UNREADABLE = 'the broker cannot read the records from its disk or object store'
 /** The newest version of Fetch that contains topic names. Later versions contain topic ids. */
-const FETCH_BY_NAME = 12
+export const FETCH_BY_NAME = 12
 
 export async function* readSpans(
   remote: Remote,

@@ -8,6 +8,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Place } from '../../ranges.ts'
 import { offsetsOf } from '../../remote/places.ts'
+import { FETCH_BY_NAME } from '../../remote/reader.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { leaderOf, topicsOf } from '../../remote/topics.ts'
 import { demandsOf, judgeSpace, type SpaceVerdict, surveySpace } from '../store/disk-demand.ts'
@@ -16,7 +17,6 @@ import { setAllOffsets } from '../store/restore.ts'
 import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
 import { type CopyRange, Requests } from './requests.ts'
 
-const FETCH_BY_NAME = 12
 const MARKER_BYTES_MAX = 1024 * 1024
 const STORE_WAIT_MS = 5000
 
