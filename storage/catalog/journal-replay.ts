@@ -166,7 +166,8 @@ async function restoreEntries(o: ReplayOptions, outcome: Outcome, entries: reado
   }
   for (const [segmentBase, runs] of runsBySegment(entries.filter(isOurs))) {
     const file = filePath(directory, segmentBase, 'log')
-    if (files.sizeOf(file) === null) {
+    const fileBytes = files.sizeOf(file)
+    if (fileBytes === null) {
       for (const run of runs) skip(run, SKIPPED.noSegment)
       continue
     }
@@ -175,12 +176,14 @@ async function restoreEntries(o: ReplayOptions, outcome: Outcome, entries: reado
     const fd = files.open(file, 'write')
     try {
       for (const run of runs) {
-        const result = await restoreRun(o, file, fd, run)
+        const from = run.place.position
+        const continues = ranges.at(-1)?.[1] === from
+        const isAtEnd = continues && run === runs[0] && from === fileBytes && !o.wasStopped
+        const result = isAtEnd ? appendRun(files, fd, run) : await restoreRun(o, file, fd, run)
         if (typeof result !== 'number') skip(run, result)
         else {
           outcome.restoredBytes += result
-          const from = run.place.position
-          ranges.push([ranges.at(-1)?.[1] === from ? ranges.pop()![0] : from, run.end])
+          ranges.push([continues ? ranges.pop()![0] : from, run.end])
         }
       }
     } finally {
@@ -245,6 +248,12 @@ function runsBySegment(entries: readonly Entry[]): Map<number, Run[]> {
     run.endOffset = entry.end
   }
   return bySegment
+}
+
+/** For a file that ends with the batches of the journal's previous part, so that there is nothing to compare. */
+function appendRun(files: Files, fd: number, { place, batches, end }: Run): number {
+  files.writev(fd, batches, place.position)
+  return end - place.position
 }
 
 /** Writes the run from the first batch that the file lacks. Returns the number of written bytes,

@@ -109,6 +109,7 @@ export class Journal {
   #background: Promise<void> | null = null
   #failure: { readonly error: unknown } | null = null
   #currentSinceMs = 0
+  #currentEntries = 0
   #shrinkTimer: { cancel(): void } | null = null
   #writtenBytes = 0
   #eraseTimer: { cancel(): void } | null = null
@@ -206,7 +207,13 @@ export class Journal {
   }
 
   #switchBytes(logs: number): number {
-    return switchBytes({ logs, ageMs: this.#o.clock.monotonicMs() - this.#currentSinceMs, bytesMax: this.#fileBytes })
+    const entryBytes = this.#files![0].position / Math.max(1, this.#currentEntries)
+    return switchBytes({
+      logs,
+      entryBytes,
+      ageMs: this.#o.clock.monotonicMs() - this.#currentSinceMs,
+      bytesMax: this.#fileBytes
+    })
   }
 
   /** Erases the files when the load that has made them large is over. */
@@ -261,6 +268,7 @@ export class Journal {
   #begin(file: JournalFile): void {
     const salt = Buffer.from(this.#o.random.uuid(), 'base64url').subarray(-SALT_BYTES)
     this.#currentSinceMs = this.#o.clock.monotonicMs()
+    this.#currentEntries = 0
     file.begin(++this.#generation, salt)
   }
 
@@ -431,6 +439,7 @@ export class Journal {
       else taken.push({ source, end })
     }
     for (const { source } of taken) this.#sources.add(source)
+    this.#currentEntries += taken.length
     return taken
   }
 

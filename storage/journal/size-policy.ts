@@ -8,16 +8,21 @@ export const LOG_BYTES_MAX = 2 * BYTES_PER_LOG
 export const QUIET_FILE_BYTES = 32 * 1024 * 1024
 /** One sync per log in this time is cheap at any size. It also bounds what a start has to replay. */
 const HEAVY_USE_MS = 10_000
+/** A replay takes time for each entry, however small. So a file grows beyond its quiet size only up to this many. */
+const ENTRIES_MAX = 16 * 1024
 /** A journal shrinks if it is not filled once in this time. */
 export const SHRINK_AFTER_MS = 6 * HEAVY_USE_MS
 
 export interface FileUse {
   /** The number of logs with entries in the file. */
   readonly logs: number
+  /** The mean size of its entries. */
+  readonly entryBytes: number
   readonly ageMs: number
   readonly bytesMax: number
 }
 
-export function switchBytes({ logs, ageMs, bytesMax }: FileUse): number {
-  return Math.min(bytesMax, Math.max(1, logs) * BYTES_PER_LOG, ageMs < HEAVY_USE_MS ? bytesMax : QUIET_FILE_BYTES)
+export function switchBytes({ logs, entryBytes, ageMs, bytesMax }: FileUse): number {
+  const grownBytes = ageMs < HEAVY_USE_MS ? ENTRIES_MAX * entryBytes : 0
+  return Math.min(bytesMax, Math.max(1, logs) * BYTES_PER_LOG, Math.max(QUIET_FILE_BYTES, grownBytes))
 }

@@ -1,6 +1,8 @@
 // Tests the replay of journals that are damaged, or out of date because another program has used the directory.
+
 import { test } from 'tap'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
+import type { CatalogOptions } from '../../../storage/catalog/catalog.ts'
 import { encodeHeader } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { JOURNAL, Machine, segmentOf } from './fixture.ts'
@@ -12,8 +14,12 @@ function overwrite({ files }: Machine, file: string, bytes: Buffer, position = 0
 }
 
 /** A program that ignores the journal truncates the log to `keep` records and appends `values`. */
-async function usedByOther(keep: number, values: readonly string[]): Promise<string[]> {
-  const [machine, ...logs] = await Machine.withLogs(1)
+async function usedByOther(
+  keep: number,
+  values: readonly string[],
+  options: Partial<CatalogOptions> = {}
+): Promise<string[]> {
+  const [machine, ...logs] = await Machine.withLogs(1, options)
   for (const value of ['third', 'fourth']) await machine.append(logs, value)
   const journal = machine.files.readFileSync(JOURNAL) as Buffer
   machine.end('kill')
@@ -29,6 +35,7 @@ async function usedByOther(keep: number, values: readonly string[]): Promise<str
 test('an outdated journal does not overwrite other batches', async t => {
   t.strictSame(await usedByOther(2, ['other']), ['first', 'second', 'other'])
   t.strictSame(await usedByOther(3, ['x']), ['first', 'second', 'third', 'x'])
+  t.strictSame(await usedByOther(3, ['x'], { replayBytes: 1 }), ['first', 'second', 'third', 'x'], 'in a later part')
   t.strictSame(await usedByOther(1, ['y'.repeat(300)]), ['first', 'y'.repeat(300)], 'its position is inside a batch')
 })
 

@@ -10,8 +10,14 @@ import { JOURNAL, Machine, put, segmentOf } from './fixture.ts'
 const MIB = 1024 * 1024
 
 test('a file is large only while many logs fill it quickly', async t => {
-  const mebibytes = (logs: number, ageMs: number) => switchBytes({ logs, ageMs, bytesMax: 256 * MIB }) / MIB
+  const mebibytes = (logs: number, ageMs: number) =>
+    switchBytes({ logs, entryBytes: 20_000, ageMs, bytesMax: 256 * MIB }) / MIB
   t.strictSame([mebibytes(1, 0), mebibytes(100, 0), mebibytes(1000, 0), mebibytes(1000, 10_000)], [2, 200, 256, 32])
+})
+
+test('small entries keep a file small, because a replay takes time for each', async t => {
+  const mebibytes = (entryBytes: number) => switchBytes({ logs: 1000, entryBytes, ageMs: 0, bytesMax: 256 * MIB }) / MIB
+  t.strictSame([200, 2048, 4096, 16_384].map(mebibytes), [32, 32, 64, 256])
 })
 
 test('the journal grows under load without a sync of a segment, and shrinks afterwards', async t => {
