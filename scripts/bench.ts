@@ -1,6 +1,6 @@
 // `npm run bench`: compares the cost of several brokers. A separate process (bench/load/load.ts) sends the requests. This
 // process starts all other processes, decides which broker is measured next, and prints the results. `--help` lists the
-// options. `-- goals`, `-- cluster`, `-- clients`, `-- half-broken`, `-- rented` and `-- profile` run other benchmarks.
+// options. A first argument such as `goals` or `cluster` selects another benchmark.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -9,6 +9,7 @@ import { failWith, listOf, progress, rowsOf, runRows, WARM_OPTIONS, warmOptionsO
 import { restartWithReno } from './bench/congestion-control.ts'
 import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
+import { benchHeadline } from './bench/headline/command.ts'
 import { benchClients } from './bench/node-clients/command.ts'
 import { profile } from './bench/profile.ts'
 import { benchQueues } from './bench/queues/command.ts'
@@ -33,6 +34,7 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
   process.exit(0)
 }
 
+if (process.argv[2] === 'headline') process.exit(await benchHeadline(process.argv.slice(3)))
 if (process.argv[2] === 'clients') process.exit(await benchClients(process.argv.slice(3)))
 if (process.argv[2] === 'queues') process.exit(await benchQueues(process.argv.slice(3)))
 if (process.argv[2] === 'half-broken') process.exit(await benchHalfBroken(process.argv.slice(3)))
@@ -67,6 +69,7 @@ const { values, positionals } = parseArgs({
 
 const HELP = `npm run bench -- [options]             measure a single broker
 npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
+npm run bench -- headline [options]     measure the README's table, and draw its chart; see headline --help
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 npm run bench -- clients [options]      compare moldau/kafkajs with other Node.js clients; see clients --help
 npm run bench -- queues [options]       measure moldau/queue with order, delays and retries; see queues --help

@@ -90,6 +90,11 @@ export function progress(text: string): void {
   if (isShown) process.stderr.write(`\r\x1b[K${elapsed()}: ${text}`)
 }
 
+/** Prints a line that replaces the progress, and stays. */
+export function announce(text: string): void {
+  console.error(`${isShown ? '\r\x1b[K' : ''}${elapsed()}: ${text}`)
+}
+
 /** Runs the rows, and then ends the subjects. */
 export async function runRows(
   rows: readonly Row[],
@@ -101,8 +106,7 @@ export async function runRows(
     for (const [index, row] of rows.entries()) {
       const result = await runRow(row, subjects, optionsOf(row))
       results.push(result)
-      if (isShown) process.stderr.write('\r\x1b[K')
-      process.stderr.write(`${elapsed()}: ${row.name} is done, ${index + 1} of ${rows.length}\n`)
+      announce(`${row.name} is done, ${index + 1} of ${rows.length}`)
       for (const note of result.notes) process.stderr.write(`  ${row.name}: ${note}\n`)
     }
   } finally {

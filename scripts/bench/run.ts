@@ -4,12 +4,10 @@
 // printed.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { threadSecondsOf } from './accounts.ts'
-import { compilersOf, withPriority } from './compilers.ts'
 import { Loader } from './load/loader.ts'
 import { measured, NOT_MEASURED } from './load/measure.ts'
 import { warmMemory } from './load/warm-memory.ts'
-import { describeWarmUp, warmUp } from './load/warm-up.ts'
+import { warmUpBrokers } from './load/warm-up.ts'
 import type { RowResult } from './report.ts'
 import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
@@ -34,8 +32,6 @@ export interface RunOptions {
 
 const VIRTUAL_MACHINE_FACTOR = 3
 const COLD_FACTOR = 3
-/** The part of the warm-up's limit that a process gets which has run another row. */
-const USED_SHARE = 0.25
 const NOT_STARTED = 'cannot run: the benchmark has not started this broker'
 
 interface Runner {
@@ -66,26 +62,22 @@ async function warm(
     await measure(options.warmSeconds * factor)
     return []
   }
-  const next = async () => {
+  const measureCost = async () => {
     options.progress(`${row.name}: ${subject.name} warms up`)
-    const compilers = compilersOf(pids)
-    const startedMs = performance.now()
-    const compilerBefore = threadSecondsOf(compilers)
-    const result = await withPriority(compilers, () => measure(1))
-    return {
-      seconds: (performance.now() - startedMs) / 1000,
-      cost: result.cpuSeconds / result[row.unit],
-      compilerShare: (threadSecondsOf(compilers) - compilerBefore) / result.cpuSeconds
-    }
+    const result = await measure(1)
+    return result.cpuSeconds / result[row.unit]
   }
-  const limitSeconds = options.warmLimitSeconds * (isCold ? 1 : USED_SHARE)
-  return [describeWarmUp(await warmUp(next, { isCold, limitSeconds }))]
+  return [await warmUpBrokers(pids, measureCost, { isCold, coldLimitSeconds: options.warmLimitSeconds })]
 }
 
 /** Writes out what earlier rounds have left in the page cache. Otherwise a subject that syncs would wait for the writes
  *  of one that does not. */
-async function prepareRound({ directory, warmMemoryBytes }: RunOptions): Promise<void> {
+export async function flushFileSystem(directory: string): Promise<void> {
   await promisify(execFile)('sync', ['--file-system', directory]).catch(() => {})
+}
+
+async function prepareRound({ directory, warmMemoryBytes }: RunOptions): Promise<void> {
+  await flushFileSystem(directory)
   warmMemory(directory, warmMemoryBytes)
 }
 

@@ -1,5 +1,7 @@
 // Warms a subject up until its CPU time for a unit of work has stopped falling. Both brokers compile their code while
 // they run, and a broker that is measured meanwhile seems slower than it is.
+import { accountsOf, threadSecondsOf } from '../accounts.ts'
+import { compilersOf, withPriority } from '../compilers.ts'
 import { figureOf } from '../summary.ts'
 
 /** One second of load. */
@@ -17,6 +19,8 @@ const LONGEST_SPAN = 15
 const FALLING_BELOW = 0.95
 /** A JVM with a long queue of methods to compile has a high cost that hardly falls. */
 const COMPILING_ABOVE = 0.05
+/** The part of the warm-up's limit that a process gets which has run another row. */
+const USED_SHARE = 0.25
 
 /** Compares the last third of the samples with the third before it. The spans grow with the time, up to a limit, so that
  *  a slow fall is seen too. */
@@ -63,4 +67,25 @@ export function describeWarmUp({ seconds, isComplete, samples }: WarmUp): string
   if (isComplete) return fall
   const compiler = last.compilerShare > 0 ? `, while its compiler took ${Math.round(last.compilerShare * 100)} %` : ''
   return `${fall}; the time limit ended that${compiler}`
+}
+
+/** `measureCost` runs one second of load. Returns a note about the warm-up. */
+export async function warmUpBrokers(
+  pids: readonly number[],
+  measureCost: () => Promise<number>,
+  { isCold, coldLimitSeconds }: { readonly isCold: boolean; readonly coldLimitSeconds: number }
+): Promise<string> {
+  const next = async () => {
+    const compilers = compilersOf(pids)
+    const startedMs = performance.now()
+    const cpuBefore = accountsOf(pids).cpuSeconds
+    const compilerBefore = threadSecondsOf(compilers)
+    const cost = await withPriority(compilers, measureCost)
+    return {
+      seconds: (performance.now() - startedMs) / 1000,
+      cost,
+      compilerShare: (threadSecondsOf(compilers) - compilerBefore) / (accountsOf(pids).cpuSeconds - cpuBefore)
+    }
+  }
+  return describeWarmUp(await warmUp(next, { isCold, limitSeconds: coldLimitSeconds * (isCold ? 1 : USED_SHARE) }))
 }

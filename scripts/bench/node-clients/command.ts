@@ -3,13 +3,12 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
-import { chosen, elapsed, failWith, numberOf, valuesOf } from '../command.ts'
+import { announce, chosen, failWith, numberOf, valuesOf, WARM_OPTIONS, warmOptionsOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
-import type { Nodes } from '../workload.ts'
-import { type Client, STOCK } from './library.ts'
-import { measureRow, type Plan } from './measure.ts'
+import { type Client, OWN, STOCK } from './library.ts'
+import { type Cluster, measureRow, type Plan } from './measure.ts'
 import { type Result, tableOf } from './results.ts'
 import { PARTITIONS_PER_IDLE_CONSUMER, ROWS, type Row } from './rows.ts'
 
@@ -18,7 +17,7 @@ const OPTIONS = {
   clients: { type: 'string' },
   packages: { type: 'string', default: '.' },
   brokers: { type: 'string', default: 'moldau' },
-  warm: { type: 'string', default: '2' },
+  ...WARM_OPTIONS,
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '2' },
   backlog: { type: 'string', default: '1500000' },
@@ -30,13 +29,11 @@ const OPTIONS = {
   help: { type: 'boolean', short: 'h', default: false }
 } as const
 
-const OWN = 'moldau/kafkajs'
 const OWN_BUILD = resolve(import.meta.dirname, '../../..')
 const OTHERS = new Map<string, Client['api']>([
   ['@platformatic/kafka', 'platformatic'],
   ['node-rdkafka', 'rdkafka']
 ])
-const CLUSTER_WARM_UP = { rows: 'batches,latency', moldau: 2, kafka: 15 }
 
 const HELP = `npm run bench -- clients [options]
 
@@ -45,7 +42,9 @@ const HELP = `npm run bench -- clients [options]
                         moldau (those of the first four that are installed)
   --packages DIR        the directory in which @platformatic/kafka and node-rdkafka are installed
   --brokers NAME        three nodes of moldau or of kafka (moldau)
-  --warm N              seconds of load for each client before each row (2)
+  --warm N              seconds of load for each client before each row (default: until the brokers' CPU cost has
+                        stopped falling)
+  --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
   --rounds N            rounds of each row and client (3)
   --seconds N           duration of a round (2)
   --backlog N           records in a backlog (1500000)
@@ -55,7 +54,7 @@ const HELP = `npm run bench -- clients [options]
   --system-network      keep the system's congestion control, instead of Reno in a network namespace
   --markdown            print Markdown instead of a table
 
-Needs Linux. A run with two clients takes about 5 minutes.
+Needs Linux. A run with two clients takes about 7 minutes.
 
   to kafkajs            the figure per second, divided by that of stock kafkajs
   CPU us, brokers us    microseconds of CPU per record, in the client's process and in all brokers
@@ -73,7 +72,7 @@ function entryOf(name: string, directory: string): string | undefined {
   }
 }
 
-function clientOf(name: string, packages: string): Client {
+export function clientOf(name: string, packages: string): Client {
   if (name === STOCK) return { name, api: 'kafkajs', entry: entryOf(name, OWN_BUILD)! }
   const api = OTHERS.get(name)
   if (api !== undefined) {
@@ -86,12 +85,17 @@ function clientOf(name: string, packages: string): Client {
   return { name, api: 'kafkajs', entry }
 }
 
-function planOf(values: ReturnType<typeof valuesOf<typeof OPTIONS>>): Plan {
+type Values = ReturnType<typeof valuesOf<typeof OPTIONS>>
+
+function clientsOf(values: Values): Client[] {
   const installed = [...OTHERS.keys()].filter(name => entryOf(name, values.packages) !== undefined)
   const names = new Set(values.clients?.split(',') ?? [STOCK, OWN, ...installed])
+  return [...names].map(name => clientOf(name, values.packages))
+}
+
+function planOf(values: Values): Plan {
   return {
-    clients: [...names].map(name => clientOf(name, values.packages)),
-    warmSeconds: numberOf(values, 'warm', 0),
+    ...warmOptionsOf(values),
     rounds: numberOf(values, 'rounds', 1),
     seconds: numberOf(values, 'seconds', 0.01),
     backlog: numberOf(values, 'backlog', 1000),
@@ -101,20 +105,12 @@ function planOf(values: ReturnType<typeof valuesOf<typeof OPTIONS>>): Plan {
   }
 }
 
-async function warmCluster(nodes: Nodes, plan: Plan): Promise<void> {
-  if (plan.warmSeconds === 0) return
-  const warmSeconds = plan.warmSeconds * CLUSTER_WARM_UP[nodes.isKafka ? 'kafka' : 'moldau']
-  const warmUp = { ...plan, clients: [clientOf(STOCK, '.')], warmSeconds, rounds: 0, profileDirectory: undefined }
-  for (const row of chosen('row', ROWS, CLUSTER_WARM_UP.rows)) await measureRow(nodes, row, warmUp)
-}
-
-async function measureAll(nodes: Nodes, rows: readonly Row[], plan: Plan): Promise<Result[]> {
+async function measureAll(cluster: Cluster, rows: readonly Row[], plan: Plan): Promise<Result[]> {
   const results: Result[] = []
-  await warmCluster(nodes, plan)
   for (const row of rows) {
     const failed = (error: Error): Result[] => [{ row, client: 'all clients', rounds: [], failure: error.message }]
-    results.push(...(await measureRow(nodes, row, plan).catch(failed)))
-    console.error(`${process.stderr.isTTY ? '\r\x1b[K' : ''}${elapsed()}: ${row.name} is done`)
+    results.push(...(await measureRow([cluster], row, plan).catch(failed)))
+    announce(`${row.name} is done`)
   }
   return results
 }
@@ -128,6 +124,7 @@ export async function benchClients(args: string[]): Promise<number> {
   }
   const { brokers } = values
   const rows = chosen('row', ROWS, values.only)
+  const clients = clientsOf(values)
   const plan = planOf(values)
   if (brokers !== 'moldau' && brokers !== 'kafka') failWith(`--brokers takes moldau or kafka, not ${brokers}`)
   if (process.platform !== 'linux') failWith('clients needs Linux')
@@ -136,7 +133,7 @@ export async function benchClients(args: string[]): Promise<number> {
   if (values.profile !== undefined) mkdirSync(values.profile, { recursive: true })
   const cluster = kafka ? kafkaClusterOf(brokers, kafka, []) : moldauClusterOf(brokers, SAME_FOR_BOTH)
   try {
-    const results = await measureAll(await cluster.nodes!(), rows, plan)
+    const results = await measureAll({ nodes: await cluster.nodes!(), clients }, rows, plan)
     const failed = results.filter(each => each.failure !== undefined)
     const failures = failed.map(({ row, client, failure }) => `${row.name} failed for ${client}: ${failure}`)
     const setUp = `Three nodes of ${brokers}; Node.js ${process.versions.node}.`

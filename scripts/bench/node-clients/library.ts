@@ -9,6 +9,7 @@ export interface Client {
 }
 
 export const STOCK = 'kafkajs'
+export const OWN = 'moldau/kafkajs'
 
 export interface Place {
   readonly brokers: string[]

@@ -1,9 +1,12 @@
-// Runs one row: it prepares a topic, warms up each client, and lets the clients take turns.
+// Runs one row: it prepares a topic on each cluster, warms up each client, and lets the clients take turns.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClusterAdmin, type Topic, tearDown, untilInSync } from '../client/preparation.ts'
-import { progress } from '../command.ts'
+import { announce, progress } from '../command.ts'
+import { warmUpBrokers } from '../load/warm-up.ts'
 import { type CpuProfile, printSelfTimes, selfTimes } from '../profile.ts'
+import { flushFileSystem, type RunOptions } from '../run.ts'
+import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
 import type { Nodes } from '../workload.ts'
 import { fill } from './backlog.ts'
 import { ClientProcess } from './client-process.ts'
@@ -13,9 +16,12 @@ import type { Task } from './program.ts'
 import type { Result } from './results.ts'
 import { PARTITIONS, PARTITIONS_PER_IDLE_CONSUMER, type Row } from './rows.ts'
 
-export interface Plan {
+export interface Cluster {
+  readonly nodes: Nodes
   readonly clients: readonly Client[]
-  readonly warmSeconds: number
+}
+
+export interface Plan extends Pick<RunOptions, 'warmSeconds' | 'warmLimitSeconds'> {
   readonly rounds: number
   readonly seconds: number
   readonly backlog: number
@@ -24,7 +30,8 @@ export interface Plan {
   readonly profileDirectory: string | undefined
 }
 
-type Setting = Omit<Task, 'client'>
+const CLIENT_WARM_SECONDS = 2
+const usedClusters = new Set<string>()
 
 /** The profile comes from an additional round, because the profiler slows the client down. */
 async function profile(client: ClientProcess, row: Row, { seconds, profileDirectory }: Plan): Promise<void> {
@@ -38,18 +45,30 @@ async function profile(client: ClientProcess, row: Row, { seconds, profileDirect
   printSelfTimes(selfTimes(written, span))
 }
 
-async function inTurns(setting: Setting, plan: Plan): Promise<Result[]> {
-  const { row } = setting
-  const runs = plan.clients.map(client => ({
-    client: new ClientProcess({ ...setting, client }),
-    rounds: [] as Round[]
-  }))
+/** Uses a client process of its own. One that waited while other brokers warm up would be slow in its rounds. */
+async function warmBrokers(task: Task, { warmLimitSeconds }: Plan): Promise<void> {
+  const { row, brokerPids } = task
+  const isCold = !usedClusters.has(brokerPids.join())
+  usedClusters.add(brokerPids.join())
+  const client = new ClientProcess(task)
+  const measureCost = async () => (await client.run({ seconds: 1 }))?.brokerCpuMicros ?? Number.NaN
+  try {
+    const note = await warmUpBrokers(brokerPids, measureCost, { isCold, coldLimitSeconds: warmLimitSeconds })
+    announce(`${row.name}: the cluster of ${client.name} ${note}`)
+  } finally {
+    await client.end()
+  }
+}
+
+async function inTurns(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
+  const runs = tasks.map(task => ({ client: new ClientProcess(task), rounds: [] as Round[] }))
   try {
     progress(`${row.name}: warm-up`)
-    for (const { client } of runs) await client.run({ seconds: plan.warmSeconds })
+    for (const { client } of runs) await client.run({ seconds: plan.warmSeconds ?? CLIENT_WARM_SECONDS })
     for (let index = 0; index < plan.rounds; index++) {
       for (const { client, rounds } of index % 2 === 0 ? runs : runs.toReversed()) {
         progress(`${row.name}: round ${index + 1} of ${client.name}`)
+        await flushFileSystem(DEFAULT_DIRECTORY)
         const round = await client.run({ seconds: plan.seconds })
         if (round !== undefined) rounds.push(round)
       }
@@ -62,10 +81,10 @@ async function inTurns(setting: Setting, plan: Plan): Promise<Result[]> {
 }
 
 /** Idle consumers keep polling between rounds, so they cannot take turns. Node.js does not see librdkafka's sockets. */
-async function idleOneByOne(setting: Setting, plan: Plan): Promise<Result[]> {
+async function idleOneByOne(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
   const results: Result[] = []
-  for (const client of plan.clients.filter(each => each.api !== 'rdkafka')) {
-    results.push(...(await inTurns(setting, { ...plan, clients: [client], rounds: 1, seconds: plan.idleSeconds })))
+  for (const task of tasks.filter(each => each.client.api !== 'rdkafka')) {
+    results.push(...(await inTurns(row, [task], { ...plan, rounds: 1, seconds: plan.idleSeconds })))
   }
   return results
 }
@@ -77,21 +96,29 @@ async function prepare(topic: Topic, row: Row, { backlog }: Plan): Promise<numbe
   return fill(topic, row, row.recordsPerBatch === 1 ? backlog / 5 : backlog)
 }
 
-export async function measureRow(nodes: Nodes, row: Row, plan: Plan): Promise<Result[]> {
+/** Returns a result for each client of each cluster, in their order. */
+export async function measureRow(clusters: readonly Cluster[], row: Row, plan: Plan): Promise<Result[]> {
   progress(`${row.name}: preparing the topic`)
   const { idleConsumers } = plan
-  const brokers = nodes.places.map(({ host, port }) => `${host}:${port}`)
-  await untilInSync(nodes)
-  const admin = await ClusterAdmin.open(brokers[0]!)
   const partitions = row.kind === 'idle' ? idleConsumers * PARTITIONS_PER_IDLE_CONSUMER : PARTITIONS
-  const topic = await admin.createTopic(partitions, {}, brokers.length)
+  const topics = new Map<ClusterAdmin, string>()
+  const tasks: Task[] = []
   try {
-    // The first lookup creates the offsets topic.
-    await admin.coordinator(topic.name)
-    const backlog = await prepare(topic, row, plan)
-    const setting = { row, brokers, topic: topic.name, brokerPids: nodes.pids(), backlog, idleConsumers }
-    return await (row.kind === 'idle' ? idleOneByOne : inTurns)(setting, plan)
+    for (const { nodes, clients } of clusters) {
+      const brokers = nodes.places.map(({ host, port }) => `${host}:${port}`)
+      await untilInSync(nodes)
+      const admin = await ClusterAdmin.open(brokers[0]!)
+      const topic = await admin.createTopic(partitions, {}, brokers.length)
+      topics.set(admin, topic.name)
+      // The first lookup creates the offsets topic.
+      await admin.coordinator(topic.name)
+      const backlog = await prepare(topic, row, plan)
+      const setting = { row, brokers, topic: topic.name, brokerPids: nodes.pids(), backlog, idleConsumers }
+      tasks.push(...clients.map(client => ({ ...setting, client })))
+      if (plan.warmSeconds === null && row.kind !== 'idle') await warmBrokers(tasks.at(-1)!, plan)
+    }
+    return await (row.kind === 'idle' ? idleOneByOne : inTurns)(row, tasks, plan)
   } finally {
-    await tearDown(admin, [], [topic.name])
+    for (const [admin, name] of topics) await tearDown(admin, [], [name])
   }
 }
