@@ -16,7 +16,7 @@ import { JournalFile, OPEN_COMMITS_MAX } from './journal-file.ts'
 import { MediumWrites, WRITE_SIZES } from './medium-writes.ts'
 import { OverlapPolicy } from './overlap-policy.ts'
 import { syncPaced } from './paced-syncs.ts'
-import { QUIET_FILE_BYTES, SHRINK_AFTER_MS, switchBytes } from './size-policy.ts'
+import { fullBytes, QUIET_FILE_BYTES, SHRINK_AFTER_MS, switchBytes } from './size-policy.ts'
 
 /** A commit takes no further logs once it has this size. */
 const COMMIT_BYTES = 1024 * 1024
@@ -206,14 +206,17 @@ export class Journal {
     return this.#maySwitch && (this.#toErase.has(current) || current.position >= this.#switchBytes(this.#sources.size))
   }
 
+  get #entryBytes(): number {
+    return this.#files![0].position / Math.max(1, this.#currentEntries)
+  }
+
+  get #fullBytes(): number {
+    return fullBytes({ entryBytes: this.#entryBytes, bytesMax: this.#fileBytes })
+  }
+
   #switchBytes(logs: number): number {
-    const entryBytes = this.#files![0].position / Math.max(1, this.#currentEntries)
-    return switchBytes({
-      logs,
-      entryBytes,
-      ageMs: this.#o.clock.monotonicMs() - this.#currentSinceMs,
-      bytesMax: this.#fileBytes
-    })
+    const ageMs = this.#o.clock.monotonicMs() - this.#currentSinceMs
+    return switchBytes({ logs, entryBytes: this.#entryBytes, ageMs, bytesMax: this.#fileBytes })
   }
 
   /** Erases the files when the load that has made them large is over. */
@@ -290,7 +293,7 @@ export class Journal {
     const { files, clock } = this.#o
     const [current, other] = this.#files as [JournalFile, JournalFile]
     // Space is saved if the retirement of the other file is late.
-    const limit = other.isInUse ? this.#fileBytes / 2 : this.#fileBytes
+    const limit = other.isInUse ? this.#fullBytes / 2 : this.#fullBytes
     if (current.position >= limit || this.#isSwitchDue || !files.overlappingSyncs?.hasThread()) return null
     return this.#overlap.waitMs(this.#open.size, clock.monotonicMs() - this.#newestSyncFromMs)
   }
@@ -424,7 +427,7 @@ export class Journal {
   }
 
   #takeBatches(file: JournalFile): Taken[] {
-    const room = this.#o.diskSpace.isLow || this.#failure !== null ? 0 : this.#fileBytes - file.position
+    const room = this.#o.diskSpace.isLow || this.#failure !== null ? 0 : this.#fullBytes - file.position
     const waiting = this.#waiting
     const taken: Taken[] = []
     this.#waiting = []

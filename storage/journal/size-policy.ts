@@ -8,8 +8,10 @@ export const LOG_BYTES_MAX = 2 * BYTES_PER_LOG
 export const QUIET_FILE_BYTES = 32 * 1024 * 1024
 /** One sync per log in this time is cheap at any size. It also bounds what a start has to replay. */
 const HEAVY_USE_MS = 10_000
-/** A replay takes time for each entry, however small. So a file grows beyond its quiet size only up to this many. */
-const ENTRIES_MAX = 16 * 1024
+/** A replay takes time for each entry, however small. So beyond its quiet size, a file is switched at this many. */
+const SWITCH_ENTRIES = 16 * 1024
+/** How far a file may exceed that while the other one is not retired. */
+const LATE_FACTOR = 1.5
 /** A journal shrinks if it is not filled once in this time. */
 export const SHRINK_AFTER_MS = 6 * HEAVY_USE_MS
 
@@ -22,7 +24,16 @@ export interface FileUse {
   readonly bytesMax: number
 }
 
+function quicklyReplayedBytes(entryBytes: number): number {
+  return Math.max(QUIET_FILE_BYTES, SWITCH_ENTRIES * entryBytes)
+}
+
 export function switchBytes({ logs, entryBytes, ageMs, bytesMax }: FileUse): number {
-  const grownBytes = ageMs < HEAVY_USE_MS ? ENTRIES_MAX * entryBytes : 0
-  return Math.min(bytesMax, Math.max(1, logs) * BYTES_PER_LOG, Math.max(QUIET_FILE_BYTES, grownBytes))
+  const bytesForLoad = ageMs < HEAVY_USE_MS ? quicklyReplayedBytes(entryBytes) : QUIET_FILE_BYTES
+  return Math.min(bytesMax, Math.max(1, logs) * BYTES_PER_LOG, bytesForLoad)
+}
+
+/** A file of this size takes no more batches. */
+export function fullBytes({ entryBytes, bytesMax }: Pick<FileUse, 'entryBytes' | 'bytesMax'>): number {
+  return Math.min(bytesMax, LATE_FACTOR * quicklyReplayedBytes(entryBytes))
 }

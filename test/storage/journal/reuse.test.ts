@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { commitsOf } from '../../../storage/journal/format.ts'
 import { bytesIn } from '../../../storage/journal/live-entries.ts'
-import { switchBytes } from '../../../storage/journal/size-policy.ts'
+import { fullBytes, switchBytes } from '../../../storage/journal/size-policy.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
 import { JOURNAL, Machine, put, segmentOf } from './fixture.ts'
@@ -18,6 +18,12 @@ test('a file is large only while many logs fill it quickly', async t => {
 test('small entries keep a file small, because a replay takes time for each', async t => {
   const mebibytes = (entryBytes: number) => switchBytes({ logs: 1000, entryBytes, ageMs: 0, bytesMax: 256 * MIB }) / MIB
   t.strictSame([200, 2048, 4096, 16_384].map(mebibytes), [32, 32, 64, 256])
+  const whenLate = (entryBytes: number) => fullBytes({ entryBytes, bytesMax: 256 * MIB }) / MIB
+  t.strictSame([200, 4096, 16_384].map(whenLate), [48, 96, 256])
+
+  const [machine, ...logs] = await Machine.withLogs(40, { journalBytes: 512 * MIB })
+  for (let round = 0; round < 470; round++) await machine.append(logs, 'x'.repeat(1800))
+  t.equal(Math.round(machine.files.sizeOf(JOURNAL)! / MIB), 32)
 })
 
 test('the journal grows under load without a sync of a segment, and shrinks afterwards', async t => {
