@@ -53,7 +53,9 @@ export function warmOptionsOf(values: {
   readonly 'warm-limit': string
 }): Pick<RunOptions, 'warmSeconds' | 'warmLimitSeconds'> {
   const secondsOf = (flag: string, text: string) =>
-    Number(text) >= 0 ? Number(text) : failWith(`--${flag} takes a number of seconds, not ${text}`)
+    Number.isFinite(Number(text)) && Number(text) >= 0
+      ? Number(text)
+      : failWith(`--${flag} takes a number of seconds, not ${text}`)
   return {
     warmSeconds: values.warm === undefined ? null : secondsOf('warm', values.warm),
     warmLimitSeconds: secondsOf('warm-limit', values['warm-limit'])

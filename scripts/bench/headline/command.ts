@@ -1,10 +1,11 @@
 // `npm run bench -- headline`: measures what a Node.js application gets from Apache Kafka and from moldau, in one run.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { VERSION } from '../../../broker/version.ts'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { clientOf as applicationOf } from '../application/clients.ts'
 import { SERIES } from '../application/events.ts'
-import { isWrong, resultText } from '../application/results.ts'
+import { countsText, isWrong, resultText, sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
 import { announce, failWith, numberOf, valuesOf, WARM_OPTIONS, warmOptionsOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
@@ -33,10 +34,11 @@ const OPTIONS = {
 
 const HELP = `npm run bench -- headline [options]
 
-  --goals FILE          add rows for one node from this output of \`npm run --silent bench -- goals --json\`
+  --goals FILE          add rows for one node from this output of \`npm run --silent bench -- goals --json\`,
+                        which must be from the same machine and version, without --set
   --chart FILE          draw the table as an SVG image
   --warm N              seconds of load for each column before each row (default: until the brokers' CPU cost has
-                        stopped falling)
+                        stopped falling, which a new cluster always does unless N is 0)
   --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
   --rounds N            rounds of each row and column (5)
   --seconds N           duration of a round (1.5)
@@ -73,28 +75,33 @@ async function throughputLines(kafka: Nodes, moldau: Nodes, plan: Plan): Promise
   return lines
 }
 
-/** Returns each client's median of the longest delay between a send and its handler, in seconds. */
-async function pausesOn(nodes: Nodes, names: readonly string[], crashes: number): Promise<number[]> {
-  const clients = await Promise.all(names.map(applicationOf))
+/** The median of the longest delay between a send and its handler, in seconds. It omits records that never arrive, so
+ *  a note counts them. NaN if the application has stopped working. */
+async function pauseOf(nodes: Nodes, client: string, crashes: number, notes: string[]): Promise<number> {
+  const clients = [await applicationOf(client)]
   const events = Array.from({ length: crashes }, () => SERIES.get('kill')![0]!)
+  const column = `${client} on ${nodes.isKafka ? 'Kafka' : 'moldau'}`
   const results: Result[] = []
-  for await (const result of playRound(nodes, { events, clients, pauseMs: USUAL_PAUSE_MS })) {
-    if (result.event.name !== 'kill') continue
-    const text = `kill -9, ${result.client} on ${nodes.isKafka ? 'Kafka' : 'moldau'}: ${resultText(result)}`
-    if (!nodes.isKafka && isWrong(result)) throw new Error(text)
-    announce(text)
-    results.push(result)
+  try {
+    for await (const result of playRound(nodes, { events, clients, pauseMs: USUAL_PAUSE_MS })) {
+      if (!nodes.isKafka && isWrong(result)) throw new Error(resultText(result))
+      announce(`${column}, ${result.event.name}: ${resultText(result)}`)
+      results.push(result)
+    }
+  } catch (error) {
+    notes.push(`${column} failed after a crash: ${(error as Error).message}`)
+    return Number.NaN
   }
-  return names.map(name => {
-    const own = results.filter(each => each.client === name)
-    return figureOf(own.map(each => each.longestDelayMs / 1000)).median
-  })
+  const kills = results.filter(each => each.event.name === 'kill')
+  notes.push(`${column} during the crashes: ${countsText(sumOf(kills))}`)
+  return figureOf(kills.map(each => each.longestDelayMs / 1000)).median
 }
 
-async function pauseLine(kafka: Nodes, moldau: Nodes, crashes: number): Promise<Line> {
-  const [onMoldau] = await pausesOn(moldau, [OWN], crashes)
-  const [stock, onKafka] = await pausesOn(kafka, [STOCK, OWN], crashes)
-  return { what: 'pause after a broker crashes', unit: 's', values: [stock!, onKafka!, onMoldau!] }
+async function pauseLine(kafka: Nodes, moldau: Nodes, crashes: number, notes: string[]): Promise<Line> {
+  const onMoldau = await pauseOf(moldau, OWN, crashes, notes)
+  const onKafka = await pauseOf(kafka, OWN, crashes, notes)
+  const stock = await pauseOf(kafka, STOCK, crashes, notes)
+  return { what: 'pause after kill -9 of a broker', unit: 's', values: [stock, onKafka, onMoldau] }
 }
 
 function readBrokerLines(file: string): Line[] {
@@ -123,6 +130,7 @@ export async function benchHeadline(args: string[]): Promise<number> {
   }
   const crashes = numberOf(values, 'crashes', 1)
   const brokerLines = values.goals === undefined ? [] : readBrokerLines(values.goals)
+  if (!existsSync(dirname(values.chart ?? '.'))) failWith(`the directory of ${values.chart} does not exist`)
   if (process.platform !== 'linux') failWith('headline needs Linux')
   const program = findKafka() ?? failWith(KAFKA_PREREQUISITES)
   await restartWithReno(program)
@@ -131,12 +139,16 @@ export async function benchHeadline(args: string[]): Promise<number> {
     const kafka = await subjects[0].nodes!()
     const moldau = await subjects[1].nodes!()
     const lines = await throughputLines(kafka, moldau, plan)
-    lines.push(await pauseLine(kafka, moldau, crashes), ...brokerLines)
+    const notes: string[] = []
+    const pause = await pauseLine(kafka, moldau, crashes, notes)
+    const isComplete = !pause.values.includes(Number.NaN)
+    if (isComplete) lines.push(pause)
+    lines.push(...brokerLines)
     const versions = `moldau ${VERSION}, Apache Kafka ${process.env.KAFKA_VERSION}, Node.js ${process.versions.node}`
     const caption = `${versions}. Default durability: only moldau fsyncs before it acknowledges.`
-    console.log([tableOf(lines), '', caption, ...subjects[1].takeNotes!()].join('\n'))
+    console.log([tableOf(lines), '', caption, ...notes, ...subjects[1].takeNotes!()].join('\n'))
     if (values.chart !== undefined) writeFileSync(values.chart, chartOf(lines, caption))
-    return 0
+    return isComplete ? 0 : 1
   } catch (error) {
     console.error(`bench: ${(error as Error).message}`)
     return 1

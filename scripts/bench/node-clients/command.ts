@@ -43,7 +43,7 @@ const HELP = `npm run bench -- clients [options]
   --packages DIR        the directory in which @platformatic/kafka and node-rdkafka are installed
   --brokers NAME        three nodes of moldau or of kafka (moldau)
   --warm N              seconds of load for each client before each row (default: until the brokers' CPU cost has
-                        stopped falling)
+                        stopped falling, which a new cluster always does unless N is 0)
   --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
   --rounds N            rounds of each row and client (3)
   --seconds N           duration of a round (2)

@@ -46,14 +46,16 @@ async function profile(client: ClientProcess, row: Row, { seconds, profileDirect
 }
 
 /** Uses a client process of its own. One that waited while other brokers warm up would be slow in its rounds. */
-async function warmBrokers(task: Task, { warmLimitSeconds }: Plan): Promise<void> {
+async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan): Promise<void> {
   const { row, brokerPids } = task
   const isCold = !usedClusters.has(brokerPids.join())
+  if (row.kind === 'idle' || warmSeconds === 0 || (warmSeconds !== null && !isCold)) return
   usedClusters.add(brokerPids.join())
   const client = new ClientProcess(task)
   const measureCost = async () => (await client.run({ seconds: 1 }))?.brokerCpuMicros ?? Number.NaN
   try {
     const note = await warmUpBrokers(brokerPids, measureCost, { isCold, coldLimitSeconds: warmLimitSeconds })
+    if (client.failure !== undefined) throw new Error(`${client.name} failed during the warm-up: ${client.failure}`)
     announce(`${row.name}: the cluster of ${client.name} ${note}`)
   } finally {
     await client.end()
@@ -101,7 +103,7 @@ export async function measureRow(clusters: readonly Cluster[], row: Row, plan: P
   progress(`${row.name}: preparing the topic`)
   const { idleConsumers } = plan
   const partitions = row.kind === 'idle' ? idleConsumers * PARTITIONS_PER_IDLE_CONSUMER : PARTITIONS
-  const topics = new Map<ClusterAdmin, string>()
+  const topics = new Map<string, string>()
   const tasks: Task[] = []
   try {
     for (const { nodes, clients } of clusters) {
@@ -109,16 +111,16 @@ export async function measureRow(clusters: readonly Cluster[], row: Row, plan: P
       await untilInSync(nodes)
       const admin = await ClusterAdmin.open(brokers[0]!)
       const topic = await admin.createTopic(partitions, {}, brokers.length)
-      topics.set(admin, topic.name)
+      topics.set(brokers[0]!, topic.name)
       // The first lookup creates the offsets topic.
-      await admin.coordinator(topic.name)
+      await admin.coordinator(topic.name).finally(() => admin.close())
       const backlog = await prepare(topic, row, plan)
       const setting = { row, brokers, topic: topic.name, brokerPids: nodes.pids(), backlog, idleConsumers }
       tasks.push(...clients.map(client => ({ ...setting, client })))
-      if (plan.warmSeconds === null && row.kind !== 'idle') await warmBrokers(tasks.at(-1)!, plan)
     }
+    for (const task of tasks) await warmBrokers(task, plan)
     return await (row.kind === 'idle' ? idleOneByOne : inTurns)(row, tasks, plan)
   } finally {
-    for (const [admin, name] of topics) await tearDown(admin, [], [name])
+    for (const [address, name] of topics) await tearDown(await ClusterAdmin.open(address), [], [name])
   }
 }
