@@ -37,8 +37,8 @@ const HELP = `npm run bench -- headline [options]
   --goals FILE          add rows for one node from this output of \`npm run --silent bench -- goals --json\`,
                         which must be from the same machine and version, without --set
   --chart FILE          draw the table as an SVG image
-  --warm N              seconds of load for each column before each row (default: until the brokers' CPU cost has
-                        stopped falling, which a new cluster always does unless N is 0)
+  --warm N              seconds of load for a client before each round (2). Without it, the brokers warm up before each
+                        row until their CPU cost has stopped falling; with it, only before the first row; with 0, never
   --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
   --rounds N            rounds of each row and column (5)
   --seconds N           duration of a round (1.5)
@@ -46,7 +46,7 @@ const HELP = `npm run bench -- headline [options]
   --crashes N           how many times a node of each cluster is killed (3)
 
 Prints medians for three columns: ${COLUMNS.join(', ')}.
-Needs Linux. A run takes about 15 minutes.`
+Needs Linux. A run takes about 20 minutes.`
 
 /** By the name of the row in `clients`. */
 const CLIENT_ROWS = {

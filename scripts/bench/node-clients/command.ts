@@ -42,8 +42,8 @@ const HELP = `npm run bench -- clients [options]
                         moldau (those of the first four that are installed)
   --packages DIR        the directory in which @platformatic/kafka and node-rdkafka are installed
   --brokers NAME        three nodes of moldau or of kafka (moldau)
-  --warm N              seconds of load for each client before each row (default: until the brokers' CPU cost has
-                        stopped falling, which a new cluster always does unless N is 0)
+  --warm N              seconds of load for a client before each round (2). Without it, the brokers warm up before each
+                        row until their CPU cost has stopped falling; with it, only before the first row; with 0, never
   --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
   --rounds N            rounds of each row and client (3)
   --seconds N           duration of a round (2)
@@ -54,7 +54,7 @@ const HELP = `npm run bench -- clients [options]
   --system-network      keep the system's congestion control, instead of Reno in a network namespace
   --markdown            print Markdown instead of a table
 
-Needs Linux. A run with two clients takes about 7 minutes.
+Needs Linux. A run with two clients takes about 10 minutes.
 
   to kafkajs            the figure per second, divided by that of stock kafkajs
   CPU us, brokers us    microseconds of CPU per record, in the client's process and in all brokers

@@ -45,7 +45,6 @@ async function profile(client: ClientProcess, row: Row, { seconds, profileDirect
   printSelfTimes(selfTimes(written, span))
 }
 
-/** Uses a client process of its own. One that waited while other brokers warm up would be slow in its rounds. */
 async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan): Promise<void> {
   const { row, brokerPids } = task
   const isCold = !usedClusters.has(brokerPids.join())
@@ -62,33 +61,37 @@ async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan):
   }
 }
 
-async function inTurns(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
-  const runs = tasks.map(task => ({ client: new ClientProcess(task), rounds: [] as Round[] }))
+/** Each round has a new process, because equal processes can differ in speed by half for as long as they run.
+ *  Returns the reason if the client has failed. */
+async function withWarmClient(
+  task: Task,
+  plan: Plan,
+  use: (client: ClientProcess) => Promise<void>
+): Promise<string | undefined> {
+  const client = new ClientProcess(task)
   try {
-    progress(`${row.name}: warm-up`)
-    for (const { client } of runs) await client.run({ seconds: plan.warmSeconds ?? CLIENT_WARM_SECONDS })
-    for (let index = 0; index < plan.rounds; index++) {
-      for (const { client, rounds } of index % 2 === 0 ? runs : runs.toReversed()) {
-        progress(`${row.name}: round ${index + 1} of ${client.name}`)
-        await flushFileSystem(DEFAULT_DIRECTORY)
-        const round = await client.run({ seconds: plan.seconds })
-        if (round !== undefined) rounds.push(round)
-      }
-    }
-    for (const { client } of runs) await profile(client, row, plan)
-    return runs.map(({ client, rounds }) => ({ row, client: client.name, rounds, failure: client.failure }))
+    await flushFileSystem(DEFAULT_DIRECTORY)
+    await client.run({ seconds: plan.warmSeconds ?? CLIENT_WARM_SECONDS })
+    await use(client)
+    return client.failure
   } finally {
-    await Promise.all(runs.map(({ client }) => client.end()))
+    await client.end()
   }
 }
 
-/** Idle consumers keep polling between rounds, so they cannot take turns. Node.js does not see librdkafka's sockets. */
-async function idleOneByOne(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
-  const results: Result[] = []
-  for (const task of tasks.filter(each => each.client.api !== 'rdkafka')) {
-    results.push(...(await inTurns(row, [task], { ...plan, rounds: 1, seconds: plan.idleSeconds })))
+async function inTurns(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
+  const runs = tasks.map(task => ({ task, rounds: [] as Round[], failure: undefined as string | undefined }))
+  for (let index = 0; index < plan.rounds; index++) {
+    for (const run of index % 2 === 0 ? runs : runs.toReversed()) {
+      progress(`${row.name}: round ${index + 1} of ${run.task.client.name}`)
+      run.failure ??= await withWarmClient(run.task, plan, async client => {
+        const round = await client.run({ seconds: plan.seconds })
+        if (round !== undefined) run.rounds.push(round)
+        if (index === 0) await profile(client, row, plan)
+      })
+    }
   }
-  return results
+  return runs.map(({ task, rounds, failure }) => ({ row, client: task.client.name, rounds, failure }))
 }
 
 async function prepare(topic: Topic, row: Row, { backlog }: Plan): Promise<number> {
@@ -119,7 +122,10 @@ export async function measureRow(clusters: readonly Cluster[], row: Row, plan: P
       tasks.push(...clients.map(client => ({ ...setting, client })))
     }
     for (const task of tasks) await warmBrokers(task, plan)
-    return await (row.kind === 'idle' ? idleOneByOne : inTurns)(row, tasks, plan)
+    if (row.kind !== 'idle') return await inTurns(row, tasks, plan)
+    // Node.js does not see librdkafka's sockets.
+    const observable = tasks.filter(each => each.client.api !== 'rdkafka')
+    return await inTurns(row, observable, { ...plan, rounds: 1, seconds: plan.idleSeconds })
   } finally {
     for (const [address, name] of topics) await tearDown(await ClusterAdmin.open(address), [], [name])
   }
