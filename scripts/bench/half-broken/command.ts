@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
-import { elapsed, failWith, progress } from '../command.ts'
+import { announce, failWith, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
 import { OWN_PROGRAM } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
@@ -110,9 +110,7 @@ export async function benchHalfBroken(args: string[]): Promise<number> {
         logs: values.logs && resolve(values.logs, `${scene.name}-${subject.replace(/\W+/g, '-')}`)
       })
       results.push({ scene: scene.name, subject, ...outcome })
-      process.stderr.write(
-        `${process.stderr.isTTY ? '\r\x1b[K' : ''}${elapsed()}: ${scene.name} is done for ${subject}\n`
-      )
+      announce(`${scene.name} is done for ${subject}`)
     }
   }
   console.log(values.json ? JSON.stringify(results, null, 2) : tableOf(results, values.markdown))

@@ -7,12 +7,13 @@ import { clientOf as applicationOf } from '../application/clients.ts'
 import { SERIES } from '../application/events.ts'
 import { countsText, isWrong, resultText, sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
-import { announce, failWith, numberOf, valuesOf, WARM_OPTIONS, warmOptionsOf } from '../command.ts'
+import { announce, failWith, numberOf, valuesOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { clientOf } from '../node-clients/command.ts'
 import { OWN, STOCK } from '../node-clients/library.ts'
 import { measureRow, type Plan } from '../node-clients/measure.ts'
 import { tableOf as detailsOf } from '../node-clients/results.ts'
+import { ROUND_OPTIONS, roundHelpOf, roundPlanOf } from '../node-clients/round-options.ts'
 import { ROWS } from '../node-clients/rows.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
@@ -24,10 +25,9 @@ import { brokerLinesOf, COLUMNS, type Line, tableOf } from './figures.ts'
 const OPTIONS = {
   goals: { type: 'string' },
   chart: { type: 'string' },
-  ...WARM_OPTIONS,
+  ...ROUND_OPTIONS,
   rounds: { type: 'string', default: '5' },
   seconds: { type: 'string', default: '1.5' },
-  backlog: { type: 'string', default: '1500000' },
   crashes: { type: 'string', default: '3' },
   help: { type: 'boolean', short: 'h', default: false }
 } as const
@@ -37,12 +37,7 @@ const HELP = `npm run bench -- headline [options]
   --goals FILE          add rows for one node from this output of \`npm run --silent bench -- goals --json\`,
                         which must be from the same machine and version, without --set
   --chart FILE          draw the table as an SVG image
-  --warm N              seconds of load for a client before each round (2). Without it, the brokers warm up before each
-                        row until their CPU cost has stopped falling; with it, only before the first row; with 0, never
-  --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
-  --rounds N            rounds of each row and column (5)
-  --seconds N           duration of a round (1.5)
-  --backlog N           records in a backlog (1500000)
+${roundHelpOf(OPTIONS)}
   --crashes N           how many times a node of each cluster is killed (3)
 
 Prints medians for three columns: ${COLUMNS.join(', ')}.
@@ -120,10 +115,7 @@ export async function benchHeadline(args: string[]): Promise<number> {
     return 0
   }
   const plan: Plan = {
-    ...warmOptionsOf(values),
-    rounds: numberOf(values, 'rounds', 1),
-    seconds: numberOf(values, 'seconds', 0.01),
-    backlog: numberOf(values, 'backlog', 1000),
+    ...roundPlanOf(values),
     idleConsumers: 0,
     idleSeconds: 0,
     profileDirectory: undefined

@@ -1,6 +1,7 @@
 // The figures of `npm run bench -- headline`, and their table.
 import { KAFKA, MOLDAU } from '../goals-report.ts'
 import { OWN, STOCK } from '../node-clients/library.ts'
+import { rateOf } from '../summary.ts'
 import { linesOf } from '../table.ts'
 
 /** Neighbours differ in one thing: first in the client, then in the broker. */
@@ -16,22 +17,22 @@ export interface Line {
 
 /** The rows of `goals` in which moldau waits for the disk and Apache Kafka does not. */
 const BROKER_ROWS = [
-  { row: 'small-1', what: '100-byte requests on 16 connections', unit: 'requests/s' },
-  { row: 'produce-1p', what: '64 KiB batches to one partition', unit: 'records/s' },
-  { row: 'produce-100p', what: '16 KiB batches to 100 partitions', unit: 'records/s' },
-  { row: 'produce-1000p', what: '16 KiB batches to 1,000 partitions', unit: 'records/s' }
+  { row: 'small-1', what: '100-byte requests on 16 connections', unit: 'requests' },
+  { row: 'produce-1p', what: '64 KiB batches to one partition', unit: 'records' },
+  { row: 'produce-100p', what: '16 KiB batches to 100 partitions', unit: 'records' },
+  { row: 'produce-1000p', what: '16 KiB batches to 1,000 partitions', unit: 'records' }
 ] as const
 
 /** `json` is the output of `goals --json`. Throws if it lacks a figure. */
 export function brokerLinesOf(json: string): Line[] {
   const goals = JSON.parse(json)
   return BROKER_ROWS.map(({ row, what, unit }) => {
-    const rateOf = (subject: string): number => {
-      const rate: unknown = goals?.[subject]?.[row]?.[unit === 'records/s' ? 'recordsPerSecond' : 'requestsPerSecond']
+    const resultOf = (subject: string): number => {
+      const rate: unknown = goals?.[subject]?.[row]?.[rateOf({ unit })]
       if (typeof rate !== 'number') throw new Error(`the row ${row} has no result for ${subject}`)
       return rate
     }
-    return { what, unit, values: [null, rateOf(KAFKA), rateOf(MOLDAU)] }
+    return { what, unit: `${unit}/s`, values: [null, resultOf(KAFKA), resultOf(MOLDAU)] }
   })
 }
 

@@ -3,13 +3,14 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
-import { announce, chosen, failWith, numberOf, valuesOf, WARM_OPTIONS, warmOptionsOf } from '../command.ts'
+import { announce, chosen, failWith, numberOf, valuesOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
 import { type Client, OWN, STOCK } from './library.ts'
 import { type Cluster, measureRow, type Plan } from './measure.ts'
 import { type Result, tableOf } from './results.ts'
+import { ROUND_OPTIONS, roundHelpOf, roundPlanOf } from './round-options.ts'
 import { PARTITIONS_PER_IDLE_CONSUMER, ROWS, type Row } from './rows.ts'
 
 const OPTIONS = {
@@ -17,10 +18,7 @@ const OPTIONS = {
   clients: { type: 'string' },
   packages: { type: 'string', default: '.' },
   brokers: { type: 'string', default: 'moldau' },
-  ...WARM_OPTIONS,
-  rounds: { type: 'string', default: '3' },
-  seconds: { type: 'string', default: '2' },
-  backlog: { type: 'string', default: '1500000' },
+  ...ROUND_OPTIONS,
   idle: { type: 'string', default: '36' },
   'idle-consumers': { type: 'string', default: '50' },
   profile: { type: 'string' },
@@ -42,12 +40,7 @@ const HELP = `npm run bench -- clients [options]
                         moldau (those of the first four that are installed)
   --packages DIR        the directory in which @platformatic/kafka and node-rdkafka are installed
   --brokers NAME        three nodes of moldau or of kafka (moldau)
-  --warm N              seconds of load for a client before each round (2). Without it, the brokers warm up before each
-                        row until their CPU cost has stopped falling; with it, only before the first row; with 0, never
-  --warm-limit N        the longest warm-up of a new cluster, in seconds (240); a quarter of it for later ones
-  --rounds N            rounds of each row and client (3)
-  --seconds N           duration of a round (2)
-  --backlog N           records in a backlog (1500000)
+${roundHelpOf(OPTIONS)}
   --idle N              duration of the only round of the row idle, in seconds (36)
   --idle-consumers N    consumers in that row, with ${PARTITIONS_PER_IDLE_CONSUMER} partitions each (50)
   --profile DIR         write a CPU profile of each row and client, and print its most expensive functions
@@ -95,10 +88,7 @@ function clientsOf(values: Values): Client[] {
 
 function planOf(values: Values): Plan {
   return {
-    ...warmOptionsOf(values),
-    rounds: numberOf(values, 'rounds', 1),
-    seconds: numberOf(values, 'seconds', 0.01),
-    backlog: numberOf(values, 'backlog', 1000),
+    ...roundPlanOf(values),
     idleConsumers: Math.floor(numberOf(values, 'idle-consumers', 1)),
     idleSeconds: numberOf(values, 'idle', 0.1),
     profileDirectory: values.profile

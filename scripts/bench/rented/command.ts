@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
-import { chosen, elapsed, failWith, numberOf, progress, valuesOf } from '../command.ts'
+import { announce, chosen, failWith, numberOf, progress, valuesOf } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
 import { OWN_PROGRAM } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
@@ -109,7 +109,7 @@ async function measureAll(runs: readonly Run[], rows: readonly Row[], isProxy: b
           measured => results.push(...measured),
           error => failures.push(`${row.name} failed for ${names}: ${error.message}`)
         )
-        console.error(`${process.stderr.isTTY ? '\r\x1b[K' : ''}${elapsed()}: ${row.name} is done for ${names}`)
+        announce(`${row.name} is done for ${names}`)
       }
     }).catch(error => failures.push(`${names} failed: ${error.message}`))
   }
