@@ -37,9 +37,10 @@ export function engineOfNode(): Engine | undefined {
 }
 
 /** Undefined if the system has no suitable libzstd. Also in worker threads, because all threads share the table of
- *  functions in ffi-rs, which has no lock. */
+ *  functions in ffi-rs, which has no lock. And if Node.js has its own zstd: the dynamic loader would bind the library's
+ *  internal calls to that copy, whose structures differ. */
 export function decompressOfSystem(): Decompress | undefined {
-  const call = isMainThread ? openCLibrary('libzstd.so.1') : null
+  const call = isMainThread && engineOfNode() === undefined ? openCLibrary('libzstd.so.1') : null
   if (call === null || call('I32', 'ZSTD_versionNumber') < LIBRARY_VERSION_MIN) return undefined
   const context = call('I64', 'ZSTD_createDCtx')
   if (context === 0 || !Number.isSafeInteger(context)) return undefined

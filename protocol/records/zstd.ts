@@ -19,9 +19,8 @@ function tooLarge(): MoldauError {
   return new MoldauError('ERR_TOO_LARGE', 'zstd: more bytes than the limit allows')
 }
 
-const builtIn = engineOfNode()
-let engine = builtIn
-let fastest: Decompress | undefined
+let engine = engineOfNode()
+let fastest = engine?.decompress
 
 function loaded(): Engine {
   engine ??= engineInWasm()
@@ -33,8 +32,6 @@ export function compressZstd(bytes: Buffer, level = DEFAULT_LEVEL): Buffer {
 }
 
 export function decompressZstd(bytes: Buffer, maxBytes: number, isBorrowed: boolean): Buffer {
-  // node:zlib allocates a context and a result for each frame, which is wasteful if the result is only inspected.
-  if (builtIn !== undefined && !isBorrowed) return decompressFrames(builtIn.decompress, bytes, maxBytes, false)
   fastest ??= decompressOfSystem() ?? loaded().decompress
   return decompressFrames(fastest, bytes, maxBytes, isBorrowed)
 }

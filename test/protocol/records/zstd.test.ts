@@ -39,9 +39,9 @@ function outcome(engine: Decompress, bytes: Buffer, maxBytes: number): string {
 }
 
 t.test(
-  "the system's library is used where it is installed",
+  "the system's library is used where it is installed, but never beside that of Node.js",
   { skip: !existsSync('/usr/lib/x86_64-linux-gnu/libzstd.so.1') && missingTool('libzstd') },
-  async t => t.type(all.system, 'function')
+  async t => t.equal(typeof all.system, all.node ? 'undefined' : 'function')
 )
 
 for (const { name, engine } of engines) {
