@@ -176,3 +176,13 @@ test('if Kafka has used the directory since, a journal of moldau 0.2.0 is logged
   t.equal(logged(machine, 'journal-entries-skipped').length, 1)
   t.strictSame(logged(machine, 'journal-set-aside'), [{ file: '/data/moldau-journal-a.1.set-aside' }])
 })
+
+test('nor is a later part of that journal appended to a log that ends with its first part', async t => {
+  const machine = await withVersion1()
+  const { files } = machine
+  const [third] = liveEntries([files.readFileSync('/data/moldau-journal-a') as Buffer]).get('t-0') as [Entry]
+  await put(machine, segmentOf(0), Buffer.concat([files.readFileSync(segmentOf(0)) as Buffer, third.batches]))
+  await put(machine, '/data/.kafka_cleanshutdown', Buffer.alloc(0))
+  await machine.start({ replayBytes: 1 })
+  t.equal(files.sizeOf(segmentOf(0)), third.position + third.batches.length)
+})
