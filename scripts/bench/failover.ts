@@ -1,14 +1,16 @@
 // `npm run failover` with options: an ordinary application goes through many events, with each client on each subject.
+
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
 import { countFrom, readOptions } from '../soak/options.ts'
-import { CLIENT_NAMES, clientOf, MENDED, UNCHANGED } from './application/clients.ts'
+import { CLIENT_NAMES, clientOf } from './application/clients.ts'
 import { type Event, SERIES } from './application/events.ts'
 import { isWrong, resultTable, resultText } from './application/results.ts'
 import { playRound, type Result, type Round, USUAL_PAUSE_MS } from './application/round.ts'
 import { NAMESPACE_SET_UP } from './application/vanishing.ts'
+import { OWN, STOCK } from './client/names.ts'
 import { elapsed, failWith } from './command.ts'
 import { isInOwnNamespace, restartInNamespace } from './namespace.ts'
 import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
@@ -32,7 +34,7 @@ npm run failover -- [options]    a measurement
   --events NAME,NAME:N    the events (planned,kill,silent); N replaces --count
   --count N               events for each name (30), without those that change the cluster back
   --clients NAME,NAME     ${CLIENT_NAMES.join(', ')}: an application with each, at the same time
-                          (default: ${MENDED}, and in planned events also ${UNCHANGED})
+                          (default: ${OWN}, and in planned events also ${STOCK})
   --subjects NAME,NAME    moldau (default), kafka, or the build directory of another moldau; one after the other
   --clusters N            clusters of a subject that share the events and run side by side (1)
   --pause MS              the mean pause of a service between its sends (${USUAL_PAUSE_MS})
@@ -124,7 +126,7 @@ export async function measureFailover(args: string[]): Promise<number> {
   const kafka = findKafka()
   const settings = [...SETTINGS, ...(values.set ?? [])]
   const subjects = new Map(values.subjects.split(',').map(name => [name, clusterMakerOf(name, kafka, settings)]))
-  const names = values.clients?.split(',') ?? [UNCHANGED, MENDED]
+  const names = values.clients?.split(',') ?? [STOCK, OWN]
   for (const name of names) if (!CLIENT_NAMES.includes(name)) failWith(`no client is called ${name}; --help lists them`)
   // This may download a client, which a namespace could not.
   const clients = await Promise.all(names.map(clientOf)).catch((error: Error) => failWith(error.message))
@@ -134,7 +136,7 @@ export async function measureFailover(args: string[]): Promise<number> {
   }
   const rounds = plan.map(events => {
     const isForAll = values.clients !== undefined || events.every(each => each.isPlanned)
-    return { events, pauseMs, clients: clients.filter(each => isForAll || each.name !== UNCHANGED) }
+    return { events, pauseMs, clients: clients.filter(each => isForAll || each.name !== STOCK) }
   })
   let code = 0
   for (const [name, newCluster] of subjects) {

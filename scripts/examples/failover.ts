@@ -1,10 +1,12 @@
 // `npm run failover`: an ordinary application runs on a cluster of three processes. One broker is restarted, one is
 // killed, then the controller, and then all three at once. With options, this is the measurement of bench/failover.ts.
+
 import { bootstrapOf } from '../bench/application/application.ts'
-import { clientOf, MENDED } from '../bench/application/clients.ts'
+import { clientOf } from '../bench/application/clients.ts'
 import { SERIES } from '../bench/application/events.ts'
 import { isWrong, resultText, sumOf } from '../bench/application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../bench/application/round.ts'
+import { OWN } from '../bench/client/names.ts'
 import { measureFailover } from '../bench/failover.ts'
 import { moldauClusterOf } from '../bench/subjects/cluster.ts'
 
@@ -21,12 +23,12 @@ async function demonstrate(): Promise<number> {
   try {
     const nodes = await cluster.nodes!()
     console.log(`three brokers are ready on ${bootstrapOf(nodes)}`)
-    console.log(`four services send orders with ${MENDED} on its default settings, and a group of two handles them`)
+    console.log(`four services send orders with ${OWN} on its default settings, and a group of two handles them`)
     console.log('a delay is the time from send() to the handler\n')
     const events = Object.keys(TITLES).flatMap(name => SERIES.get(name)!)
     for await (const result of playRound(nodes, {
       events,
-      clients: [await clientOf(MENDED)],
+      clients: [await clientOf(OWN)],
       pauseMs: USUAL_PAUSE_MS
     })) {
       results.push(result)

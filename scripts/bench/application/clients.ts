@@ -1,5 +1,7 @@
 // The client libraries with which the application can run, and the commands that start it.
+
 import { join } from 'node:path'
+import { OWN, STOCK } from '../client/names.ts'
 import { type Command, goProgram, javaProgram, pythonProgram } from '../programs/commands.ts'
 
 export interface Client {
@@ -7,15 +9,11 @@ export interface Client {
   readonly command: Command
 }
 
-/** Unchanged kafkajs loses records at a crash with any broker, and does not keep the order of sends that overlap. */
-export const UNCHANGED = 'kafkajs'
-export const MENDED = 'moldau/kafkajs'
-
 const services = (from: string): Command => [process.execPath, join(import.meta.dirname, 'services.js'), from]
 
 const COMMANDS: Readonly<Record<string, () => Command | Promise<Command>>> = {
-  [UNCHANGED]: () => services(UNCHANGED),
-  [MENDED]: () => services(MENDED),
+  [STOCK]: () => services(STOCK),
+  [OWN]: () => services(OWN),
   java: () => javaProgram('JavaServices.java', ['-XX:TieredStopAtLevel=1']),
   librdkafka: () => pythonProgram('services.py'),
   'franz-go': () => goProgram('./services')

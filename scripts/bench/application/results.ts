@@ -1,7 +1,8 @@
 // Judges, adds up and words the results of events.
+
 import { tableText } from '../../../clients/commands/base/print.ts'
+import { STOCK } from '../client/names.ts'
 import { figureOf } from '../summary.ts'
-import { UNCHANGED } from './clients.ts'
 import { type Counts, NO_COUNTS } from './ledger.ts'
 import type { Result } from './round.ts'
 
@@ -21,9 +22,9 @@ const EXPLAINED_MS = 1500
 
 /** True if the result breaks what moldau promises for this client. Times are not judged. */
 export function isWrong({ client, event, lost, skipped, twiceIdempotent, outOfOrder, isStuck }: Result): boolean {
-  if (client === UNCHANGED && !event.isPlanned) return false
-  const duplicates = client === UNCHANGED && event.name === 'restart' ? 0 : twiceIdempotent
-  return isStuck || lost + skipped + duplicates > 0 || (client !== UNCHANGED && outOfOrder > 0)
+  if (client === STOCK && !event.isPlanned) return false
+  const duplicates = client === STOCK && event.name === 'restart' ? 0 : twiceIdempotent
+  return isStuck || lost + skipped + duplicates > 0 || (client !== STOCK && outOfOrder > 0)
 }
 
 export function sumOf(results: readonly Counts[]): Counts {

@@ -1,4 +1,5 @@
 // `npm run bench -- headline`: measures what a Node.js application gets from Apache Kafka and from moldau, in one run.
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { VERSION } from '../../../broker/version.ts'
@@ -7,10 +8,10 @@ import { clientOf as applicationOf } from '../application/clients.ts'
 import { SERIES } from '../application/events.ts'
 import { countsText, isWrong, resultText, sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
+import { OWN, STOCK } from '../client/names.ts'
 import { announce, failWith, numberOf, valuesOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { clientOf } from '../node-clients/command.ts'
-import { OWN, STOCK } from '../node-clients/library.ts'
 import { measureRow, type Plan } from '../node-clients/measure.ts'
 import { tableOf as detailsOf } from '../node-clients/results.ts'
 import { ROUND_OPTIONS, roundHelpOf, roundPlanOf } from '../node-clients/round-options.ts'

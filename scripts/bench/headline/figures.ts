@@ -1,6 +1,6 @@
 // The figures of `npm run bench -- headline`, and their table.
+import { OWN, STOCK } from '../client/names.ts'
 import { KAFKA, MOLDAU } from '../goals-report.ts'
-import { OWN, STOCK } from '../node-clients/library.ts'
 import { rateOf } from '../summary.ts'
 import { linesOf } from '../table.ts'
 

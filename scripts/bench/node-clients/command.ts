@@ -1,13 +1,15 @@
 // `npm run bench -- clients`: its options, clients and brokers.
+
 import { existsSync, mkdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
+import { OWN, STOCK } from '../client/names.ts'
 import { announce, chosen, failWith, numberOf, valuesOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
-import { type Client, OWN, STOCK } from './library.ts'
+import type { Client } from './library.ts'
 import { type Cluster, measureRow, type Plan } from './measure.ts'
 import { type Result, tableOf } from './results.ts'
 import { ROUND_OPTIONS, roundHelpOf, roundPlanOf } from './round-options.ts'

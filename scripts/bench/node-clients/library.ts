@@ -8,9 +8,6 @@ export interface Client {
   readonly entry: string
 }
 
-export const STOCK = 'kafkajs'
-export const OWN = 'moldau/kafkajs'
-
 export interface Place {
   readonly brokers: string[]
   readonly topic: string

@@ -45,17 +45,19 @@ async function profile(client: ClientProcess, row: Row, { seconds, profileDirect
   printSelfTimes(selfTimes(written, span))
 }
 
-async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan): Promise<void> {
+/** Returns the reason if the client has failed. */
+async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan): Promise<string | undefined> {
   const { row, brokerPids } = task
   const isCold = !usedClusters.has(brokerPids.join())
-  if (row.kind === 'idle' || warmSeconds === 0 || (warmSeconds !== null && !isCold)) return
-  usedClusters.add(brokerPids.join())
+  if (row.kind === 'idle' || warmSeconds === 0 || (warmSeconds !== null && !isCold)) return undefined
   const client = new ClientProcess(task)
   const measureCost = async () => (await client.run({ seconds: 1 }))?.brokerCpuMicros ?? Number.NaN
   try {
     const note = await warmUpBrokers(brokerPids, measureCost, { isCold, coldLimitSeconds: warmLimitSeconds })
-    if (client.failure !== undefined) throw new Error(`${client.name} failed during the warm-up: ${client.failure}`)
+    if (client.failure !== undefined) return client.failure
+    usedClusters.add(brokerPids.join())
     announce(`${row.name}: the cluster of ${client.name} ${note}`)
+    return undefined
   } finally {
     await client.end()
   }
@@ -81,6 +83,7 @@ async function withWarmClient(
 
 async function inTurns(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
   const runs = tasks.map(task => ({ task, rounds: [] as Round[], failure: undefined as string | undefined }))
+  for (const run of runs) run.failure = await warmBrokers(run.task, plan)
   for (let index = 0; index < plan.rounds; index++) {
     for (const run of index % 2 === 0 ? runs : runs.toReversed()) {
       progress(`${row.name}: round ${index + 1} of ${run.task.client.name}`)
@@ -121,7 +124,6 @@ export async function measureRow(clusters: readonly Cluster[], row: Row, plan: P
       const setting = { row, brokers, topic: topic.name, brokerPids: nodes.pids(), backlog, idleConsumers }
       tasks.push(...clients.map(client => ({ ...setting, client })))
     }
-    for (const task of tasks) await warmBrokers(task, plan)
     if (row.kind !== 'idle') return await inTurns(row, tasks, plan)
     // Node.js does not see librdkafka's sockets.
     const observable = tasks.filter(each => each.client.api !== 'rdkafka')

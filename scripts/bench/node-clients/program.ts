@@ -1,9 +1,11 @@
 // The process of one client in one row. It runs a round for each message of its parent, and exits at any error.
+
 import { writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { createRequire } from 'node:module'
+import { STOCK } from '../client/names.ts'
 import { addLz4, withKafkajs } from './kafkajs.ts'
-import { type Client, type Place, STOCK } from './library.ts'
+import type { Client, Place } from './library.ts'
 import { Meter } from './meter.ts'
 import { withPlatformatic } from './platformatic.ts'
 import { withRdkafka } from './rdkafka.ts'

@@ -1,8 +1,8 @@
 // The table of `npm run bench -- clients`: medians of the rounds, and ratios to stock kafkajs.
+import { STOCK } from '../client/names.ts'
 import { short } from '../report.ts'
 import { figureOf } from '../summary.ts'
 import { linesOf } from '../table.ts'
-import { STOCK } from './library.ts'
 import type { Round } from './meter.ts'
 import type { Row } from './rows.ts'
 

@@ -1,8 +1,10 @@
 // Benchmark rows in which the ordinary application of `npm run failover` sees each of three brokers go and return.
-import { clientOf, MENDED, UNCHANGED } from '../application/clients.ts'
+
+import { clientOf } from '../application/clients.ts'
 import { SERIES } from '../application/events.ts'
 import { sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
+import { OWN, STOCK } from '../client/names.ts'
 import { NO_WORK, type Nodes, type Outcome, type Row } from '../workload.ts'
 
 async function measure(nodes: Nodes, event: string, client: string): Promise<Outcome> {
@@ -35,6 +37,6 @@ function rowOf(event: string, client: string, through: string): Row {
 }
 
 export const APPLICATION: readonly Row[] = [
-  rowOf('restart', UNCHANGED, 'a rolling restart'),
-  rowOf('kill', MENDED, 'kill -9 of each broker')
+  rowOf('restart', STOCK, 'a rolling restart'),
+  rowOf('kill', OWN, 'kill -9 of each broker')
 ]
