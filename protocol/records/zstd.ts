@@ -8,6 +8,9 @@ const SKIPPABLE = 0x184d2a50
 const MAX_BLOCK_BYTES = 131072
 /** The fixed cost of a frame: setting up its decompression takes as long as decompressing this many bytes. */
 const FRAME_BYTES = 1024
+const WINDOW_AT = 5
+/** The window descriptor for 128 MiB. Streaming decoders, such as Kafka's and node:zlib, refuse a larger window. */
+const WINDOW_DESCRIPTOR_MAX = 0x88
 /** The default level of Kafka and of zstd. */
 const DEFAULT_LEVEL = 3
 
@@ -34,6 +37,22 @@ export function compressZstd(bytes: Buffer, level = DEFAULT_LEVEL): Buffer {
 export function decompressZstd(bytes: Buffer, maxBytes: number, isBorrowed: boolean): Buffer {
   fastest ??= decompressOfSystem() ?? loaded().decompress
   return decompressFrames(fastest, bytes, maxBytes, isBorrowed)
+}
+
+/** For new batches, so that every consumer can read them. */
+export function checkZstdWindows(bytes: Buffer): void {
+  for (let at = 0; at < bytes.length; ) {
+    const frame = frameAt(bytes, at, Number.POSITIVE_INFINITY)
+    if (frame.hasLargeWindow) throw damaged('the window is larger than 128 MiB')
+    at = frame.end
+  }
+}
+
+/** Lets every engine read a stored frame with a large window. The content needs no window beyond its own size. */
+function withSmallerWindow(frame: Buffer): Buffer {
+  const copy = Buffer.from(frame)
+  copy[WINDOW_AT] = WINDOW_DESCRIPTOR_MAX
+  return copy
 }
 
 /** Decompresses consecutive frames as one stream, as Kafka does. Each frame after the first also counts as FRAME_BYTES
@@ -65,12 +84,12 @@ export function decompressFrames(decompress: Decompress, bytes: Buffer, maxBytes
 function decompressFrame(
   decompress: Decompress,
   bytes: Buffer,
-  { largestBytes }: Frame,
+  { largestBytes, hasLargeWindow }: Frame,
   maxBytes: number,
   isBorrowed: boolean
 ): Buffer {
   try {
-    return decompress(bytes, Math.min(largestBytes, maxBytes), isBorrowed)
+    return decompress(hasLargeWindow ? withSmallerWindow(bytes) : bytes, Math.min(largestBytes, maxBytes), isBorrowed)
   } catch (error) {
     // A frame without a declared size also fails when its output exceeds the limit. So if the frame could exceed the
     // limit, report it as too large rather than as damaged.
@@ -83,6 +102,7 @@ interface FrameHeader {
   readonly contentSize: number | undefined
   readonly maxBlockBytes: number
   readonly hasChecksum: boolean
+  readonly hasLargeWindow: boolean
 }
 
 function frameHeader(bytes: Buffer, at: number): FrameHeader {
@@ -91,13 +111,19 @@ function frameHeader(bytes: Buffer, at: number): FrameHeader {
   const isSingle = (descriptor & 0x20) !== 0
   const sizeBytes = [isSingle ? 1 : 0, 2, 4, 8][descriptor >> 6]!
   const dictionaryBytes = [0, 1, 2, 4][descriptor & 3]!
-  const windowAt = at + 5
+  const windowAt = at + WINDOW_AT
   const sizeAt = windowAt + (isSingle ? 0 : 1) + dictionaryBytes
   const end = sizeAt + sizeBytes
   if (end > bytes.length) throw damaged('the frame ends too early')
   const contentSize = sizeBytes === 0 ? undefined : contentSizeAt(bytes, sizeAt, sizeBytes)
   const window = isSingle ? (contentSize as number) : windowOf(bytes[windowAt]!)
-  return { end, contentSize, maxBlockBytes: Math.min(window, MAX_BLOCK_BYTES), hasChecksum: (descriptor & 4) !== 0 }
+  return {
+    end,
+    contentSize,
+    maxBlockBytes: Math.min(window, MAX_BLOCK_BYTES),
+    hasChecksum: (descriptor & 4) !== 0,
+    hasLargeWindow: !isSingle && bytes[windowAt]! > WINDOW_DESCRIPTOR_MAX
+  }
 }
 
 function windowOf(byte: number): number {
@@ -115,6 +141,7 @@ function contentSizeAt(bytes: Buffer, at: number, length: number): number {
 interface Frame {
   readonly end: number
   readonly isSkippable: boolean
+  readonly hasLargeWindow: boolean
   /** Maximum decompressed size: the declared size, otherwise the sum of the block sizes. */
   readonly largestBytes: number
 }
@@ -125,7 +152,7 @@ function frameAt(bytes: Buffer, start: number, maxBytes: number): Frame {
   if (bytes.length - start >= 8 && bytes.readUInt32LE(start) - (bytes.readUInt32LE(start) % 16) === SKIPPABLE) {
     const end = start + 8 + bytes.readUInt32LE(start + 4)
     if (end > bytes.length) throw damaged('the frame ends too early')
-    return { end, isSkippable: true, largestBytes: 0 }
+    return { end, isSkippable: true, hasLargeWindow: false, largestBytes: 0 }
   }
   const header = frameHeader(bytes, start)
   let size = 0
@@ -144,5 +171,10 @@ function frameAt(bytes: Buffer, start: number, maxBytes: number): Frame {
   const declared = header.contentSize ?? 0
   if (declared > maxBytes) throw tooLarge()
   if (declared > size) throw damaged('the declared size is wrong')
-  return { end: at, isSkippable: false, largestBytes: header.contentSize ?? size }
+  return {
+    end: at,
+    isSkippable: false,
+    hasLargeWindow: header.hasLargeWindow,
+    largestBytes: header.contentSize ?? size
+  }
 }

@@ -21,6 +21,7 @@ import {
 import { RecordsWriter, sealBatch } from '../../../protocol/records/builder.ts'
 import { isBadBatch, MAX_DECOMPRESSED_BYTES, RecordCursor } from '../../../protocol/records/records.ts'
 import { type RecordsSummary, summarizeRecords } from '../../../protocol/records/summary.ts'
+import { checkZstdWindows } from '../../../protocol/records/zstd.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { LogConfig } from '../segments/config.ts'
 
@@ -82,6 +83,7 @@ export function checkRecords(
     if (target !== codec && target !== 'none' && batch.length * COMPRESSION_COST > quickBytes) return 'long-work'
     const maxBytes = Math.min(quickBytes, limitBytes)
     const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes, isBorrowed: true })
+    if (codec === 'zstd') checkZstdWindows(batch.subarray(BATCH_HEADER_BYTES))
     const summary = cursor
       ? summarizeRecords(cursor.payload, 0, count)
       : summarizeRecords(batch, BATCH_HEADER_BYTES, count)

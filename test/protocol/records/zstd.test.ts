@@ -22,11 +22,11 @@ function text(bytes: number, seed = 1): Buffer {
 }
 
 /** A frame as the Java client writes it: with a window of 2 MiB, and without the size of its content. */
-function streamed(content: Buffer): Buffer {
+function streamed(content: Buffer, windowDescriptor = 0x58): Buffer {
   const frame = wasm.compress(content, 3)
   const isSingle = (frame[4]! & 0x20) !== 0
   const headerBytes = (isSingle ? 5 : 6) + [isSingle ? 1 : 0, 2, 4, 8][frame[4]! >> 6]!
-  return Buffer.concat([frame.subarray(0, 4), Buffer.from([0, 0x58]), frame.subarray(headerBytes)])
+  return Buffer.concat([frame.subarray(0, 4), Buffer.from([0, windowDescriptor]), frame.subarray(headerBytes)])
 }
 
 function outcome(engine: Decompress, bytes: Buffer, maxBytes: number): string {
@@ -53,6 +53,15 @@ for (const { name, engine } of engines) {
         t.ok(decompressFrames(engine, frame, 100 * MIB, false).equals(content), `${bytes} bytes, far below the limit`)
         if (bytes > 0) t.equal(outcome(engine, frame, bytes - 1), 'ERR_TOO_LARGE')
       }
+    }
+  })
+
+  t.test(`${name}: a stored frame with a window above 128 MiB is readable`, async t => {
+    const content = text(200_000)
+    for (const descriptor of [0x88, 0x89, 0xa8]) {
+      const frame = streamed(content, descriptor)
+      t.ok(decompressFrames(engine, frame, MIB, false).equals(content))
+      t.equal(frame[5], descriptor, 'and stays unchanged')
     }
   })
 

@@ -230,3 +230,15 @@ test('a batch that decompresses to too many bytes or has a producer id beyond 2^
   t.ok(usesZstd(draft({ compression: 'zstd' })))
   t.notOk(usesZstd(Buffer.alloc(10)))
 })
+
+test('a zstd batch is refused if its window is too large for streaming decoders', async t => {
+  const answerFor = (windowDescriptor: number): string => {
+    const sent = draft({ compression: 'zstd' })
+    // Replaces the one-byte content size of the frame with a window.
+    sent.set([0, windowDescriptor], batch.BATCH_HEADER_BYTES + 4)
+    batch.setCrc(sent, 0)
+    return answer(validateClientBatch(sent, sampleConfig(), NOW))
+  }
+  t.equal(answerFor(0x88), 'NONE', '128 MiB')
+  t.equal(answerFor(0x89), 'INVALID_RECORD', '144 MiB')
+})
