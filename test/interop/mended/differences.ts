@@ -1,4 +1,4 @@
-// The tests of kafkajs that fail through `moldau/kafkajs` on purpose, by a part of their names.
+// The tests of kafkajs that fail through `moldau/kafkajs` on purpose or by chance, by a part of their names.
 export const DIFFERENCES: readonly string[] = [
   // Snappy, lz4 and zstd work.
   'compression not configured throws an error',
@@ -6,6 +6,9 @@ export const DIFFERENCES: readonly string[] = [
   'heartbeats are exposed in the eachMessage handler',
   // Its two sends share a request, so none is queued.
   'Producer emits the request queue size event',
+  // These pass only if a response takes longer than 1 ms. test/clients/kafkajs/timeout-events.test.ts covers the event.
+  'emits request timeout events',
+  'emits the request timeout event',
   // These replace or count calls between private methods that look up brokers and metadata, which are mended.
   'Cluster > findBroker',
   'Cluster > findGroupCoordinator refresh the metadata and try again',
