@@ -8,6 +8,7 @@ import { type Outcome, run } from '../../../scripts/kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
 import { missingTool, notBuilt } from '../../missing-tools.ts'
 import { librdkafkaTests } from '../frame/cache.ts'
+import { excuseAllGroups } from '../frame/health.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { serveToolScripts } from '../frame/tool-scripts.ts'
 
@@ -26,7 +27,11 @@ const SINGLE_REPLICAS = 'its tests leave topics with one replica on three broker
 export const librdkafka: Suite = {
   name: 'librdkafka',
   settings: { ...settings, 'auto.create.topics.enable': 'true' },
-  run: (target, checks) => runAll(target, checks, 'classic')
+  async run(target, checks) {
+    await runAll(target, checks, 'classic')
+    // The long tests let members time out, rebalance often, and leave records uncommitted.
+    if (!target.fast) await excuseAllGroups(target)
+  }
 }
 
 export const librdkafkaNoAutoCreate: Suite = {
@@ -104,6 +109,10 @@ export const librdkafkaDelayed: Suite = {
 /** librdkafka 2.15.0 can stop a partition twice if assign() follows assign() at once, and then aborts in this function
  *  (confluentinc/librdkafka#5573). Such a run says nothing about the broker. */
 const ABORT_IN_LIBRARY = 'rd_kafka_assignment_partition_stopped: Assertion'
+
+/** With the consumer protocol, test 0118 assumes that its first consumer joins first. If the second one gets all
+ *  partitions, it has to give up two, and rightly commits them. */
+const JOINED_IN_REVERSE = /#consumer-3: _ASSIGN_PARTITIONS: 4 .*#consumer-3: _REVOKE_PARTITIONS: 2 /s
 
 /** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
  *  tests that are flagged with the name of that pass. */
@@ -239,6 +248,9 @@ async function runOne(
   writeFileSync(`${file}.out`, outcome.stdout + outcome.stderr)
   if (outcome.stderr.includes(ABORT_IN_LIBRARY)) {
     return checks.notApplicable(entry.title, 'librdkafka has aborted after a race between its own threads')
+  }
+  if (entry.number === '0118' && JOINED_IN_REVERSE.test(outcome.stdout + outcome.stderr)) {
+    return checks.notApplicable(entry.title, 'its consumers have joined in the reverse order')
   }
   const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)
   if (why === undefined) checks.pass(entry.title, performance.now() - begin)

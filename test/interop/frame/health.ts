@@ -7,6 +7,7 @@ import type { Network } from '../../../broker/net/network.ts'
 import { examine } from '../../../clients/admin/checks/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { alterSettings, ofGroup } from '../../../clients/remote/configs.ts'
+import { listedGroups } from '../../../clients/remote/groups.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import { eventually } from '../../harness/waiting.ts'
@@ -45,6 +46,12 @@ export async function excuseGroups(target: Pick<Target, 'kind' | 'bootstrap'>, .
   if (target.kind !== 'moldau') return
   const excuse = [{ name: 'moldau.alerts.enable', value: 'false' }]
   await withRemote(target, remote => Promise.all(groups.map(each => alterSettings(remote, ofGroup(each), excuse, []))))
+}
+
+/** For tests of other projects, which choose random names for such groups. */
+export async function excuseAllGroups(target: Pick<Target, 'kind' | 'bootstrap'>): Promise<void> {
+  const groups = await withRemote(target, listedGroups)
+  await excuseGroups(target, ...groups.map(each => each.group))
 }
 
 async function expectNone(ask: () => Promise<string[]>): Promise<void> {

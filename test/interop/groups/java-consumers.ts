@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import kafkajs, { type PartitionAssigner } from 'kafkajs'
 import { createTopics } from '../frame/cluster-requests.ts'
+import { excuseGroups } from '../frame/health.ts'
 import { patientKafka } from '../frame/transaction-clients.ts'
 import { killEachBroker, type Member, PARTITIONS, type Plays, type Reader, type Scene } from './group-clients.ts'
 
@@ -129,6 +130,8 @@ function migrateCooperative(scene: Scene): Promise<void> {
 
 /** A classic member may read records again after a rebalance, so duplicates are allowed. */
 async function migrate(scene: Scene, java: Member, other: Reader): Promise<void> {
+  // Three rounds rebalance often enough for a warning.
+  if (!scene.target.fast) await excuseGroups(scene.target, scene.name)
   const readers = [java, other]
   const classicOnly = async (): Promise<void> => {
     await scene.until('half of the partitions', () => java.owned.size === PARTITIONS / 2)
