@@ -42,14 +42,14 @@ export const librdkafkaNoAutoCreate: Suite = {
 
 /** Runs the same tests as `librdkafka`, and also the tests that need three brokers. */
 export const librdkafkaThree: Suite = {
-  ...librdkafka,
   name: 'librdkafka-three',
   unhealthy: SINGLE_REPLICAS,
   settings: {
     ...librdkafka.settings,
     'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
   },
-  nodes: 3
+  nodes: 3,
+  run: (target, checks) => runAll(target, checks, 'classic')
 }
 export const librdkafkaThreeNoAutoCreate: Suite = {
   ...librdkafkaNoAutoCreate,

@@ -50,6 +50,7 @@ export async function excuseGroups(target: Pick<Target, 'kind' | 'bootstrap'>, .
 
 /** For tests of other projects, which choose random names for such groups. */
 export async function excuseAllGroups(target: Pick<Target, 'kind' | 'bootstrap'>): Promise<void> {
+  if (target.kind !== 'moldau') return
   const groups = await withRemote(target, listedGroups)
   await excuseGroups(target, ...groups.map(each => each.group))
 }
