@@ -78,7 +78,7 @@ for (const { name, engine } of engines) {
 
 // Native builds of libzstd, Kafka's among them, decode some frames with a damaged bit stream that WebAssembly refuses.
 t.test(
-  'the system library refuses no damaged frame that WebAssembly decodes, and decodes none differently',
+  'the native library refuses no damaged frame that WebAssembly decodes, and decodes none differently',
   async t => {
     const content = text(600)
     const frame = compressZstd(content)
@@ -88,7 +88,7 @@ t.test(
       const damaged = Buffer.from(frame)
       damaged[bit >> 3]! ^= 1 << (bit & 7)
       const expected = outcome(wasm.decompress, damaged, MIB)
-      const found = outcome(all.system ?? wasm.decompress, damaged, MIB)
+      const found = outcome(all.system ?? all.node ?? wasm.decompress, damaged, MIB)
       if (found === 'ERR_COMPRESSION') refused++
       if (found !== expected && (expected !== 'ERR_COMPRESSION' || found.startsWith('ERR_'))) differing.push(bit)
     }
