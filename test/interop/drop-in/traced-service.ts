@@ -108,12 +108,15 @@ function pathOf(id: string | undefined, spans: Span[]): string {
 }
 
 function describe({ id, links, failed, details }: Span, spans: Span[]): string {
+  const path = pathOf(id, spans)
+  // dd-trace reconnects stock kafkajs to get the cluster id, which races with the end of the previous connection.
+  const racing = path.startsWith('/disconnected/') ? 'kafka.cluster_id' : null
   // The error for an invalid message quotes its trace headers.
   const stable = Object.entries(details)
-    .filter(([key]) => !VARYING.test(key))
+    .filter(([key]) => !VARYING.test(key) && key !== racing)
     .map(each => each.join('=').replace(/"headers":.*/, ''))
   const linked = links.map(each => pathOf(each, spans))
-  return `${pathOf(id, spans)} ${failed ? 'failed' : 'ok'} [${linked}] ${stable.sort()}`
+  return `${path} ${failed ? 'failed' : 'ok'} [${linked}] ${stable.sort()}`
 }
 
 function describeHeaders(byKey: Record<string, Record<string, string>>, spans: Span[]): string[] {
