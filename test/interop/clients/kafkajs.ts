@@ -161,7 +161,8 @@ async function checkGroups(kafka: Kafka, target: Target, checks: Checks): Promis
 
 async function checkReplay(kafka: Kafka, target: Target, checks: Checks): Promise<void> {
   const topic = `${target.tag}-replay`
-  const begin = 1_700_000_000_000
+  // Recent enough that retention keeps the records.
+  const begin = Date.now() - 3_600_000
   await createTopic(kafka, topic, 1)
   for (let batch = 0; batch < 10; batch++) {
     await send(
