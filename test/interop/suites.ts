@@ -205,21 +205,9 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
     }
   ],
   // These mostly wait for the timers of their clients.
-  [
-    {
-      atOnce: 5,
-      suites: [
-        librdkafka,
-        librdkafkaConsumer,
-        nodeRdkafka,
-        librdkafkaShare,
-        queueClient,
-        kafkajs,
-        librdkafkaThree,
-        kcat
-      ]
-    }
-  ]
+  [{ atOnce: 4, suites: [librdkafka, librdkafkaConsumer, librdkafkaThree, queueClient] }],
+  // The share tests need much CPU time, have fixed time limits, and fail if a slow broker loses its leaderships.
+  [{ atOnce: 3, suites: [librdkafkaShare, nodeRdkafka, kafkajs, kcat] }]
 ]
 
 /** What `--build` makes for a suite. */
