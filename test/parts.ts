@@ -76,7 +76,9 @@ const SOURCE_PARTS: readonly Part[] = [
     about: 'the tests of files, sockets, processes and codecs on Node 24',
     command:
       `[ -x "${NODE_24}/node" ] || exec echo 'skip    node-24: missing tool: node-24'; ` +
-      `PATH="${NODE_24}:$PATH" npm test -- --long ${BY_VERSION_OF_NODE}`,
+      // Some tests start Node.js as the user nobody, who may not enter the home directory with the tools.
+      `copy=$(mktemp -d) && trap 'rm -r "$copy"' EXIT && chmod 755 "$copy" && cp "${NODE_24}/node" "$copy" && ` +
+      `PATH="$copy:$PATH" npm test -- --long ${BY_VERSION_OF_NODE}`,
     budget: 200,
     tools: ['node-24'],
     counts: 'failures only'
