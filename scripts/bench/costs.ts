@@ -1,6 +1,6 @@
-// Measures the figures of monitoring and tests in docs/reference/performance.md. Needs Linux, and Chromium for the parts
-// `idle` and `search`.
-//   node build/scripts/bench/costs.js [start] [scrape] [idle] [search]     all parts by default
+// Measures the figures of monitoring, tests and idle partitions in docs/reference/performance.md. Needs Linux, and
+// Chromium for the parts `idle` and `search`.
+//   node build/scripts/bench/costs.js [start] [scrape] [idle] [search] [fetch]     all parts by default
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import kafkajs from 'kafkajs'
 import { chromium, type Page } from 'playwright-core'
 import { createEach } from '../../clients/admin/topics.ts'
 import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
@@ -24,6 +25,7 @@ const RECORD = { topic: 'orders', key: null, value: Buffer.alloc(100, 'x') }
 interface Scene {
   readonly remote: Remote
   readonly writer: RecordWriter
+  readonly bootstrap: string
   readonly address: string
   readonly pid: number
 }
@@ -60,7 +62,7 @@ async function withBroker(measure: (scene: Scene) => Promise<void>): Promise<voi
     const address = `http://127.0.0.1:${nodes[0]?.consolePort}`
     // The HTTP listener opens after the Kafka listener.
     await pause(3000)
-    await measure({ remote, writer, address, pid: cluster.process(1).pid ?? Number.NaN })
+    await measure({ remote, writer, bootstrap: cluster.bootstrap, address, pid: cluster.process(1).pid ?? Number.NaN })
     remote.close()
   } finally {
     await cluster.kill()
@@ -152,11 +154,33 @@ async function search({ writer, address }: Scene, page: Page): Promise<void> {
   report('search through a million records, s', [ms / 1000])
 }
 
+/** Stock kafkajs names every partition in every fetch. The short wait makes the broker's idle CPU time negligible. */
+async function fetchWithoutSession({ remote, bootstrap, pid }: Scene): Promise<void> {
+  await createEach(remote, [{ name: 'idle', partitions: 1000 }])
+  const kafka = new kafkajs.Kafka({ brokers: [bootstrap], logLevel: kafkajs.logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId: 'costs', maxWaitTimeInMs: 10 })
+  let fetches = 0
+  consumer.on(consumer.events.FETCH, () => fetches++)
+  await consumer.subscribe({ topic: 'idle' })
+  await consumer.run({ eachBatch: async () => {} })
+  await pause(10_000)
+  const times: number[] = []
+  for (let i = 0; i < 5; i++) {
+    fetches = 0
+    const before = cpuSecondsOf(pid)
+    await pause(3000)
+    times.push(((cpuSecondsOf(pid) - before) * 1000) / fetches)
+  }
+  await consumer.disconnect()
+  report('CPU of a kafkajs fetch of 1,000 idle partitions, ms', times)
+}
+
 const PARTS: Readonly<Record<string, () => Promise<void> | void>> = {
   start,
   scrape: () => withBroker(scrape),
   idle: () => withBroker(scene => withPage(page => idle(scene, page))),
-  search: () => withBroker(scene => withPage(page => search(scene, page)))
+  search: () => withBroker(scene => withPage(page => search(scene, page))),
+  fetch: () => withBroker(fetchWithoutSession)
 }
 
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)) {
