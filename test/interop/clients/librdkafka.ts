@@ -112,7 +112,8 @@ const ABORT_IN_LIBRARY = 'rd_kafka_assignment_partition_stopped: Assertion'
 
 /** With the consumer protocol, test 0118 assumes that its first consumer joins first. If the second one gets all
  *  partitions, it has to give up two, and rightly commits them. */
-const JOINED_IN_REVERSE = /#consumer-3: _ASSIGN_PARTITIONS: 4 .*#consumer-3: _REVOKE_PARTITIONS: 2 /s
+const JOINED_IN_REVERSE =
+  /#consumer-3: _ASSIGN_PARTITIONS: 4 .*#consumer-3: _REVOKE_PARTITIONS: 2 .*commit to fail, but got NO_ERROR/s
 
 /** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
  *  tests that are flagged with the name of that pass. */
@@ -249,7 +250,8 @@ async function runOne(
   if (outcome.stderr.includes(ABORT_IN_LIBRARY)) {
     return checks.notApplicable(entry.title, 'librdkafka has aborted after a race between its own threads')
   }
-  if (entry.number === '0118' && JOINED_IN_REVERSE.test(outcome.stdout + outcome.stderr)) {
+  const isConsumerProtocol = environment.TEST_CONSUMER_GROUP_PROTOCOL === 'consumer'
+  if (entry.number === '0118' && isConsumerProtocol && JOINED_IN_REVERSE.test(outcome.stdout + outcome.stderr)) {
     return checks.notApplicable(entry.title, 'its consumers have joined in the reverse order')
   }
   const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)

@@ -136,7 +136,7 @@ async function compare(folder: string, part: string): Promise<void> {
   const alsoPlain = plain.filter(each => each.status === 'failed').map(each => each.fullName)
   const passed = results.filter(each => each.status === 'passed').length
   console.log(
-    `# ${part}: ${passed} pass, ${failed.length - unexpected.length} differ on purpose, ${alsoPlain.length} fail on plain kafkajs too`
+    `# ${part}: ${passed} pass, ${failed.length - unexpected.length} are known to differ, ${alsoPlain.length} fail on plain kafkajs too`
   )
   for (const { fullName, failureMessages } of unexpected) {
     console.log(

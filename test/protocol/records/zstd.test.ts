@@ -14,6 +14,7 @@ import { missingTool } from '../../missing-tools.ts'
 const MIB = 1024 * 1024
 const wasm = engineInWasm()
 const all = { wasm: wasm.decompress, system: decompressOfSystem(), node: engineOfNode()?.decompress }
+const native = all.system ?? all.node
 const engines = Object.entries(all).flatMap(([name, engine]) => (engine ? [{ name, engine }] : []))
 
 function text(bytes: number, seed = 1): Buffer {
@@ -79,6 +80,7 @@ for (const { name, engine } of engines) {
 // Native builds of libzstd, Kafka's among them, decode some frames with a damaged bit stream that WebAssembly refuses.
 t.test(
   'the native library refuses no damaged frame that WebAssembly decodes, and decodes none differently',
+  { skip: !native && missingTool('libzstd') },
   async t => {
     const content = text(600)
     const frame = compressZstd(content)
@@ -88,7 +90,7 @@ t.test(
       const damaged = Buffer.from(frame)
       damaged[bit >> 3]! ^= 1 << (bit & 7)
       const expected = outcome(wasm.decompress, damaged, MIB)
-      const found = outcome(all.system ?? all.node ?? wasm.decompress, damaged, MIB)
+      const found = outcome(native!, damaged, MIB)
       if (found === 'ERR_COMPRESSION') refused++
       if (found !== expected && (expected !== 'ERR_COMPRESSION' || found.startsWith('ERR_'))) differing.push(bit)
     }
