@@ -33,6 +33,11 @@ export const METADATA_TOPIC_ID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const UNASSIGNED_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const LOST_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'
 
+/** The software name that `moldau/kafkajs` sends in ApiVersions. */
+export const KAFKAJS_SOFTWARE = 'moldau-kafkajs'
+/** The metadata of a commit with which `moldau/kafkajs` records where it starts, if the application commits manually. */
+export const INITIAL_COMMIT = 'moldau:initial'
+
 /** Of the schema registry. */
 export const COMPATIBILITY_LEVELS = [
   'NONE',
