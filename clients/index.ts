@@ -3,7 +3,7 @@
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Kafka, KafkaConfig } from 'kafkajs'
+import type { KafkaConfig } from 'kafkajs'
 import { type Broker, startBroker as startBrokerWith } from '../broker/broker.ts'
 import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
@@ -13,7 +13,7 @@ import { withUnixRules } from '../storage/files/files-windows.ts'
 import { START_RULES, warnOfOptions } from './launch/in-process/arguments.ts'
 import { prepareFile } from './launch/in-process/given-file.ts'
 import type { GivenSchemas } from './launch/in-process/given-schemas.ts'
-import { KafkaClients } from './launch/in-process/kafka-clients.ts'
+import { KafkaClients, type TestKafka } from './launch/in-process/kafka-clients.ts'
 import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf, registerSchemasIn } from './launch/in-process/records.ts'
 import { REGISTRY_DEFAULTS, serveRegistryOf } from './launch/in-process/registry.ts'
@@ -58,8 +58,8 @@ export interface RunningBroker extends Inspection {
   readonly clusterId: string
   readonly dataDirectory: string
   /** A kafkajs client for the broker, without log output, and with the credentials and certificates that the brokers use. `config`
-   *  overrides any of this. stop() disconnects its producers, consumers and admins. */
-  kafka(config?: Partial<KafkaConfig>): Kafka
+   *  overrides any of this. stop() disconnects its producers, consumers, admins and replays. */
+  kafka(config?: Partial<KafkaConfig>): TestKafka
   /** Makes the next requests of clients fail or wait. */
   readonly faults: Faults
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of

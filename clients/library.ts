@@ -16,7 +16,7 @@ type Run = (
   kafkajs: () => unknown,
   time: RealTime
 ) => void
-type RunKafkajs = (load: NodeJS.Require, module: { exports: unknown }, time: RealTime) => void
+type RunKafkajs = (load: NodeJS.Require, file: string, module: { exports: unknown }, time: RealTime) => void
 
 /** Null if the directory `bin` has no script. */
 export function loadLibrary(bin: string): Library | null {
@@ -27,7 +27,8 @@ export function loadLibrary(bin: string): Library | null {
   const load = time.process.getBuiltinModule('node:module').createRequire(file)
   const kafkajs: { exports: unknown } = { exports: null }
   const loadKafkajs = (): unknown => {
-    if (kafkajs.exports === null) evaluated<RunKafkajs>(bin, 'whole-kafkajs.cjs')(createRequire(file), kafkajs, time)
+    if (kafkajs.exports === null)
+      evaluated<RunKafkajs>(bin, 'whole-kafkajs.cjs')(createRequire(file), file, kafkajs, time)
     return kafkajs.exports
   }
   let loaded: Library | null = null

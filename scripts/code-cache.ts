@@ -54,7 +54,10 @@ const levelBinding: Plugin = {
 const givenKafkajs: Plugin = {
   name: 'given-kafkajs',
   setup({ onLoad }) {
-    onLoad({ filter: /load-kafkajs\.js$/ }, () => ({ contents: 'export const loadKafkajs = () => __kafkajs()' }))
+    onLoad({ filter: /load-kafkajs\.js$/ }, () => ({
+      contents: `export const loadKafkajs = () => __kafkajs().stock
+        export const loadOwnClient = () => __kafkajs().loadOwnClient()`
+    }))
   }
 }
 /** These modules of kafkajs have no timers, and must be those that a test imports: it may register a codec, and compare
@@ -62,6 +65,7 @@ const givenKafkajs: Plugin = {
 const sharedWithTests: Plugin = {
   name: 'shared-with-tests',
   setup({ onResolve }) {
+    onResolve({ filter: /^kafkajs\/src\/.*(errors|compression\/index)\.js$/ }, () => ({ external: true }))
     onResolve({ filter: /\/(errors|compression)$/ }, ({ path, resolveDir }) => {
       const shared = /kafkajs\/src\/(errors|protocol\/message\/compression)$/.exec(
         join(resolveDir, path).replaceAll('\\', '/')
@@ -72,6 +76,14 @@ const sharedWithTests: Plugin = {
 }
 /** Parameters that hide the globals of the same names, which a test may replace by fake timers. */
 const TIME = `{ ${TIME_NAMES.join(', ')} } = globalThis`
+/** Fake timers also replace the exports of node:timers, so these become the parameters too. */
+const givenTimers: Plugin = {
+  name: 'given-timers',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^node:timers$/ }, ({ path }) => ({ path, namespace: 'timers' }))
+    onLoad({ filter: /./, namespace: 'timers' }, () => ({ contents: `module.exports = { ${TIME_NAMES.join(', ')} }` }))
+  }
+}
 const BUNDLE = {
   absWorkingDir: root,
   write: false,
@@ -99,9 +111,13 @@ function replace(path: string, content: string | Buffer): void {
 
 const kafkajs = await build({
   ...BUNDLE,
-  stdin: { contents: "module.exports = require('kafkajs')", resolveDir: root },
-  plugins: [sharedWithTests],
-  banner: { js: `(function (require, module, ${TIME}) {` },
+  stdin: {
+    contents: "module.exports = { stock: require('kafkajs'), loadOwnClient: () => require('./bin/kafkajs.cjs').Kafka }",
+    resolveDir: root
+  },
+  external: EXTERNAL.filter(name => name !== 'kafkajs'),
+  plugins: [sharedWithTests, givenTimers],
+  banner: { js: `(function (require, __filename, module, ${TIME}) {` },
   footer: { js: '})' }
 })
 

@@ -8,6 +8,8 @@ import type { RunningBroker, StartBrokerOptions } from '../../clients/index.ts'
 import { API_NAMES } from '../../clients/launch/in-process/api-names.ts'
 import { longOnly } from '../form.ts'
 import { startBroker, startCluster } from '../harness/brokers.ts'
+import { PROJECT } from '../harness/directories.ts'
+import { NodeProgram } from '../harness/processes.ts'
 import { securedSettings } from './console/secured-console.ts'
 
 async function brokerFor(t: Test, options: StartBrokerOptions): Promise<{ broker: RunningBroker; kafka: Kafka }> {
@@ -232,4 +234,20 @@ test('kafka() logs in on a secured broker, as the broker or as a given user, and
     await disconnected
     t.strictSame(seen, ['one'])
   }
+})
+
+test('kafka() of the package replays, also with fake timers, and stop() ends an open replay', async t => {
+  const program = `
+    require('moldau').startBroker({ topics: ['orders:1'] }).then(async broker => {
+      await broker.produce('orders', ['one', 'two'])
+      require('node:test').mock.timers.enable()
+      broker.faults.fail('ListOffsets', 'NOT_LEADER_OR_FOLLOWER')
+      const replay = broker.kafka().replay({ topic: 'orders' })
+      const { value } = await replay.next()
+      const error = await broker.kafka().replay({ topic: 'absent' }).next().catch(error => error)
+      await broker.stop()
+      console.log('%s %s %s', value.message.value, (await replay.next()).done, error instanceof require('kafkajs').KafkaJSError)
+    })`
+  const { out } = await new NodeProgram(['-e', program], { cwd: PROJECT }).ended
+  t.equal(out, 'one true true\n')
 })

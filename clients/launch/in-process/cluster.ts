@@ -4,7 +4,7 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import type { Kafka, KafkaConfig } from 'kafkajs'
+import type { KafkaConfig } from 'kafkajs'
 import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
 import { pause } from '../../pause.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
@@ -14,7 +14,7 @@ import { checkBrokers } from '../processes/layout.ts'
 import { START_RULES, warnOfOptions } from './arguments.ts'
 import { prepareFile } from './given-file.ts'
 import type { GivenSchemas } from './given-schemas.ts'
-import { KafkaClients } from './kafka-clients.ts'
+import { KafkaClients, type TestKafka } from './kafka-clients.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
 import { InProcessNode } from './node.ts'
@@ -47,7 +47,7 @@ export interface RunningCluster extends Inspection {
   readonly schemaRegistry: string
   /** A kafkajs client for the cluster, without log output, and with the credentials and certificates that the brokers use. `config`
    *  overrides any of this. stop() disconnects its producers, consumers and admins. */
-  kafka(config?: Partial<KafkaConfig>): Kafka
+  kafka(config?: Partial<KafkaConfig>): TestKafka
   readonly nodes: readonly InProcessNode[]
   node(nodeId: number): InProcessNode
   /** Kills the broker as kill -9 does: its sockets are reset. Resolves when the broker can be started again. */

@@ -5,11 +5,15 @@ import type { Properties } from '../../../broker/config/security-properties.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { credentialsOf } from '../../../broker/security/client-network.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import type { KafkaWithReplay, ReplayOptions } from '../../kafkajs/types.ts'
 import { checkOptions, type Rule } from './arguments.ts'
-import { loadKafkajs } from './load-kafkajs.ts'
+import { loadKafkajs, loadOwnClient } from './load-kafkajs.ts'
+
+/** Assignable to and from `KafkaWithReplay`, but without the options that a stock producer or consumer would ignore. */
+export interface TestKafka extends Kafka, Pick<KafkaWithReplay, 'replay'> {}
 
 interface Connected {
-  disconnect(): Promise<void>
+  disconnect(): Promise<unknown>
 }
 
 const ANY: Rule = ['anything', () => true]
@@ -43,12 +47,13 @@ export class KafkaClients {
     this.#brokers = brokers
   }
 
-  create(config: Partial<KafkaConfig> = {}): Kafka {
+  create(config: Partial<KafkaConfig> = {}): TestKafka {
     checkOptions('kafka', config, RULES)
     const { Kafka, logLevel, Partitioners } = loadKafkajs()
     const given = Object.fromEntries(Object.entries(config).filter(([, value]) => value !== undefined))
     const defaults = { clientId: 'test', logLevel: logLevel.NOTHING, connectionTimeout: CONNECT_MS }
-    const kafka = new Kafka({ ...defaults, ...this.#connection('sasl' in given || 'ssl' in given), ...given })
+    const complete = { ...defaults, ...this.#connection('sasl' in given || 'ssl' in given), ...given }
+    const kafka = new Kafka(complete)
     const { producer, consumer, admin } = Kafka.prototype
     const kept = <T extends Connected>(client: T): T => {
       this.#made.push(client)
@@ -58,7 +63,13 @@ export class KafkaClients {
     kafka.producer = own => kept(producer.call(kafka, { createPartitioner: Partitioners.DefaultPartitioner, ...own }))
     kafka.consumer = own => kept(consumer.call(kafka, { maxWaitTimeInMs: FETCH_WAIT_MS, ...own }))
     kafka.admin = own => kept(admin.call(kafka, own))
-    return kafka
+    const replay = (options: ReplayOptions) => {
+      const OwnClient = loadOwnClient()
+      const records = new OwnClient(complete).replay(options)
+      kept({ disconnect: () => records.return() })
+      return records
+    }
+    return Object.assign(kafka, { replay }) as TestKafka
   }
 
   /** A consumer that outlives its broker would try to connect for ever, and keep the test's process alive. */

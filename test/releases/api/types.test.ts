@@ -41,6 +41,13 @@ export async function use(config: KafkaConfig, options: QueueOptions): Promise<R
   await jobs.run((job: Job): TopicRecord => job)
   const producer: Producer = kafka.producer({ idempotent: true })
   return producer.send({ topic: 'orders', compression: CompressionTypes.ZSTD, messages: [{ value: 'tea' }] })
+}
+
+export async function replaceInTest(kafka = new Kafka({ brokers: [] })) {
+  const { startBroker, startCluster } = await import('moldau')
+  const ofBroker = (await startBroker()).kafka()
+  kafka = ofBroker
+  kafka = (await startCluster()).kafka()
 }`
 }
 
