@@ -57,6 +57,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/handlers/fetch-min-bytes',
     'broker/http/https',
     'broker/kafkajs/groups',
+    'broker/kafkajs/moldau-client',
     'broker/kafkajs/stale-producers',
     'broker/kafkajs/stop',
     'broker/kafkajs/writes',

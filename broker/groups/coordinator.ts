@@ -27,6 +27,7 @@ import {
   type SyncRequest,
   type SyncResponse
 } from './classic/step-context.ts'
+import { checkHeartbeat } from './classic/sync.ts'
 import { classicHeartbeat, classicJoin, classicSync } from './consumer/classic-members.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
@@ -151,6 +152,19 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     }
     if (isKafkajs) shard.kafkajs.beforeHeartbeat(request.groupId)
     return shard.ask(request.groupId, token => ({ kind: 'heartbeat', token, request }))
+  }
+
+  /** The error code that a heartbeat would get, without its effects. The session timeout is missing if only a real
+   *  heartbeat can tell: in a consumer group, and while the group is being loaded. */
+  checkHeartbeat(request: HeartbeatRequest): { errorCode: number; sessionTimeoutMs?: number | undefined } {
+    const shard = this.#shardWith(request.groupId)
+    if (shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return { errorCode: ErrorCode.NONE }
+    if (typeof shard === 'number') return { errorCode: shard }
+    const group = shard.group(request.groupId)
+    return {
+      errorCode: group ? checkHeartbeat(group, request) : ErrorCode.NONE,
+      sessionTimeoutMs: group?.members.get(request.memberId)?.sessionTimeoutMs
+    }
   }
 
   leaveGroup(groupId: string, members: readonly LeavingMember[]): LeaveResponse | Promise<LeaveResponse> {

@@ -41,6 +41,7 @@ import {
 } from './offsets.ts'
 import { ShareGroup } from './share/group.ts'
 import { StalePositions } from './stale-positions.ts'
+import { withdrawalAsStart } from './start-offsets.ts'
 import { batchOf, type GroupChange, inTransaction, type Producer } from './state/changes.ts'
 import { EXCESS, GroupMemory, pendingBytes } from './state/memory.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
@@ -153,7 +154,11 @@ export class GroupShard extends Shard<GroupChange> {
     if (refused !== ErrorCode.NONE) return refuse(refused)
     this.watch.committing(assigned ?? group, request)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
-    return this.write(() => decision)
+    if (isFromOutside(request)) return this.write(() => decision)
+    return this.write(() => ({
+      ...decision,
+      records: decision.records.map(each => withdrawalAsStart(this.#state, each))
+    }))
   }
 
   /** Members are no obstacle unless they subscribe to one of the topics, as for the deletion of offsets. */

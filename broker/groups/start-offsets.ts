@@ -1,6 +1,7 @@
 // Where a kafkajs group has begun to read a partition for which it has no commit (broker/kafkajs/start-offsets.ts). A
 // start is stored in the metadata of a commit of the offset -1, which Apache Kafka, older releases and all clients take
 // for no commit. The first real commit replaces it.
+import { INITIAL_COMMIT } from '../../protocol/constants.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
 import type { CommittedOffset, GroupRecord } from './state/records.ts'
@@ -57,6 +58,15 @@ export function decideStarts(
     const value = { offset: -1, leaderEpoch: -1, metadata: `${PREFIX}${offset}`, ...times, topicId }
     return [{ kind: 'offset', group: groupId, topic, partition, value }]
   })
+}
+
+/** `moldau/kafkajs` withdraws its initial commit with the offset -1 if the application commits nothing. The commit then
+ *  becomes a start, which tools do not show and which ends with the members. Any other record is returned unchanged. */
+export function withdrawalAsStart(state: GroupsState, record: GroupRecord): GroupRecord {
+  if (record.kind !== 'offset' || record.value?.offset !== -1) return record
+  const stored = state.offset(record.group, record.topic, record.partition)
+  if (stored?.metadata !== INITIAL_COMMIT || stored.offset < 0) return record
+  return { ...record, value: { ...stored, offset: -1, leaderEpoch: -1, metadata: `${PREFIX}${stored.offset}` } }
 }
 
 /** For a group whose members are all gone or replaced. An application that has committed nothing expects to begin

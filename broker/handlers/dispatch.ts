@@ -2,6 +2,7 @@
 // closed and one line is logged, as in Kafka. An ApiVersions request of an unsupported version gets a version 0
 // response, so that newer clients can retry with a supported version (KIP-511).
 
+import { KAFKAJS_SOFTWARE } from '../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import {
@@ -12,6 +13,7 @@ import {
   readRequest
 } from '../../protocol/frame.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
+import type { apiVersions } from '../../protocol/messages/api-versions.ts'
 import type { produce } from '../../protocol/messages/produce.ts'
 import type { Api, Listener, RequestOf } from '../../protocol/schema.ts'
 import type { KafkajsContext } from '../kafkajs/clients/client.ts'
@@ -29,6 +31,7 @@ import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import { type LogChanges, watchChanges } from './audit/watch.ts'
 import type { Handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
+import { holding, isHeld } from './held-heartbeats.ts'
 import { bodyOf, encodeWithinLimit, refuseUndecoded, whileWaiting } from './request-limits.ts'
 import { isReplicated, whileIsolated } from './while-isolated.ts'
 
@@ -101,9 +104,11 @@ export class Dispatch {
     connection.clientId = header.clientId
     if (header.apiKey === PRODUCE)
       connection.hasReplicatedWrites ||= isReplicated(request as RequestOf<typeof produce>, this.#services)
+    if (header.apiKey === API_VERSIONS)
+      connection.isMoldauKafkajs ||= (request as RequestOf<typeof apiVersions>).clientSoftwareName === KAFKAJS_SOFTWARE
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
-    if (connection.mayBeKafkajs && listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
+    if (listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
     context.stamp = context.kafkajs?.takeStamp()
     let metered: MeteredRequest | null = null
     // A stopping broker has to see all requests of kafkajs at once.
@@ -139,7 +144,8 @@ export class Dispatch {
       metered?.chargeTime()
       return response.finally(() => timer.done(clock.monotonicMs()))
     }
-    return this.#work(found, header, request, context, timer, metered, logChanges)
+    const chosen = isHeld(found.api, request) ? holding(found, connection, timer) : found
+    return this.#work(chosen, header, request, context, timer, metered, logChanges)
   }
 
   #readerOf(found: Handler, request: RequestOf<Api>, listener: Listener): PeerKind {

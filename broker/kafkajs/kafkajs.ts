@@ -8,7 +8,7 @@ import { KAFKAJS } from './clients/defaults.ts'
 import { OtherBrokers } from './clients/other-brokers.ts'
 import { Stamps } from './clients/stamps.ts'
 import type { Surroundings } from './clients/surroundings.ts'
-import { senderOf } from './clients/versions.ts'
+import { isOfMember, senderOf } from './clients/versions.ts'
 import { RecentWriters } from './forwarding/recent-writers.ts'
 import { ForwardedWrites } from './forwarding/writes.ts'
 import { GrownTopics } from './grown-topics.ts'
@@ -72,8 +72,10 @@ export class Kafkajs {
     return this.#others.allKnowKafkajs
   }
 
-  /** Called for each request of a connection, as long as `mayBeKafkajs` is true. Returns its client if kafkajs has sent it. */
+  /** Called for each request. Returns the client of the connection if the workarounds apply to the request. */
   recognise(connection: Connection, header: RequestHeader): Client | undefined {
+    if (connection.isMoldauKafkajs && this.#isEnabled && isOfMember(header)) return this.clientOf(connection)
+    if (!connection.mayBeKafkajs) return undefined
     const isForwarded = connection.forwardedFor !== null
     const sender = this.#isEnabled ? senderOf(header, isForwarded) : 'other'
     if (sender === 'other' && !isForwarded) connection.mayBeKafkajs = false

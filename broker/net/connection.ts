@@ -72,6 +72,10 @@ export class Connection {
   proxy: ProxyCallers | null = null
   /** False after a request that kafkajs would not send. */
   mayBeKafkajs = true
+  /** True if the client has named itself as `moldau/kafkajs`. */
+  isMoldauKafkajs = false
+  /** Called before each request is handled. Set by a request that must not delay the next one. */
+  onNextRequest: (() => void) | null = null
   /** True after a write to a partition that another broker could take over. */
   hasReplicatedWrites = false
   /** True after a fetch that claims to come from another broker. */
@@ -372,6 +376,7 @@ export class Connection {
   }
 
   #take(frame: Buffer, describes: boolean): void {
+    this.onNextRequest?.()
     const response = this.#options.onFrame(frame, this)
     const isDeferred = response instanceof DeferredRequest
     const holds = isDeferred ? response.holds : null

@@ -23,6 +23,7 @@ export class RequestTimes {
 export class RequestTimer {
   readonly #times: RequestTimes
   readonly #arrivedMs: number
+  #isDone = false
 
   constructor(times: RequestTimes, arrivedMs: number) {
     this.#times = times
@@ -33,7 +34,10 @@ export class RequestTimer {
     this.#times.queue.add(nowMs - this.#arrivedMs)
   }
 
+  /** Only the first call counts. */
   done(nowMs: number): void {
+    if (this.#isDone) return
+    this.#isDone = true
     this.#times.total.add(nowMs - this.#arrivedMs)
   }
 }

@@ -13,6 +13,8 @@ export class MetadataCache {
   #image: MetadataImage
   /** The offset after the last record in the image. */
   endOffset: Offset
+  /** `endOffset` after the latest change of a topic, a partition or a broker. */
+  routingVersion: Offset = 0
   #pending: MetadataDelta | null
   readonly #listeners = new Set<MetadataListener>()
 
@@ -76,6 +78,9 @@ export class MetadataCache {
   }
 
   #tell(delta: MetadataDelta): void {
+    const { createdTopics, deletedTopics, partitions, brokers } = delta
+    if (createdTopics.size + deletedTopics.size + partitions.size + brokers.size > 0)
+      this.routingVersion = this.endOffset
     for (const listener of this.#listeners) listener(this.#image, delta)
   }
 }

@@ -280,5 +280,5 @@ test('messages are decoded by the interpreter if code generation is forbidden', 
   const cwd = new URL('../../protocol/', import.meta.url)
   const flags = ['--disallow-code-generation-from-strings', '--input-type=module', '-e', script]
   const { stdout, stderr } = spawnSync(process.execPath, flags, { cwd, encoding: 'utf8' })
-  t.equal(stdout.trim(), '{"correlationId":7,"body":{"throttleTimeMs":0,"errorCode":25}}', stderr)
+  t.equal(stdout.trim(), '{"correlationId":7,"body":{"throttleTimeMs":0,"errorCode":25,"metadataVersion":-1}}', stderr)
 })

@@ -11,6 +11,7 @@ import {
   completeJoin,
   failJoin,
   failSync,
+  type HeartbeatRequest,
   type Input,
   joinResponse,
   type StepContext,
@@ -141,13 +142,18 @@ function refusedSync(errorCode: number): SyncResponse {
   return { errorCode, protocolType: null, protocolName: null, assignment: NO_ASSIGNMENT }
 }
 
-function beat(context: StepContext, request: Extract<Input, { kind: 'heartbeat' }>['request']): number {
-  const { group } = context
+function beat(context: StepContext, request: HeartbeatRequest): number {
+  const errorCode = checkHeartbeat(context.group, request)
+  const member = context.group.members.get(request.memberId)
+  if (member && (errorCode === ErrorCode.NONE || errorCode === ErrorCode.REBALANCE_IN_PROGRESS))
+    startSession(context, member)
+  return errorCode
+}
+
+export function checkHeartbeat(group: ClassicGroup, request: HeartbeatRequest): number {
   const errorCode = checkMember(group, request.memberId, request.groupInstanceId)
-  const member = group.members.get(request.memberId)
-  if (errorCode !== ErrorCode.NONE || !member) return errorCode
+  if (errorCode !== ErrorCode.NONE) return errorCode
   if (request.generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
   if (group.state === 'Empty' || group.state === 'Dead') return ErrorCode.UNKNOWN_MEMBER_ID
-  startSession(context, member)
   return group.state === 'PreparingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }

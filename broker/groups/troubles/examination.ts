@@ -1,6 +1,6 @@
 // One examination of a group: joins its state, the evidence, and what the caller has read from the logs into the facts
 // that are judged. The caller passes the bounds of `places` to `searches`, runs these, and asks for the `verdict`.
-import { EARLIEST } from '../../../protocol/constants.ts'
+import { EARLIEST, INITIAL_COMMIT } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { isStart, offsetOfStart } from '../start-offsets.ts'
 import type { GroupRecord } from '../state/records.ts'
@@ -19,6 +19,8 @@ interface Place extends TopicPartition {
   readonly key: string
   readonly committed: Offset
   readonly committedAtMs: TimestampMs
+  /** True if the commit only records where `moldau/kafkajs` has started. */
+  readonly isInitial: boolean
   readonly storedStart: Offset | null
   /** As stored with the commit; otherwise 0. */
   readonly emptyUntil: Offset
@@ -70,10 +72,11 @@ export class Examination {
         const storedStart = stored && isStart(stored) ? offsetOfStart(stored) : null
         const owner = ownerOf({ topic, partition })
         const key = noteKey(topicId, partition)
-        return { topic, partition, key, committed, committedAtMs, storedStart, emptyUntil, owner }
+        const isInitial = stored?.metadata === INITIAL_COMMIT
+        return { topic, partition, key, committed, committedAtMs, isInitial, storedStart, emptyUntil, owner }
       })
     })
-    const commits = this.places.filter(each => each.committed >= 0)
+    const commits = this.places.filter(each => each.committed >= 0 && !each.isInitial)
     this.#committedTopics = new Set(commits.map(each => each.topic))
     this.#lastCommitMs = commits.reduce((last, each) => Math.max(last, each.committedAtMs), 0)
   }
@@ -249,7 +252,7 @@ export class Examination {
     // The bounds are newer than `committed`, and Kafka Streams deletes records as soon as it has committed them.
     const isCurrent = state.offset(this.groupId, topic, partition)?.offset === committed
     // A group that commits nothing may have read far beyond its start.
-    const from = this.#committedTopics.has(topic) ? (place.storedStart ?? committed) : committed
+    const from = this.#committedTopics.has(topic) ? (place.storedStart ?? committed) : -1
     if (isCurrent && isOvertaken(from, bounds.start, sighting)) return { from, start: bounds.start, resumedAt: null }
     const noted = evidence.resets.of(this.groupId).get(key)
     if (noted?.start === null && noted.atMs <= this.#nowMs) this.#watch.settle(this.groupId, place, noted, bounds)

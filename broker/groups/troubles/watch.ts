@@ -1,6 +1,6 @@
 // Notes the events of one shard's groups that leave no trace in their state: members that go away, members that come
 // back too late, and offsets that are reset. It has no timer, and decides nothing for a group.
-import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
+import { EARLIEST, INITIAL_COMMIT, LATEST } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import type { CoordinatorLogger } from '../../coordination/ports.ts'
 import type { Topics } from '../assigned/context.ts'
@@ -105,11 +105,14 @@ export class GroupWatch {
     const { groupId } = request
     const isSeek = isFromOutside(request)
     for (const { name: topic, topicId, partitions } of request.topics) {
-      for (const { partitionIndex: partition, committedOffset: to } of partitions) {
+      for (const { partitionIndex: partition, committedOffset: to, committedMetadata } of partitions) {
         const key = noteKey(topicId, partition)
         const before = state.offset(groupId, topic, partition)
         evidence.beginnings.delete(groupId, key)
         if (isSeek || before?.offset !== to) evidence.attempts.delete(groupId, key)
+        // A reader that withdraws or replaces its initial commit may have read far beyond it.
+        if (!isSeek && before?.metadata === INITIAL_COMMIT && (to === -1 || committedMetadata === INITIAL_COMMIT))
+          continue
         if (isSeek) {
           evidence.resets.delete(groupId, key)
           evidence.sightings.delete(groupId, key)

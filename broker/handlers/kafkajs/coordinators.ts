@@ -76,7 +76,7 @@ const onOffsetFetch = workaround(ROUTES.offsetFetch.api, async (request, { clien
   const { groupId } = request
   const { startOffsets } = services.kafkajs
   const isMember = client.groupId === groupId
-  if (isMember) await untilStable(request, services)
+  if (isMember && !request.requireStable) await untilStable(request, services)
   const response = await askCoordinator(client, ROUTES.offsetFetch, request, handle)
   if (isMember) await startOffsets.complete(client, groupId, response)
   if (isMember && !client.isForwarded) startOffsets.noteFetched(client, groupId, response)

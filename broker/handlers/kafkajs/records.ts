@@ -95,7 +95,7 @@ async function withRebalance(
 const onListOffsets = workaround(listOffsets, async (request, { client, services: { kafkajs }, handle }) => {
   const response = await handle(request)
   if (request.replicaId !== CONSUMER) return response
-  if (!client.isForwarded) await completeListOffsets(client, request, response)
+  if (client.needsForwarding) await completeListOffsets(client, request, response)
   kafkajs.startOffsets.noteListed(client, request, response)
   return response
 })

@@ -91,6 +91,11 @@ export class Client {
     return this.connection.forwardedFor !== null
   }
 
+  /** A request makes at most one hop, and `moldau/kafkajs` follows leaders and coordinators itself. */
+  get needsForwarding(): boolean {
+    return !this.isForwarded && !this.connection.isMoldauKafkajs
+  }
+
   /** True if nobody waits for the responses any more. */
   get hasLeft(): boolean {
     return this.connection.isClosing && !this.isEndedByStop
@@ -112,9 +117,9 @@ export class Client {
     return brokerId === nodeId || knowsKafkajs(this.broker, brokerId) || !authorizer.isEnabled
   }
 
-  /** Like `canReach`, for a request of the client itself. A request makes at most one hop. */
+  /** Like `canReach`, for a request of the client itself. */
   canForwardTo(brokerId: BrokerId): boolean {
-    return !this.isForwarded && this.canReach(brokerId)
+    return this.needsForwarding && this.canReach(brokerId)
   }
 
   /** Throws for an expired stamp. That closes the connection, so that no later request on it overtakes this one. */

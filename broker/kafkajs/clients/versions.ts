@@ -44,6 +44,15 @@ const VERSIONS: ReadonlyMap<number, number> = new Map([
   [txnOffsetCommit.key, 1]
 ])
 
+const OF_MEMBERS: ReadonlySet<number> = new Set(
+  [joinGroup, syncGroup, heartbeat, leaveGroup, offsetCommit, offsetFetch, listOffsets].map(api => api.key)
+)
+
+/** The only requests of `moldau/kafkajs` to which workarounds apply. */
+export function isOfMember({ apiKey }: RequestHeader): boolean {
+  return OF_MEMBERS.has(apiKey)
+}
+
 /** The version that kafkajs sends, or the lowest one of an API that the table lacks. */
 export function versionOf(api: Api): number {
   return VERSIONS.get(api.key) ?? api.versions[0]

@@ -91,9 +91,11 @@ export class TroubleScene extends Scene {
     await this.done(this.coordinator.leaveGroup('g', members))
   }
 
-  async commitAt(partition: number, offset: number): Promise<void> {
+  async commitAt(partition: number, offset: number, committedMetadata = ''): Promise<void> {
     const { memberId, generationId } = this.#members[0]!
-    await this.done(this.coordinator.commitOffsets(this.commitRequest(memberId, generationId, partition, offset), 9))
+    const request = this.commitRequest(memberId, generationId, partition, offset)
+    Object.assign(request.topics[0]!.partitions[0]!, { committedMetadata })
+    await this.done(this.coordinator.commitOffsets(request, 9))
   }
 
   verdict(): Verdict {

@@ -1,7 +1,7 @@
 // Each trouble of a group and the healthy groups that resemble it, on a coordinator with a simulated clock.
 import { test } from 'tap'
 import { Notes } from '../../../../broker/groups/troubles/notes.ts'
-import { EARLIEST, LATEST } from '../../../../protocol/constants.ts'
+import { EARLIEST, INITIAL_COMMIT, LATEST } from '../../../../protocol/constants.ts'
 import { shows } from '../../../harness/shows.ts'
 import { TroubleScene } from './scene.ts'
 
@@ -124,6 +124,21 @@ test('a stored start is a position: a stop skips nothing, but a deletion can ove
   await scene.join({})
   await scene.commitAt(0, LATEST)
   shows(t, scene.verdict().troubles, [{ partitions: [{ records: 3, skipped: 2 }] }])
+})
+
+test('a reader that only makes and withdraws an initial commit loses nothing, and leaves no offsets', async t => {
+  const scene = await TroubleScene.empty()
+  await scene.join({})
+  await scene.commitAt(0, 0, INITIAL_COMMIT)
+  scene.write(0, 5)
+  scene.logStart = 3
+  t.equal(scene.troubles(), '')
+  await scene.commitAt(0, -1)
+  t.equal(scene.troubles(), '')
+  t.equal(scene.coordinator.startOffsetsOf('g')('t', 0)?.offset, 0, 'a rebalance would skip nothing')
+  await scene.leave()
+  shows(t, scene.verdict(), { troubles: [], uncommitted: [] })
+  t.equal(scene.coordinator.offsetCountOf('g'), 0)
 })
 
 test('nobody is stalled while the group rebalances', async t => {
