@@ -4,8 +4,7 @@
 import { type Address, type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { PeerLink } from '../../broker/net/peers.ts'
 import { systemClock } from '../../broker/runtime/clock.ts'
-import type { Operation } from '../../protocol/acls.ts'
-import { ErrorCode, errorMessage, errorName, isRetriable } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
@@ -13,6 +12,7 @@ import { metadata } from '../../protocol/messages/metadata.ts'
 import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { isLost, mayPass, ResponseError } from '../cluster/errors.ts'
 import { pause } from '../pause.ts'
 import { addressText } from './addresses.ts'
 import { missingLogin } from './listener-security.ts'
@@ -415,38 +415,7 @@ export class NoBrokerError extends MoldauError {
 /** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
 export type Requests = Pick<Remote, 'any' | 'to' | 'metadata' | 'persist'>
 
-/** The authorization error codes, each with the type of the resource that it refers to. */
-export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
-  [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'topic',
-  [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'group',
-  [ErrorCode.CLUSTER_AUTHORIZATION_FAILED]: 'cluster',
-  [ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]: 'transactional id'
-}
-
-/** An error code in a response. */
-export class ResponseError extends MoldauError {
-  readonly errorCode: number
-  /** The message without `what` and without the name of the error code. */
-  readonly reason: string
-
-  /** `what` names the topic, group or partition. `message` is the broker's own message. It is used if present, because
-   *  it is more precise. `needed` is the operation to name if the error is an authorization error. */
-  constructor(errorCode: number, what: string, message?: string | null, needed?: Operation) {
-    // For an authorization error the broker's message is not used, because Kafka may put a dump of the whole request in
-    // that message.
-    const right = needed === undefined ? 'a permission' : `the permission ${needed}`
-    const resource = DENIED_RESOURCES[errorCode]
-    const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`
-    const reason = denial || message || errorMessage(errorCode)
-    super('ERR_REQUEST_FAILED', `${what}: ${reason} (${errorName(errorCode)})`)
-    this.errorCode = errorCode
-    this.reason = reason
-  }
-}
-
-export function hasErrorCode(error: unknown, errorCode: number): boolean {
-  return error instanceof ResponseError && error.errorCode === errorCode
-}
+export { DENIED_RESOURCES, hasErrorCode, mayPass, ResponseError } from '../cluster/errors.ts'
 
 function versionsOf(node: Node, timeoutMs = HANDSHAKE_MS): NonNullable<Node['versions']> {
   node.versions ??= node.link.send(apiVersions, 0, {}, timeoutMs).then(response => offersOf(response.apiKeys))
@@ -454,15 +423,6 @@ function versionsOf(node: Node, timeoutMs = HANDSHAKE_MS): NonNullable<Node['ver
     node.versions = null
   })
   return node.versions
-}
-
-function isLost(error: unknown): boolean {
-  return isFailure(error, 'ERR_REFUSED') || isFailure(error, 'ERR_DISCONNECTED') || isFailure(error, 'ERR_TIMEOUT')
-}
-
-/** Whether a later attempt may succeed. */
-export function mayPass(error: unknown): boolean {
-  return isLost(error) || (error instanceof ResponseError && isRetriable(error.errorCode))
 }
 
 function isCoordinatorChange(code: number): boolean {

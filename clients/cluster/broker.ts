@@ -1,0 +1,69 @@
+// The connections to one address. A connection that has ended is replaced when it is next needed.
+import { Connection } from './connection.ts'
+import { type Address, ConnectionFailure, type Transport } from './transport.ts'
+import { ignore, SILENCE_MS, within } from './waiting.ts'
+
+/** A broker responds in order, so fetches, which wait for records, have a connection of their own. */
+export type Purpose = 'main' | 'fetch'
+
+export class Broker {
+  readonly address: Address
+  readonly #transport: Transport
+  readonly #onLost: () => void
+  readonly #connections = new Map<Purpose, Connection>()
+  #isClosed = false
+
+  constructor({ host, port }: Address, transport: Transport, onLost: () => void) {
+    this.address = { host, port }
+    this.#transport = transport
+    this.#onLost = onLost
+  }
+
+  /** Undefined unless the connection is ready. */
+  openConnection(purpose: Purpose = 'main'): Connection | undefined {
+    const connection = this.#connections.get(purpose)
+    return connection?.isReady ? connection : undefined
+  }
+
+  async connection(purpose: Purpose = 'main'): Promise<Connection> {
+    if (this.#isClosed)
+      throw new ConnectionFailure('ERR_DISCONNECTED', 'the broker was given up', this.address, { stage: 'abandoned' })
+    if (this.#connections.get(purpose)?.hasEnded !== false)
+      this.#connections.set(purpose, new Connection(this.address, this.#transport, this.#onLost))
+    return await this.#connections.get(purpose)!.ready()
+  }
+
+  abandon(purpose: Purpose = 'main'): void {
+    this.#connections.get(purpose)?.abandon()
+  }
+
+  /** Tells a slow request from a stopped process, on a new connection without a login. */
+  async responds(): Promise<boolean> {
+    if (this.#isClosed) return false
+    const probe = new Connection(this.address, { ...this.#transport, loginAt: ignore })
+    await within(SILENCE_MS, probe.ready().catch(ignore))
+    const { isReady } = probe
+    probe.abandon()
+    return isReady
+  }
+
+  idle(): Promise<unknown[]> {
+    return Promise.all(Array.from(this.#connections.values(), each => each.idle()))
+  }
+
+  /** For a broker that the metadata has stopped listing. It may still complete its requests: in a graceful shutdown,
+   *  or in a service that lists other brokers each time. */
+  async retire(): Promise<void> {
+    const idle = this.idle()
+    for (let waitMs = SILENCE_MS / 10; (await within(waitMs, idle)) === undefined; waitMs = 2 * SILENCE_MS) {
+      if (!(await this.responds())) break
+    }
+    this.close()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.abandon('fetch')
+    this.#connections.get('main')?.close()
+  }
+}

@@ -1,0 +1,291 @@
+// A connection to a broker: its versions, its login, and the requests that wait for their turn. It is never reopened.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
+import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { saslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
+import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import { ResponseError } from './errors.ts'
+import { withSize } from './frames.ts'
+import {
+  type Address,
+  ConnectionFailure,
+  type Login,
+  messageOf,
+  nameOf,
+  type Send,
+  type Transport
+} from './transport.ts'
+import { afterRunning, ignore, Latch } from './waiting.ts'
+import { type Call, Wire } from './wire.ts'
+
+export interface SendOptions {
+  /** The newest version of the API that may be used. */
+  readonly upTo?: number
+  /** The oldest version of the API that does what the caller needs. */
+  readonly from?: number
+  readonly timeoutMs?: number
+}
+
+/** The first version of ApiVersions with the client's name and the cluster's features. */
+const NAMED_VERSION = 3
+/** In a response to ApiVersions of any version. */
+const ERROR_CODE_AT = 4
+/** Requests that change nothing, and that nobody waits for when the client disconnects. */
+const DISPENSABLE = new Set(['ApiVersions', 'Metadata', 'FindCoordinator', 'Fetch', 'Heartbeat'])
+
+export class UnsupportedApi extends MoldauError {
+  readonly api: Api
+
+  constructor(api: Api, address: Address, offers: Offers) {
+    const what = offers.has(api.key) ? `${api.name} at a version that moldau can use` : api.name
+    super('ERR_UNSUPPORTED_VERSION', `the broker at ${nameOf(address)} does not offer ${what}`)
+    this.api = api
+  }
+}
+
+export class Connection {
+  readonly address: Address
+  offers: Offers = new Map()
+  /** The cluster's finalized feature levels (KIP-584). */
+  features: ReadonlyMap<string, number> = new Map()
+  readonly #transport: Transport
+  readonly #onLost: () => void
+  readonly #wire: Wire
+  readonly #login: Login | undefined
+  /** Opens when the first login has succeeded, or the connection has ended. */
+  readonly #settled = new Latch()
+  readonly #queued: Call[] = []
+  #idle: Latch | undefined
+  #correlationId = 0
+  /** Set during a login. */
+  #cancelLoginTimeout: (() => void) | undefined
+  /** Set while a quota delays the requests (KIP-219). */
+  #throttle: { timer: NodeJS.Timeout; untilMs: number } | undefined
+
+  /** `onLost` is called if the connection fails after it was ready. */
+  constructor(address: Address, transport: Transport, onLost: () => void = ignore) {
+    this.address = address
+    this.#transport = transport
+    this.#onLost = onLost
+    this.#login = transport.loginAt?.(address)
+    this.#wire = new Wire(address, transport, {
+      onConnect: () => void this.#greet().catch(error => this.#failLogin(error)),
+      onResponse: () => this.#advance(),
+      onEnd: failure => this.#onEnd(failure)
+    })
+    this.#wire.connect()
+  }
+
+  get hasEnded(): boolean {
+    return this.#wire.failure !== undefined
+  }
+
+  get isReady(): boolean {
+    return this.#settled.isOpen && !this.hasEnded
+  }
+
+  /** Must be awaited before the first request. */
+  async ready(): Promise<this> {
+    if (!this.#settled.isOpen) await this.#settled.opened
+    if (this.hasEnded) throw this.#wire.failure
+    return this
+  }
+
+  /** The newest version that both sides support. */
+  versionOf(api: Api, { from = api.versions[0], upTo = api.versions[1] }: SendOptions = {}): number {
+    const version = commonVersion(api, from, upTo, this.offers)
+    if (version === null) throw new UnsupportedApi(api, this.address, this.offers)
+    return version
+  }
+
+  /** The request is queued before this returns, so calls keep their order. */
+  send<A extends Api>(api: A, request: RequestDraft<A>, options: SendOptions = {}): Promise<ResponseOf<A>> {
+    return new Promise((resolve, reject) => {
+      const version = this.versionOf(api, options)
+      const onFrame = (frame: Buffer): void => {
+        const { body } = decodeResponse(api, version, frame)
+        this.#throttleFor(Number(body.throttleTimeMs))
+        resolve(body)
+      }
+      this.#enqueue(this.#callOf(api, version, request, onFrame, reject, options.timeoutMs))
+    })
+  }
+
+  /** For Produce with acks 0. Resolves when the socket has taken the request. */
+  sendOneWay<A extends Api>(api: A, request: RequestDraft<A>, options: SendOptions = {}): Promise<undefined> {
+    return new Promise((resolve, reject) => {
+      const call = this.#callOf(api, this.versionOf(api, options), request, () => resolve(undefined), reject)
+      this.#enqueue({ ...call, response: 'none' })
+    })
+  }
+
+  /** Resolves when the requests that matter have ended. */
+  idle(): Promise<void> {
+    if (this.#idle?.isOpen !== false) this.#idle = new Latch()
+    this.#checkIdle()
+    return this.#idle.opened
+  }
+
+  /** Fails the open requests with an error that is retried. The protocol has no other way to cancel a request. */
+  abandon(): void {
+    this.#wire.end(this.#abandoned())
+  }
+
+  /** Like `abandon`, but the socket still writes what was sent with acks 0. */
+  close(): void {
+    this.#wire.end(this.#abandoned(), this.isReady && this.#isIdle)
+  }
+
+  #abandoned(): ConnectionFailure {
+    return new ConnectionFailure('ERR_DISCONNECTED', 'the connection was given up', this.address, {
+      stage: 'abandoned'
+    })
+  }
+
+  #callOf<A extends Api>(
+    api: A,
+    version: number,
+    request: RequestDraft<A>,
+    resolve: Call['resolve'],
+    reject: Call['reject'],
+    timeoutMs = this.#transport.requestTimeoutMs
+  ): Call {
+    const correlationId = this.#correlationId
+    const parts = encodeRequest(api, version, correlationId, this.#transport.clientId, request)
+    const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+    const createdMs = Date.now()
+    this.#correlationId = (correlationId + 1) & 0x7fffffff
+    return {
+      api,
+      version,
+      correlationId,
+      bytes,
+      timeoutMs,
+      response: 'expected',
+      createdMs,
+      sentMs: 0,
+      resolve,
+      reject
+    }
+  }
+
+  #enqueue(call: Call): void {
+    if (this.hasEnded || (this.#queued.length === 0 && this.#hasRoom && !this.#login?.isDue())) {
+      this.#wire.write(call)
+      return
+    }
+    this.#queued.push(call)
+    this.#transport.observer?.onQueue(this.address, this.#queued.length)
+    this.#advance()
+  }
+
+  get #hasRoom(): boolean {
+    if (this.#throttle !== undefined || this.#cancelLoginTimeout !== undefined) return false
+    return this.#wire.inFlight.length < (this.#transport.maxInFlight ?? Number.POSITIVE_INFINITY)
+  }
+
+  #advance(): void {
+    if (!this.#login?.isDue()) this.#writeQueued()
+    // A failed login ends the connection, which must not leave a request with an unknown outcome.
+    else if (this.#queued.length > 0 && this.#hasRoom && this.#wire.inFlight.length === 0) {
+      this.#logIn(this.#login).catch(error => this.#failLogin(error))
+    }
+    this.#checkIdle()
+  }
+
+  #writeQueued(): void {
+    while (this.#queued.length > 0 && this.#hasRoom) {
+      this.#wire.write(this.#queued.shift()!)
+      this.#transport.observer?.onQueue(this.address, this.#queued.length)
+    }
+    this.#checkIdle()
+  }
+
+  #throttleFor(ms: number): void {
+    if (!(ms > 0)) return
+    const untilMs = performance.now() + ms
+    if (this.#throttle !== undefined && untilMs < this.#throttle.untilMs) return
+    clearTimeout(this.#throttle?.timer)
+    const timer = setTimeout(() => {
+      this.#throttle = undefined
+      this.#advance()
+    }, ms)
+    this.#throttle = { timer, untilMs }
+  }
+
+  get #isIdle(): boolean {
+    return this.hasEnded || [...this.#queued, ...this.#wire.inFlight].every(each => DISPENSABLE.has(each.api.name))
+  }
+
+  #checkIdle(): void {
+    if (this.#idle?.isOpen === false && this.#isIdle) this.#idle.open()
+  }
+
+  /** Bypasses the queue. */
+  #exchange<A extends Api>(
+    api: A,
+    version: number,
+    request: RequestDraft<A>,
+    changes?: Partial<Call>
+  ): Promise<Buffer> {
+    return new Promise((resolve, reject) =>
+      this.#wire.write({ ...this.#callOf(api, version, request, resolve, reject), ...changes })
+    )
+  }
+
+  readonly #sendAtOnce: Send = async (api, version, request) =>
+    decodeResponse(api, version, await this.#exchange(api, version, request)).body
+
+  async #greet(): Promise<void> {
+    const { name: clientSoftwareName, version: clientSoftwareVersion } = this.#transport.software
+    const frame = await this.#exchange(apiVersions, NAMED_VERSION, { clientSoftwareName, clientSoftwareVersion })
+    const { errorCode, apiKeys, finalizedFeatures } =
+      frame.readInt16BE(ERROR_CODE_AT) === ErrorCode.NONE
+        ? decodeResponse(apiVersions, NAMED_VERSION, frame).body
+        : await this.#sendAtOnce(apiVersions, 0, {})
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `the broker at ${nameOf(this.address)}`)
+    this.offers = offersOf(apiKeys)
+    this.features = new Map(finalizedFeatures.map(each => [each.name, each.maxVersionLevel]))
+    if (this.#login !== undefined && !this.hasEnded) await this.#logIn(this.#login)
+    this.#settled.open()
+  }
+
+  async #logIn(login: Login): Promise<void> {
+    const { requestTimeoutMs, loginTimeoutMs = requestTimeoutMs } = this.#transport
+    this.#cancelLoginTimeout = afterRunning(loginTimeoutMs, () =>
+      this.#wire.fail('ERR_TIMEOUT', `no login within ${loginTimeoutMs} ms`, { stage: 'login' })
+    )
+    await login.run(this.#sendAtOnce, {
+      offers: this.offers,
+      exchangeRaw: token => this.#exchange(saslAuthenticate, 0, {}, { bytes: withSize(token), response: 'raw' })
+    })
+    this.#cancelLoginTimeout()
+    this.#cancelLoginTimeout = undefined
+    this.#writeQueued()
+  }
+
+  /** Only the first login decides. A broker may refuse a renewal that it accepts on a new connection, for example one
+   *  with another principal. */
+  #failLogin(cause: unknown): void {
+    if (!this.#settled.isOpen && isFailure(cause) && cause.code !== 'ERR_MALFORMED') this.#wire.end(cause)
+    else this.#wire.fail('ERR_DISCONNECTED', messageOf(cause), { stage: 'login', cause })
+  }
+
+  #onEnd(cause: MoldauError): MoldauError {
+    const wasReady = this.#settled.isOpen
+    const failure = wasReady ? cause : (this.#login?.explain?.(cause) ?? cause)
+    const queued = this.#queued.splice(0)
+    this.#cancelLoginTimeout?.()
+    clearTimeout(this.#throttle?.timer)
+    this.#settled.open()
+    this.#checkIdle()
+    for (const call of queued) call.reject(failure)
+    if (queued.length > 0) this.#transport.observer?.onQueue(this.address, 0)
+    if (cause instanceof ConnectionFailure && cause.stage === 'abandoned') return failure
+    if (wasReady) this.#onLost()
+    this.#transport.observer?.onFailure(this.address, failure)
+    return failure
+  }
+}
