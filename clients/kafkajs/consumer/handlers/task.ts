@@ -60,7 +60,9 @@ export class Task {
   /** The batch has at most `limit` messages. Rejects only for errors that are not the handler's. */
   async run(limit: number): Promise<HandlerFailure | undefined> {
     const { partition } = this
-    const { emitter, eachMessage, eachBatch, maxBytesPerPartition: maxBytes } = this.#owner.settings
+    const { emitter, eachMessage, eachBatch, maxBytesPerPartition } = this.#owner.settings
+    // Applications size their batches with either limit of a fetch.
+    const maxBytes = Math.min(maxBytesPerPartition, this.#owner.settings.maxBytes)
     const maxMessages = eachMessage ? MESSAGES_PER_TASK : limit
     if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
     // A commit of the starting position must not follow an offset that the handler commits in a transaction.
