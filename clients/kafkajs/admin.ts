@@ -1,17 +1,9 @@
-// The admin client of kafkajs, with its fixes.
+// The admin client.
 import type { Admin } from 'kafkajs'
-import type { Cluster } from './cluster/cluster.ts'
-import { plainAdmin } from './internals.ts'
-import { ignore } from './waiting.ts'
+import type { Cluster } from './cluster.ts'
+import { kafkajs } from './hooks/stock.ts'
 
 export function createAdmin(options: { readonly cluster: Cluster }): Admin {
-  const admin = plainAdmin(options)
-  return {
-    ...admin,
-    // kafkajs looks up the leaders before it loads the topic's metadata. It reports a failure of that load itself.
-    async deleteTopicRecords(request) {
-      if (typeof request?.topic === 'string') await options.cluster.learn([request.topic]).catch(ignore)
-      return await admin.deleteTopicRecords(request)
-    }
-  }
+  const { cluster } = options
+  return new kafkajs.Kafka(cluster.options).admin()
 }

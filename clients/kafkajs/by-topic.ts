@@ -1,11 +1,15 @@
 // Converts between lists of partitions and the lists by topic that requests contain.
 
 import { groupedBy } from '../../protocol/grouped.ts'
-import type { ByTopic } from './internals.ts'
 
 export interface Place {
   readonly topic: string
   readonly partition: number
+}
+
+export interface ByTopic<T> {
+  readonly topic: string
+  readonly partitions: T[]
 }
 
 /** A map whose keys come from `keyOf`. */

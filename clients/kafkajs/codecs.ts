@@ -1,6 +1,7 @@
 // The compression codecs. Stock kafkajs has one table for the whole process, which must stay as it is.
 import { type Codec, compress, decompress } from '../../protocol/records/compression.ts'
-import { encoderOf, kafkajs } from './internals.ts'
+import { encoderOf } from './hooks/internals.ts'
+import { kafkajs } from './hooks/stock.ts'
 
 interface Converter {
   compress(encoder: { buffer: Buffer }): Promise<Buffer>

@@ -1,8 +1,8 @@
 // `moldau/kafkajs`: all that kafkajs exports. Only the client and the table of codecs are other objects than there.
 import { CompressionCodecs as ownCodecs } from './codecs.ts'
+import { kafkajs } from './hooks/stock.ts'
 import { substitute } from './hooks/substitute.ts'
 import { Kafka as OwnKafka } from './kafka.ts'
-import { kafkajs } from './stock.ts'
 
 export const CompressionCodecs = (substitute?.CompressionCodecs ?? ownCodecs) as typeof ownCodecs
 export const Kafka = (substitute === undefined ? OwnKafka : substitute.Kafka) as typeof OwnKafka

@@ -1,32 +1,27 @@
 // The client: kafkajs's class, whose producers, consumers and admins work on the cluster of this folder.
-import type { Admin, AdminConfig, Consumer, ISocketFactory, KafkaConfig, Producer } from 'kafkajs'
+import type { Admin, AdminConfig, Consumer, KafkaConfig, Producer } from 'kafkajs'
 import { createAdmin } from './admin.ts'
-import { Cluster } from './cluster/cluster.ts'
+import { Cluster } from './cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
 import { hookedConsumer, hookedProducer } from './hooks/inner-hooks.ts'
+import { Emitter } from './hooks/internals.ts'
 import { markHandlers } from './hooks/marked-handlers.ts'
+import { kafkajs } from './hooks/stock.ts'
 import { isMock, spiedClient } from './hooks/substitute.ts'
 import { throughWrappers } from './hooks/wrappers.ts'
-import { Emitter, kafkajs, plainSockets } from './internals.ts'
 import { createProducer } from './producer/producer.ts'
 import { ReplayIterator } from './replay/replay.ts'
 import { settingsOf } from './replay/settings.ts'
+import { Siblings } from './siblings.ts'
 import type { ConsumerConfig, ProducerConfig, Replay, ReplayBatch, ReplayMessage, ReplayOptions } from './types.ts'
 
 /** The defaults of kafkajs. */
-const CONNECTION_TIMEOUT_MS = 1000
 const METADATA_MAX_AGE_MS = 300_000
 const CONSUMER_RETRY = { retries: 5 }
 
-/** With Nagle's algorithm, a small request waits for the ACK of the one before it, which usually comes with its response. */
-function withoutNagle(connect: ISocketFactory): ISocketFactory {
-  return options => connect(options).setNoDelay(true)
-}
-
 export class Kafka extends kafkajs.Kafka {
   readonly #config: KafkaConfig
-  /** Through this, consumers learn of the offsets that a transaction of the same client commits. */
-  readonly #offsets = new Map()
+  readonly #siblings = new Siblings()
 
   constructor(config: KafkaConfig) {
     super(config)
@@ -79,11 +74,9 @@ export class Kafka extends kafkajs.Kafka {
     const options = {
       ...this.#config,
       ...common,
-      connectionTimeout: this.#config.connectionTimeout ?? CONNECTION_TIMEOUT_MS,
-      socketFactory: this.#config.socketFactory ?? withoutNagle(plainSockets()),
       allowAutoTopicCreation: own.allowAutoTopicCreation,
       maxInFlightRequests: own.maxInFlightRequests,
-      offsets: this.#offsets
+      siblings: this.#siblings
     }
     return { ...common, cluster: new Cluster(options), retry: { ...this.#config.retry, ...own.retry } }
   }

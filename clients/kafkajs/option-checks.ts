@@ -1,6 +1,6 @@
 // Rejects invalid values of the options in options.ts when a producer or consumer is created.
 import { inspect } from 'node:util'
-import { kafkajs } from './internals.ts'
+import { kafkajs } from './hooks/stock.ts'
 
 export function invalidOption(name: string, expected: string, value: unknown): Error {
   return new kafkajs.KafkaJSNonRetriableError(`The option ${name} must be ${expected}, but is ${inspect(value)}`)

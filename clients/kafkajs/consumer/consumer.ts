@@ -4,16 +4,25 @@ import { types } from 'node:util'
 import type { Consumer, ConsumerEvents, TopicPartitionOffset, ValueOf } from 'kafkajs'
 import { EARLIEST } from '../../../protocol/constants.ts'
 import { byTopic } from '../by-topic.ts'
-import { type Failure, kafkajs, longOf, plainConsumer } from '../internals.ts'
+import type { Failure } from '../errors.ts'
+import { nonRetriable } from '../errors.ts'
+import { longOf, plainConsumer } from '../hooks/internals.ts'
+import { plugInCluster } from '../hooks/plug-in-cluster.ts'
+import { kafkajs } from '../hooks/stock.ts'
 import { Subscription } from './group/subscription.ts'
-import { nonRetriable } from './handlers/retries.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { type GivenOptions, settingsOf } from './settings.ts'
 
 export function createConsumer(options: GivenOptions): Consumer {
   const settings = settingsOf(options)
   const { heartbeatInterval, emitter: instrumentationEmitter } = settings
-  const stock = plainConsumer({ ...options, heartbeatInterval, instrumentationEmitter, partitionAssigners: [] })
+  const stock = plainConsumer({
+    ...options,
+    cluster: plugInCluster(options.cluster),
+    heartbeatInterval,
+    instrumentationEmitter,
+    partitionAssigners: []
+  })
   const subscription = new Subscription(settings)
   const lifecycle = new Lifecycle(settings, subscription, stock.logger())
   const pausing =
@@ -33,7 +42,7 @@ export function createConsumer(options: GivenOptions): Consumer {
     disconnect: () => lifecycle.disconnect(),
     pause: pausing('pause'),
     resume: pausing('resume'),
-    paused: () => lifecycle.member?.pauses.paused() ?? [],
+    paused: () => lifecycle.member?.paused() ?? [],
     async subscribe(given) {
       if (lifecycle.member)
         throw new kafkajs.KafkaJSNonRetriableError('Cannot subscribe to topic while consumer is running')

@@ -1,7 +1,9 @@
 // Starts and stops a consumer, and restarts it after a crash, with the events and log messages of kafkajs.
 import type { ConsumerRunConfig, Logger } from 'kafkajs'
-import { type Failure, RETRY_DEFAULTS } from '../internals.ts'
-import { Latch, within } from '../waiting.ts'
+import { Latch, within } from '../../cluster/waiting.ts'
+import type { Failure } from '../errors.ts'
+import { isRetriable } from '../errors.ts'
+import { RETRY_DEFAULTS } from '../patience.ts'
 import { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
 import { Member } from './member.ts'
@@ -91,7 +93,9 @@ export class Lifecycle {
     const { retry, groupId } = this.#settings
     const causes = new Set([error])
     for (const each of causes) if (each.cause) causes.add(each.cause as Failure)
-    if (error.name !== 'KafkaJSNumberOfRetriesExceeded' && [...causes].at(-1)!.retriable !== true) return false
+    // The error of a handler is always wrapped, and follows the rule of kafkajs.
+    const hasTransientCause = error.name === 'KafkaJSNumberOfRetriesExceeded' || [...causes].at(-1)!.retriable === true
+    if (!hasTransientCause && !isRetriable(error)) return false
     try {
       return !retry.restartOnFailure || Boolean(await retry.restartOnFailure(error))
     } catch (thrown) {

@@ -1,21 +1,26 @@
 // A running consumer, from its first join until it stops or crashes: one generation of the group after another.
-import type { Consumer, Logger, TopicOffsets } from 'kafkajs'
+import type { Consumer, Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { Coordinator } from '../../cluster/coordinator.ts'
+import { Latch, pauseMsAfter } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { flatten, keyOf, type Place } from '../by-topic.ts'
-import { Coordinator } from '../cluster/coordinator.ts'
+import type { Failure } from '../errors.ts'
+import { errorOf, isRetriable, kafkajsErrorOf } from '../errors.ts'
 import { Fetcher } from '../fetch/fetcher.ts'
-import { errorOf, type Failure, kafkajs, Pauses } from '../internals.ts'
+import { findAwaiters } from '../hooks/awaiters.ts'
+import { kafkajs } from '../hooks/stock.ts'
+import { Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
-import { isRetriable, Latch, Patience, pauseMsAfter } from '../waiting.ts'
+import type { Claim, MemberIdentity } from '../siblings.ts'
 import type { AssignedPartition } from './group/assigned-partition.ts'
 import { Generation, type GenerationOwner } from './group/generation.ts'
 import { type Joined, Membership } from './group/membership.ts'
 import type { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
-import { findAwaiters } from './handlers/awaiters.ts'
 import { Runner } from './handlers/runner.ts'
 import { checkHandlers, type Wait } from './handlers/watchdog.ts'
+import { Pauses } from './pauses.ts'
 import type { RunSettings } from './settings.ts'
 
 const CHECK_MS = 125
@@ -24,7 +29,6 @@ export class Member implements GenerationOwner {
   readonly settings: RunSettings
   readonly coordinator: Coordinator
   readonly positions: Positions
-  readonly pauses = new Pauses()
   /** Opens when the member has joined and has its positions. */
   readonly joined = new Latch()
   /** Resolves when the member has left the group, with the error if it has crashed. */
@@ -36,6 +40,9 @@ export class Member implements GenerationOwner {
   readonly #logger: Logger
   /** Seeks wait here until their partition is assigned. */
   readonly #seeks = new Map<string, AssignedPartition['seek']>()
+  readonly #pauses = new Pauses()
+  /** For each partition that the member has lost, its identity when it last had it. */
+  readonly #lost = new Map<string, MemberIdentity>()
   /** The latest generation, which may have ended. */
   #generation: Generation | undefined
   #wait: Wait | undefined
@@ -48,7 +55,7 @@ export class Member implements GenerationOwner {
     this.#subscription = subscription
     this.#logger = settings.logger.namespace('ConsumerGroup')
     this.#patience = new Patience(settings.retry)
-    this.coordinator = new Coordinator(settings.cluster, { groupId: settings.groupId }, this.#patience)
+    this.coordinator = new Coordinator(settings.cluster, 'group', settings.groupId, this.#patience.repeat)
     this.#fetcher = new Fetcher({
       ...settings,
       logger: withoutRepeats(this.#logger),
@@ -65,12 +72,30 @@ export class Member implements GenerationOwner {
     return this.#ending.isOpen
   }
 
+  get isIdle(): boolean {
+    return this.#fetcher.isIdle && this.#runner.running.size === 0
+  }
+
+  claimOf(place: Place): Claim | undefined {
+    const key = keyOf(place)
+    const task = this.#runner.running.get(key)?.task
+    const generation = task?.generation ?? this.#generation
+    const partition = generation?.byKey.get(key)
+    const member = partition === undefined ? this.#lost.get(key) : generation!.member
+    const epochBefore = (offset: number): number => partition?.buffer.epochs.before(offset) ?? -1
+    return member && { member, isHandling: task !== undefined, epochBefore }
+  }
+
+  paused(): TopicPartitions[] {
+    return this.#pauses.among(this.#generation?.joined.assignment ?? [])
+  }
+
   onLocated(partition: AssignedPartition): void {
     this.#runner.update(partition)
   }
 
   fail(error: Failure): void {
-    this.#failure ??= error
+    this.#failure ??= kafkajsErrorOf(error)
     this.#end()
   }
 
@@ -111,9 +136,9 @@ export class Member implements GenerationOwner {
   setPaused(topicPartitions: Parameters<Consumer['pause']>[0], isPaused: boolean): void {
     const message = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${topicPartitions.length} topics`
     this.#logger.info(message, { topicPartitions })
-    this.pauses[isPaused ? 'pause' : 'resume'](topicPartitions)
+    this.#pauses.set(topicPartitions, isPaused)
     for (const each of this.#generation?.partitions ?? []) {
-      if (each.isPaused === this.pauses.isPaused(each.topic, each.partition)) continue
+      if (each.isPaused === this.#pauses.has(each)) continue
       each.isPaused = !each.isPaused
       this.#runner.update(each)
     }
@@ -146,6 +171,8 @@ export class Member implements GenerationOwner {
   async #run(): Promise<Failure | undefined> {
     const membership = new Membership(this.settings, this.coordinator, this.#subscription)
     const timer = setInterval(() => this.#check(), CHECK_MS)
+    const { consumers } = this.settings.cluster.siblings
+    consumers.add(this)
     try {
       await Promise.race([this.#connect(), this.#ending.opened])
       for (let failures = 0; !this.#isEnding; ) {
@@ -162,6 +189,8 @@ export class Member implements GenerationOwner {
     this.#fetcher.close()
     await Promise.all([membership.leave(), this.#runner.close()])
     this.coordinator.close()
+    // A handler that is still running must stay fenced.
+    void Promise.resolve(this.hungHandlers).then(() => consumers.delete(this))
     return this.#failure
   }
 
@@ -181,7 +210,7 @@ export class Member implements GenerationOwner {
       generation.end()
       this.#wait ??= { sinceMs: performance.now(), reason: 'rebalance' }
       await this.#runner.drain()
-      await generation.close()
+      await generation.close(!this.#runner.isRunning && this.#failure === undefined)
     }
     if (this.#isEnding) return
     this.#wait = undefined
@@ -189,21 +218,23 @@ export class Member implements GenerationOwner {
   }
 
   #open(joined: Joined): Generation {
-    for (const { key, seek } of this.#generation?.partitions ?? []) if (seek) this.#seeks.set(key, seek)
+    for (const { key, seek } of this.#generation?.partitions ?? []) {
+      if (seek) this.#seeks.set(key, seek)
+      this.#lost.set(key, this.#generation!.member)
+    }
     const generation = new Generation(this, joined)
     this.#generation = generation
-    this.pauses.assign(joined.assignment)
     for (const each of generation.partitions) {
-      each.isPaused = this.pauses.isPaused(each.topic, each.partition)
+      each.isPaused = this.#pauses.has(each)
       each.seek = this.#seeks.get(each.key)
       if (this.#seeks.delete(each.key)) each.seeks++
     }
     return generation
   }
 
-  #reportJoin({ memberId, leaderId, groupProtocol }: Joined, startMs: number): void {
+  #reportJoin({ memberId, leaderId, groupProtocol, assignment }: Joined, startMs: number): void {
     const { groupId, emitter } = this.settings
-    const memberAssignment = Object.fromEntries(this.pauses.assigned().map(each => [each.topic, each.partitions]))
+    const memberAssignment = Object.fromEntries(assignment.map(each => [each.topic, [...each.partitions]]))
     const isLeader = memberId === leaderId
     const duration = Date.now() - startMs
     const payload = { groupId, memberId, leaderId, isLeader, memberAssignment, groupProtocol, duration }
@@ -229,8 +260,9 @@ export class Member implements GenerationOwner {
     if (generation === undefined || generation.isEnding) return
     const { cluster } = this.settings
     generation.commitDeferred()
+    generation.withdrawIfDue(false)
     if (this.joined.isOpen && this.#runner.running.size === 0) this.#fetcher.reportIfIdle()
-    this.#subscription.poll()
+    this.#subscription.poll(this.isIdle)
     for (const topic of this.#subscription.topics.keys()) {
       const error = cluster.errorOfTopic(topic)
       if (error !== undefined && !isRetriable(error)) this.fail(error)

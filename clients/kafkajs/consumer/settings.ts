@@ -1,15 +1,20 @@
 // The options of a consumer and of its run(), with their defaults.
 import type { Assigner, ConsumerConfig, ConsumerRunConfig, Logger, RetryOptions } from 'kafkajs'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import type { FetchSizes } from '../fetch/plan.ts'
-import { Emitter, HANDLER_RETRY_DEFAULTS, kafkajs } from '../internals.ts'
+import { Emitter } from '../hooks/internals.ts'
+import { plugInCluster } from '../hooks/plug-in-cluster.ts'
+import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
 import type { ConsumerOptions, DeadLetterOptions } from '../options.ts'
+import type { Backoff } from '../patience.ts'
+import { backoffOf } from '../patience.ts'
 
 const MIB = 1024 * 1024
 /** A member learns of a rebalance from a heartbeat, and the whole group waits until the last one has. */
 const HEARTBEAT_MS = 500
+const IDLE_HEARTBEAT_MS = 3000
 /** The default of max.poll.interval.ms in Kafka's Java client. */
 const HANDLER_TIMEOUT_MS = 300_000
 
@@ -31,13 +36,15 @@ export interface Settings extends FetchSizes {
   readonly sessionTimeout: number
   readonly rebalanceTimeout: number
   readonly heartbeatInterval: number
+  /** While no records arrive. */
+  readonly idleHeartbeatInterval: number
   readonly handlerTimeout: number
   readonly metadataMaxAge: number
   readonly maxBufferedBytes: number
   readonly isolationLevel: number
   readonly rackId: string
   readonly retry: RetryOptions
-  readonly handlerRetry: Required<RetryOptions>
+  readonly handlerRetry: Backoff
   readonly deadLetter: Required<DeadLetterOptions> | undefined
   readonly commitInitialOffsets: boolean | undefined
   readonly followNewTopics: boolean
@@ -62,17 +69,19 @@ export function settingsOf(given: GivenOptions): Settings {
   const { cluster, groupId, retry = {}, partitionAssigners = [kafkajs.PartitionAssigners.roundRobin] } = given
   const logger = given.logger.namespace('Consumer')
   const sessionTimeout = numberOr(given.sessionTimeout, 30_000)
+  const rebalanceTimeout = numberOr(given.rebalanceTimeout, 60_000)
+  const idleMs = Math.floor(Math.min(IDLE_HEARTBEAT_MS, sessionTimeout / 3, rebalanceTimeout / 3))
   const maxBytes = numberOr(given.maxBytes, 10 * MIB)
-  const handlerRetry = Object.entries(given.handlerRetry ?? retry).filter(([, value]) => value !== undefined)
   return {
     cluster,
     logger: given.logger,
     emitter: given.instrumentationEmitter ?? new Emitter(),
     groupId,
-    assigners: partitionAssigners.map(create => create({ groupId, logger, cluster: cluster as never })),
+    assigners: partitionAssigners.map(create => create({ groupId, logger, cluster: plugInCluster(cluster) })),
     sessionTimeout,
-    rebalanceTimeout: numberOr(given.rebalanceTimeout, 60_000),
+    rebalanceTimeout,
     heartbeatInterval: numberOr(given.heartbeatInterval, HEARTBEAT_MS),
+    idleHeartbeatInterval: numberOr(given.heartbeatInterval, Math.max(HEARTBEAT_MS, idleMs)),
     handlerTimeout: given.handlerTimeout ?? Math.max(HANDLER_TIMEOUT_MS, sessionTimeout),
     metadataMaxAge: numberOr(given.metadataMaxAge, 300_000),
     minBytes: numberOr(given.minBytes, 1),
@@ -83,7 +92,7 @@ export function settingsOf(given: GivenOptions): Settings {
     isolationLevel: given.isolationLevel ?? READ_COMMITTED,
     rackId: given.rackId ?? '',
     retry,
-    handlerRetry: { ...HANDLER_RETRY_DEFAULTS, ...Object.fromEntries(handlerRetry) },
+    handlerRetry: backoffOf(given.handlerRetry ?? retry),
     deadLetter: given.deadLetter ? deadLetterOf(given.deadLetter) : undefined,
     commitInitialOffsets: given.commitInitialOffsets,
     followNewTopics: Boolean(given.followNewTopics)

@@ -1,22 +1,34 @@
 // The fetch loop for one broker. It has one request in flight, and runs while any of its partitions has free buffer space.
 import type { Logger } from 'kafkajs'
-import { ErrorCode, isRetriable as isRetriableCode } from '../../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import type { Connection } from '../../cluster/connection.ts'
+import { isTransient, mayPass, ResponseError } from '../../cluster/errors.ts'
+import { ignore, pauseMsAfter, SILENCE_MS, whileSilent } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { keyOf } from '../by-topic.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { type Connection, FETCHES } from '../cluster/connections.ts'
-import { type Emitter, errorOf, type Failure } from '../internals.ts'
-import { ignore, isRetriable, pauseMsAfter, SILENCE_MS, whileSilent } from '../waiting.ts'
+import type { Cluster } from '../cluster.ts'
+import type { Failure } from '../errors.ts'
+import { errorOf, kafkajsErrorOf } from '../errors.ts'
+import type { Emitter } from '../hooks/internals.ts'
 import { corruptionAt, type PartitionBuffer } from './partition-buffer.ts'
-import { type FetchSizes, isFetchable, type Plan, planFetch, type Target } from './plan.ts'
+import {
+  type FetchSizes,
+  IDLE_WAIT_MS,
+  isFetchable,
+  LONGEST_WAIT_MS,
+  type Plan,
+  planFetch,
+  type Target
+} from './plan.ts'
 import type { ReadReplicas } from './read-replicas.ts'
 import { FetchSession } from './session.ts'
+import { checkTruncation, leaderEpochOf } from './truncation.ts'
 
 type Response = ResponseOf<typeof fetch>
 
-/** The newest version with topic names. It also tells moldau that this is not stock kafkajs. */
+/** The newest version with topic names. */
 const FETCH_VERSION = 12
 /** Waiting this long for an open request is cheaper than reconnecting. */
 const TOLERATED_WAIT_MS = 50
@@ -37,6 +49,9 @@ export interface LoopOwner {
   readonly replicas: ReadReplicas
   /** The memory limit for one broker. */
   readonly shareBytes: number
+  readonly isIdle: boolean
+  /** When records last arrived, or the reader interrupted an idle fetch. */
+  activeMs: number
   route(): void
 }
 
@@ -46,7 +61,7 @@ export class BrokerLoop {
   readonly #owner: LoopOwner
   readonly #targets = new Map<string, Target>()
   readonly #session = new FetchSession()
-  #open: { plan: Plan; connection: Connection } | undefined
+  #open: { plan?: Plan; connection: Connection } | undefined
   /** When the broker should have responded. */
   #dueMs = 0
   #isRunning = false
@@ -62,9 +77,13 @@ export class BrokerLoop {
     const target = { buffer, failures: 0, isBackingOff: false, omittedSinceMs: undefined }
     this.#targets.set(buffer.key, target)
     // A failover or rebalance is rare enough to be worth a new connection.
-    const isAsked = this.#open?.plan.wanted.get(buffer.key)?.fetchOffset === buffer.fetchOffset
-    if (!isAsked && isFetchable(target, this.#options) && this.#dueMs > performance.now() + TOLERATED_WAIT_MS)
-      this.abort()
+    if (this.#isKeptWaiting(target)) this.abort()
+  }
+
+  #isKeptWaiting(target: Target): boolean {
+    const { key, fetchOffset } = target.buffer
+    const isAsked = this.#open?.plan?.wanted.get(key)?.fetchOffset === fetchOffset
+    return !isAsked && isFetchable(target, this.#options) && this.#dueMs > performance.now() + TOLERATED_WAIT_MS
   }
 
   remove(buffer: PartitionBuffer): void {
@@ -75,7 +94,7 @@ export class BrokerLoop {
   abort(): void {
     if (this.#open === undefined) return
     this.#wasAborted = true
-    this.#open.connection.cut()
+    this.#open.connection.abandon()
     this.#open = undefined
   }
 
@@ -83,12 +102,28 @@ export class BrokerLoop {
     return this.#isRunning
   }
 
+  wakeFor({ key }: PartitionBuffer): void {
+    const isIdleFetch = (this.#open?.plan?.maxWaitMs ?? 0) > LONGEST_WAIT_MS && this.#options.minBytes <= 1
+    if (isIdleFetch && this.#isKeptWaiting(this.#targets.get(key)!)) {
+      this.#owner.activeMs = performance.now()
+      this.abort()
+    }
+    this.wake()
+  }
+
   wake(): void {
     if (!this.#isRunning) void this.#run()
   }
 
   #plan(): Plan | undefined {
-    return planFetch(this.#targets, this.#options, this.#owner.shareBytes, performance.now())
+    const { shareBytes, isIdle } = this.#owner
+    return planFetch(
+      this.#targets,
+      this.#options,
+      shareBytes,
+      performance.now(),
+      isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
+    )
   }
 
   async #run(): Promise<void> {
@@ -102,8 +137,8 @@ export class BrokerLoop {
         this.#open = undefined
         this.#session.reset()
         if (this.#wasAborted || this.#targets.size === 0) continue
-        if (!isRetriable(error)) {
-          this.#options.onFailure(error as Failure)
+        if (!mayPass(error)) {
+          this.#options.onFailure(kafkajsErrorOf(error))
           break
         }
         await this.#recover([...this.#targets.values()], ++failures)
@@ -123,7 +158,8 @@ export class BrokerLoop {
     const nodeId = String(this.#nodeId)
     const startMs = Date.now()
     this.#dueMs = performance.now()
-    const connection = await cluster.connectionTo(this.#nodeId, FETCHES)
+    const connection = await cluster.connectionTo(this.#nodeId, 'fetch')
+    while (this.#unchecked().length > 0) await this.#checkTruncation(connection)
     const plan = this.#plan()
     if (plan === undefined) return
     const { wanted, ...sizes } = plan
@@ -136,14 +172,34 @@ export class BrokerLoop {
     this.#open = { plan, connection }
     this.#dueMs = performance.now() + plan.maxWaitMs
     emitter.emit('consumer.fetch_start', { nodeId })
-    const timeoutMs = plan.maxWaitMs + cluster.requestTimeoutMs
-    const response = (await connection.call(fetch, request, { maxVersion: FETCH_VERSION, timeoutMs }))!
+    const timeoutMs = plan.maxWaitMs + cluster.transport.requestTimeoutMs
+    const response = await connection.send(fetch, request, { upTo: FETCH_VERSION, timeoutMs })
     this.#open = undefined
     // kafkajs always reports 0 batches.
     emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
     if (response.errorCode === ErrorCode.NONE) this.#accept(response, plan)
     else if (SESSION_ERRORS.includes(response.errorCode) && request.sessionEpoch > 0) this.#session.confirm(wanted, 0)
-    else throw Object.assign(errorOf(response.errorCode), { retriable: isRetriableCode(response.errorCode) })
+    else throw new ResponseError(response.errorCode, `broker ${nodeId}`)
+  }
+
+  #unchecked(): PartitionBuffer[] {
+    const buffers: PartitionBuffer[] = []
+    for (const target of this.#targets.values()) {
+      const { buffer } = target
+      if (buffer.checkedEpoch !== leaderEpochOf(this.#options.cluster, buffer) && isFetchable(target, this.#options))
+        buffers.push(buffer)
+    }
+    return buffers
+  }
+
+  async #checkTruncation(connection: Connection): Promise<void> {
+    const buffers = this.#unchecked()
+    this.#open = { connection }
+    const unanswered = await checkTruncation(this.#options.cluster, connection, buffers)
+    this.#open = undefined
+    for (const each of buffers) if (each.failure !== undefined) this.#options.onFetched(each)
+    const targets = unanswered.flatMap(each => this.#targets.get(each.key) ?? [])
+    if (targets.length > 0) void this.#backOff(targets)
   }
 
   #accept({ sessionId, responses }: Response, { wanted }: Plan): void {
@@ -176,6 +232,7 @@ export class BrokerLoop {
     buffer.highWatermark = fetched.highWatermark
     buffer.lastStableOffset = fetched.lastStableOffset
     if (!fetched.records?.length) return
+    this.#owner.activeMs = performance.now()
     buffer.append(fetched.records, fetched.abortedTransactions)
     // The others come first in the next full request, because the first partitions can fill the response (KIP-74).
     if (buffer.fetchOffset !== fetchOffset && this.#targets.delete(buffer.key)) this.#targets.set(buffer.key, target)
@@ -187,10 +244,10 @@ export class BrokerLoop {
     const { cluster, logger, onFetched } = this.#options
     const { topic, partition, fetchOffset: offset } = buffer
     const error = errorOf(code)
-    if (code === ErrorCode.KAFKA_STORAGE_ERROR)
+    if (code === ErrorCode.KAFKA_STORAGE_ERROR || code === ErrorCode.UNKNOWN_SERVER_ERROR)
       logger.warn(`A partition cannot be read: ${error.message}`, { topic, partition, offset: String(offset) })
     const isCorrupt = code === ErrorCode.CORRUPT_MESSAGE
-    if (cluster.leaderOf(buffer) !== this.#nodeId || (isRetriableCode(code) && !isCorrupt)) return true
+    if (cluster.leaderOf(buffer) !== this.#nodeId || (isTransient(code) && !isCorrupt)) return true
     buffer.failure = isCorrupt ? corruptionAt(buffer, offset!, 'the broker cannot read it') : error
     onFetched(buffer)
     return false

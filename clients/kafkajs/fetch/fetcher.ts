@@ -4,6 +4,9 @@ import type { PartitionBuffer } from './partition-buffer.ts'
 import { LONGEST_WAIT_MS } from './plan.ts'
 import { ReadReplicas } from './read-replicas.ts'
 
+/** The reader counts as idle after this time without records. */
+const IDLE_AFTER_MS = 2000
+
 export interface FetcherOptions extends FetchOptions {
   readonly maxBufferedBytes: number
   readonly rackId: string
@@ -12,6 +15,7 @@ export interface FetcherOptions extends FetchOptions {
 export class Fetcher implements LoopOwner {
   readonly replicas: ReadReplicas
   shareBytes = 0
+  activeMs = Number.NEGATIVE_INFINITY
   readonly #options: FetcherOptions
   readonly #loops = new Map<number, BrokerLoop>()
   #routes = new Map<PartitionBuffer, BrokerLoop | undefined>()
@@ -23,6 +27,10 @@ export class Fetcher implements LoopOwner {
     options.cluster.onMetadata.add(this.route)
   }
 
+  get isIdle(): boolean {
+    return performance.now() > this.activeMs + IDLE_AFTER_MS
+  }
+
   /** Replaces the set of partitions. */
   assign(buffers: PartitionBuffer[]): void {
     for (const [buffer, loop] of this.#routes) loop?.remove(buffer)
@@ -32,7 +40,7 @@ export class Fetcher implements LoopOwner {
 
   /** Must be called after the reader has changed a buffer. */
   wake(buffer: PartitionBuffer): void {
-    this.#routes.get(buffer)?.wake()
+    this.#routes.get(buffer)?.wakeFor(buffer)
   }
 
   readonly route = (): void => {

@@ -1,8 +1,16 @@
 // Asks the leaders of partitions for offsets.
+
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
-import { type ByKey, byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { isRetriable } from '../waiting.ts'
+import { listOffsets as api } from '../../../protocol/messages/list-offsets.ts'
+import { withBigint } from '../../cluster/bigints.ts'
+import { decisiveCode, mayPass, ResponseError } from '../../cluster/errors.ts'
+import type { ByKey, Place } from '../by-topic.ts'
+import { byTopic, keyOf } from '../by-topic.ts'
+import type { Cluster } from '../cluster.ts'
+import { kafkajsErrorOf } from '../errors.ts'
+
+const LIST_OFFSETS = withBigint(api, 'timestamp')
 
 /** One attempt. The result omits the partitions whose leaders could not respond. `timestamp` may be LATEST or EARLIEST. */
 export async function listOffsets(
@@ -13,14 +21,24 @@ export async function listOffsets(
 ): Promise<ByKey<number>> {
   const offsets = new Map<string, number>()
   const byLeader = groupedBy(places, each => cluster.leaderOf(each) ?? -1)
+  const queryOf = (place: Place) => ({
+    partitionIndex: place.partition,
+    currentLeaderEpoch: cluster.topics.partition(place)?.leaderEpoch,
+    timestamp: BigInt(Math.trunc(timestamp))
+  })
   const requests = Array.from(byLeader, async ([nodeId, led]) => {
-    const topics = byTopic(led.map(({ topic, partition }) => ({ topic, partition, timestamp })))
+    const topics = byTopic(led).map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(queryOf) }))
     try {
-      const leader = await cluster.findBroker({ nodeId })
-      const { responses } = await leader.listOffsets({ isolationLevel, topics })
-      for (const each of flatten(responses)) offsets.set(keyOf(each), Number(each.offset))
+      const request = { replicaId: -1, isolationLevel, topics }
+      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo: 5, partitions: led })
+      const results = response.topics.flatMap(({ name: topic, partitions }) =>
+        partitions.map(each => ({ ...each, topic, partition: each.partitionIndex }))
+      )
+      for (const each of results) if (each.errorCode === ErrorCode.NONE) offsets.set(keyOf(each), each.offset)
+      const code = decisiveCode(results.map(each => each.errorCode))
+      if (code !== ErrorCode.NONE) throw new ResponseError(code, `broker ${nodeId}`)
     } catch (error) {
-      if (!isRetriable(error)) throw error
+      if (!mayPass(error)) throw kafkajsErrorOf(error)
       cluster.expireMetadata()
     }
   })

@@ -1,10 +1,21 @@
 // The fetched records of one partition, as bytes. They are kept until the reader has moved past them, so that a pause or a
 // retry needs no further fetch.
-import { baseOffset, endOfBatch, hasRightCrc, lastOffset, MAGIC, magic } from '../../../protocol/records/batch.ts'
+import {
+  baseOffset,
+  endOfBatch,
+  hasRightCrc,
+  lastOffset,
+  MAGIC,
+  magic,
+  partitionLeaderEpoch,
+  sizeInBytes
+} from '../../../protocol/records/batch.ts'
 import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
 import { keyOf, type Place } from '../by-topic.ts'
-import { type Failure, kafkajs } from '../internals.ts'
+import type { Failure } from '../errors.ts'
+import { kafkajs } from '../hooks/stock.ts'
+import { EpochHistory } from './epoch-history.ts'
 
 /** Records are copied out of a response that is this many times larger, so that they do not keep it in memory. */
 const COPY_RATIO = 8
@@ -29,7 +40,10 @@ export class PartitionBuffer implements Place {
   /** Undefined while the reader has no position. */
   fetchOffset: number | undefined
   /** Why `fetchOffset` cannot be fetched. It concerns the reader only after the last chunk. */
-  failure: Failure | undefined
+  failure: (Failure & { readonly truncatedAt?: number }) | undefined
+  readonly epochs = new EpochHistory()
+  /** The epoch of the leader whose log is known to have the fetched records. */
+  checkedEpoch = -1
   /** Set by the reader. The partition is not fetched, and its records are dropped if others need the memory. */
   isSuspended = false
   /** Set by the reader. The records do not count towards the memory limit, so a slow partition stops no other. */
@@ -76,8 +90,18 @@ export class PartitionBuffer implements Place {
       this.chunks.push({ fromOffset, endOffset, records, aborted })
       this.bytes += length
       this.fetchOffset = endOffset
+      this.#noteEpochs(records, fromOffset)
     }
     if (isCorrupt) this.failure = corruptionAt(this, this.fetchOffset!, 'its checksum or length is wrong')
+  }
+
+  #noteEpochs(records: Buffer, fromOffset: number): void {
+    for (let at = 0, offset = fromOffset; at < records.length; at += sizeInBytes(records, at)) {
+      const endOffset = endOffsetOf(records, at)
+      if (endOffset <= offset) continue
+      this.epochs.note(magic(records, at) === MAGIC ? partitionLeaderEpoch(records, at) : -1, offset, endOffset)
+      offset = endOffset
+    }
   }
 }
 

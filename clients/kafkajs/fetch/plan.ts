@@ -5,6 +5,8 @@ import type { Wanted } from './session.ts'
 
 /** A fetch cannot be cancelled, so this bounds the delay of a seek. A missing response also reveals a frozen broker. */
 export const LONGEST_WAIT_MS = 500
+/** While no records arrive. A seek or a resume then closes the connection of the open fetch. */
+export const IDLE_WAIT_MS = 5000
 const SHORTEST_WAIT_MS = 2
 
 export interface FetchSizes {
@@ -42,18 +44,25 @@ export function planFetch(
   targets: ByKey<Target>,
   sizes: FetchSizes,
   limitBytes: number,
-  nowMs: number
+  nowMs: number,
+  longestWaitMs = LONGEST_WAIT_MS
 ): Plan | undefined {
   const freeBytes = limitBytes - reclaim(targets, limitBytes / 2)
   if (freeBytes < limitBytes / 2) return undefined
   const wanted = new Map<string, Wanted>()
   // With a larger `minBytes`, the application relies on the wait to get larger batches.
-  let maxWaitMs = sizes.minBytes > 1 ? sizes.maxWaitMs : Math.min(sizes.maxWaitMs, LONGEST_WAIT_MS)
+  let maxWaitMs = sizes.minBytes > 1 ? sizes.maxWaitMs : Math.min(sizes.maxWaitMs, longestWaitMs)
   for (const target of targets.values()) {
-    const { key, topic, partition, fetchOffset } = target.buffer
+    const { key, topic, partition, fetchOffset, checkedEpoch: currentLeaderEpoch } = target.buffer
     if (isFetchable(target, sizes)) {
       target.omittedSinceMs = undefined
-      wanted.set(key, { topic, partition, fetchOffset: fetchOffset!, partitionMaxBytes: sizes.maxBytesPerPartition })
+      wanted.set(key, {
+        topic,
+        partition,
+        fetchOffset: fetchOffset!,
+        partitionMaxBytes: sizes.maxBytesPerPartition,
+        currentLeaderEpoch
+      })
     } else {
       // When this partition is wanted again, it waits for the open request: at most half as long as it was left out.
       target.omittedSinceMs ??= nowMs

@@ -10,7 +10,8 @@ import {
 } from '../../../protocol/records/batch.ts'
 import { CommittedBatches } from '../../../protocol/records/committed-batches.ts'
 import { decompressed } from '../codecs.ts'
-import { decodeMessageSet, type Failure } from '../internals.ts'
+import type { Failure } from '../errors.ts'
+import { decodeMessageSet } from '../hooks/internals.ts'
 import { decodeBatch } from './messages.ts'
 import { corruptionAt, endOffsetOf, type PartitionBuffer } from './partition-buffer.ts'
 

@@ -1,10 +1,12 @@
 // An incremental fetch session with one broker (KIP-227). A request lists only the partitions whose offsets have changed.
+
+import type { ByTopic } from '../by-topic.ts'
 import { type ByKey, byTopic, type Place } from '../by-topic.ts'
-import type { ByTopic } from '../internals.ts'
 
 export interface Wanted extends Place {
   readonly fetchOffset: number
   readonly partitionMaxBytes: number
+  readonly currentLeaderEpoch?: number
 }
 
 interface SessionFields {
@@ -27,7 +29,11 @@ export class FetchSession {
     const forgotten: Wanted[] = []
     for (const [key, each] of wanted) {
       const known = this.#known.get(key)
-      if (known?.fetchOffset !== each.fetchOffset || known.partitionMaxBytes !== each.partitionMaxBytes)
+      if (
+        known?.fetchOffset !== each.fetchOffset ||
+        known.partitionMaxBytes !== each.partitionMaxBytes ||
+        known.currentLeaderEpoch !== each.currentLeaderEpoch
+      )
         changed.push(each)
     }
     for (const [key, each] of this.#known) if (!wanted.has(key)) forgotten.push(each)

@@ -2,14 +2,14 @@
 // of each object that a factory returns. Sentry rewrites its `sendBatch` and `run` to publish on diagnostics channels.
 import { tracingChannel } from 'node:diagnostics_channel'
 import type { Consumer, Logger, Producer, ProducerBatch, Transaction } from 'kafkajs'
-import type { Cluster } from '../cluster/cluster.ts'
-import { plainConsumer, plainProducer } from '../internals.ts'
-import { ignore } from '../waiting.ts'
+import { ignore } from '../../cluster/waiting.ts'
+import { plainConsumer, plainProducer } from './internals.ts'
+import type { HookedCluster } from './plug-in-cluster.ts'
 
 type Sender = Pick<Producer, 'send' | 'sendBatch'>
 
 interface Parts {
-  readonly cluster: Cluster
+  readonly cluster: HookedCluster
   readonly logger: Logger
 }
 

@@ -1,7 +1,7 @@
 // dd-trace adds a second listener to the promise of a handler, which ends the asynchronous stack trace before the marker
-// of consumer/handlers/awaiters.ts. So the marker is repeated between the tracer and the application's handler.
+// of awaiters.ts. So the marker is repeated between the tracer and the application's handler.
 import type { Consumer } from 'kafkajs'
-import { markerByHeartbeat } from '../consumer/handlers/awaiters.ts'
+import { markerByHeartbeat } from './awaiters.ts'
 
 export function markHandlers(consumer: Consumer): void {
   const { run } = consumer

@@ -3,7 +3,7 @@
 import type * as Public from 'kafkajs'
 // jest applies `__mocks__/kafkajs.js` and `moduleNameMapper` only to the package's name.
 import named from 'kafkajs'
-import { isStockClass, type kafkajs, main } from '../stock.ts'
+import { isStockClass, type kafkajs, main } from './stock.ts'
 
 /** If the name is an alias of this module, its exports are still undefined. */
 const seen = (named.Kafka === undefined ? main : named) as typeof kafkajs

@@ -1,7 +1,7 @@
 // Tracers and spies wrap `producer()`, `consumer()` and `admin()` of kafkajs's class. A wrapper calls the stock method,
 // which it keeps in a closure, and instruments the result. To get this client instrumented, the wrapper runs while the
 // ways of calling the stock method are redirected. The redirection lasts for one synchronous call, and applies to one client.
-import { kafkajs, stockPrototype } from '../stock.ts'
+import { kafkajs, stockPrototype } from './stock.ts'
 import { isMock } from './substitute.ts'
 
 type Name = 'producer' | 'consumer' | 'admin'

@@ -10,8 +10,8 @@ import {
 import { RecordsWriter } from '../../../protocol/records/builder.ts'
 import { RecordCursor } from '../../../protocol/records/records.ts'
 import { compressed } from '../codecs.ts'
-import type { Identity } from '../internals.ts'
-import type { Failures } from '../waiting.ts'
+import type { Failures } from '../patience.ts'
+import type { Identity } from './identity.ts'
 import type { CheckedMessage } from './messages.ts'
 import type { Send, Settings } from './open-sends.ts'
 
@@ -25,6 +25,7 @@ interface Part {
   readonly count: number
   /** In case that the partition ceases to exist. */
   readonly messages: readonly CheckedMessage[]
+  hasFailed: boolean
 }
 
 export interface Stamp {
@@ -45,6 +46,12 @@ export class Batch {
   isInDoubt = false
   /** The same in all attempts, so that the leader recognizes a duplicate. */
   stamp: Stamp | undefined
+  /** Of the topic for which the batch was stamped. */
+  topicId: string | undefined
+  /** How many attempts have lost their connections. */
+  losses = 0
+  /** For a piece of a batch that is in doubt: that batch, until the partition has stored another piece in its place. */
+  whole: Batch | undefined
   readonly #writer: RecordsWriter
   #compressed: Buffer | undefined
   #baseTimestamp = NO_TIMESTAMP
@@ -60,9 +67,21 @@ export class Batch {
     return this.#writer.sizeInBytes
   }
 
-  /** True if all its sends have missed their deadlines. */
+  /** The identity that the batch must keep, if any. */
+  get identity(): Identity | undefined {
+    return (this.stamp ?? this.whole?.stamp)?.identity
+  }
+
+  /** True if all its sends have failed or missed their deadlines. */
   get isAbandoned(): boolean {
-    return this.parts.every(each => each.send.hasEnded)
+    return this.parts.every(each => each.hasFailed || each.send.hasEnded)
+  }
+
+  fail(error: Error): void {
+    for (const part of this.parts) {
+      if (!part.hasFailed) part.send.failPart(error)
+      part.hasFailed = true
+    }
   }
 
   hasSettings({ acks, timeout, compression }: Settings): boolean {
@@ -73,7 +92,7 @@ export class Batch {
   append(send: Send, index: number, messages: readonly CheckedMessage[]): void {
     const nowMs = Date.now()
     for (const each of messages) this.#writer.record(this.#deltaOf(each.timestamp ?? nowMs), this.recordCount++, each)
-    this.parts.push({ send, index, count: messages.length, messages })
+    this.parts.push({ send, index, count: messages.length, messages, hasFailed: false })
     // Differences to such a base would round the timestamps of other sends.
     if (!Number.isSafeInteger(this.#baseTimestamp)) this.isOpen = false
   }
@@ -84,19 +103,28 @@ export class Batch {
     return timestamp - this.#baseTimestamp
   }
 
-  /** One batch for each send, without a stamp. */
-  split(): Batch[] {
+  /** Batches of `sendsEach` sends, without stamps. */
+  split(sendsEach: number): Batch[] {
     const cursor = new RecordCursor(this.#withHeader(this.#writer.written, 0), 0)
-    return this.parts.map(part => {
-      const single = new Batch(part.send, 0)
-      single.isOpen = false
-      single.parts.push(part)
-      while (single.recordCount < part.count && cursor.next()) {
-        const delta = single.#deltaOf(this.#baseTimestamp + cursor.timestampDelta)
-        single.#writer.recordOf(delta, single.recordCount++, cursor.payload.subarray(cursor.bodyAt, cursor.end))
+    const pieces: Batch[] = []
+    for (const [index, part] of this.parts.entries()) {
+      if (index % sendsEach === 0) pieces.push(this.#emptyPiece(part.send))
+      const piece = pieces.at(-1)!
+      piece.parts.push(part)
+      for (let left = part.count; left > 0 && cursor.next(); left--) {
+        const delta = piece.#deltaOf(this.#baseTimestamp + cursor.timestampDelta)
+        piece.#writer.recordOf(delta, piece.recordCount++, cursor.payload.subarray(cursor.bodyAt, cursor.end))
       }
-      return single
-    })
+    }
+    return pieces
+  }
+
+  #emptyPiece(firstSend: Send): Batch {
+    const piece = new Batch(firstSend, 0)
+    piece.isOpen = false
+    piece.losses = this.losses
+    piece.whole = this.isInDoubt ? this : this.whole
+    return piece
   }
 
   async compress(): Promise<void> {
@@ -116,7 +144,7 @@ export class Batch {
 
   /** Fields that do not apply are 0, as in kafkajs. Consumers see them in `batchContext`. */
   #withHeader(bytes: Buffer, attributes: number): Buffer {
-    const producerId = this.stamp?.identity.getProducerId() ?? NO_PRODUCER_ID
+    const producerId = this.stamp?.identity.producerId ?? NO_PRODUCER_ID
     writeHeader(bytes, {
       baseOffset: 0,
       partitionLeaderEpoch: 0,
@@ -125,7 +153,7 @@ export class Batch {
       baseTimestamp: this.#baseTimestamp,
       maxTimestamp: this.#maxTimestamp,
       producerId: Number(producerId),
-      producerEpoch: this.stamp?.identity.getProducerEpoch() ?? 0,
+      producerEpoch: this.stamp?.identity.producerEpoch ?? 0,
       baseSequence: this.stamp?.sequence ?? 0,
       recordCount: this.recordCount
     })

@@ -7,29 +7,23 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
+import { isLost } from '../../cluster/errors.ts'
+import { ignore, pauseMsAfter, Shared } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, type Place } from '../by-topic.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { MAIN } from '../cluster/connections.ts'
-import { errorOf, type Failure, type Identity } from '../internals.ts'
-import { ignore, isRetriable, type Patience, pauseMsAfter, Shared, whileSilent } from '../waiting.ts'
+import type { Cluster } from '../cluster.ts'
+import type { Failure } from '../errors.ts'
+import { errorOf, isRetriable, kafkajsErrorOf, means } from '../errors.ts'
+import type { Patience } from '../patience.ts'
 import type { Batch } from './batch.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
+import type { Identities } from './identity.ts'
 import type { CheckedMessage } from './messages.ts'
 import type { OpenSends, Send } from './open-sends.ts'
 import { PartitionQueue, type PartitionResponse } from './partition-queue.ts'
 import type { Partitioner } from './partitioner.ts'
-
-/** Where an idempotent producer gets its id. */
-export interface Identities {
-  readonly transactionalId?: string
-  /** The identity under which new batches for these partitions are written. */
-  writingTo(places: Place[]): Promise<Identity>
-  /** The next sequence number of a partition is not known. A guess could make the leader drop new records as duplicates. */
-  retire(identity: Identity, cause: Error): void
-  /** A send has missed its deadline or exceeded the memory limit. */
-  noteIncomplete?(cause: Error): void
-}
+import { RequestLimit } from './request-limit.ts'
 
 export interface Surroundings {
   readonly cluster: Cluster
@@ -39,11 +33,11 @@ export interface Surroundings {
   readonly isSequential: boolean
 }
 
-/** moldau recognises stock kafkajs by version 7, and may store a write of it that it rejects. This producer retries every
- *  rejected write, so it must use another version. */
-const PRODUCE_VERSION = 8
-const FORGOTTEN = ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']
-const TOO_LARGE = ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE']
+const VERSIONS = { upTo: 8 }
+/** With this version, the leader adds the partition to the transaction (KIP-890). */
+const ADDING_VERSIONS = { from: 12, upTo: 12 }
+/** A leader that has stopped responding closes no connection, and nothing else tells a producer with acks 0. */
+const UNACKNOWLEDGED_METADATA_MS = 5000
 const STORED: number[] = [ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER]
 
 export class Delivery {
@@ -53,6 +47,7 @@ export class Delivery {
   readonly #dispatcher: Dispatcher
   /** By topic and partition. */
   readonly #queues = new Map<string, Map<number, PartitionQueue>>()
+  readonly #limit = new RequestLimit()
   readonly #backoffs = new Shared<number | undefined, void>()
 
   constructor(
@@ -65,6 +60,7 @@ export class Delivery {
     this.#identities = identities
     this.#dispatcher = new Dispatcher({
       isSequential: identities !== undefined || surroundings.isSequential,
+      limit: this.#limit,
       leaderOf: place => surroundings.cluster.leaderOf(place),
       deliver: request => this.#deliver(request)
     })
@@ -98,7 +94,7 @@ export class Delivery {
   }
 
   /** Returns false, and changes nothing, unless the partitioner finds an existing partition for each message. */
-  #repartition(topic: string, { parts, stamp, isInDoubt }: Batch, partitioner: Partitioner): boolean {
+  #repartition(topic: string, batch: Batch, partitioner: Partitioner): boolean {
     const partitions = this.#with.cluster.partitionsOf(topic)
     const choose = (message: CheckedMessage): number => {
       try {
@@ -107,12 +103,11 @@ export class Delivery {
         return partitions.length
       }
     }
-    const open = parts.filter(each => !each.send.hasEnded)
+    const open = batch.parts.filter(each => !each.send.hasEnded && !each.hasFailed)
     const divided = open.map(part => ({ ...part, groups: [...groupedBy(part.messages, choose)] }))
     if (divided.some(({ groups }) => groups.some(([partition]) => partition >= partitions.length))) return false
     // The partition comes back with an undelete, and then knows the sequence numbers of this batch.
-    if (stamp !== undefined && isInDoubt)
-      this.#identities?.retire(stamp.identity, errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+    this.#retireIfInDoubt(batch, errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
     for (const { send, index, groups } of divided) {
       for (const [at, [partition, messages]] of groups.entries())
         this.add({ topic, partition }, send, at === 0 ? index : send.addPart(), messages)
@@ -130,26 +125,32 @@ export class Delivery {
   }
 
   async #deliver(request: Request): Promise<void> {
-    const { entries } = request
+    const { leader = -1, entries } = request
     const { firstSend } = entries[0]!.batch
+    const startMs = this.#sends.nowMs()
+    for (const { queue } of entries) if (!queue.isFailing) queue.progressMs = startMs
     let response: ResponseOf<typeof produce> | undefined
     try {
-      response = await whileSilent(this.#write(request), isWaiting => this.#abortIfMoved(request, isWaiting))
-    } catch (error) {
+      response = await this.#with.cluster.watch(leader, { partitions: entries }, this.#write(request))
+    } catch (thrown) {
+      const error = kafkajsErrorOf(thrown)
       const isShared = entries.some(({ batch }) => batch.parts.some(each => each.send !== firstSend))
-      for (const entry of entries) this.#fail(entry, error as Failure, isShared)
+      for (const entry of entries) this.#fail(entry, error, isShared)
       return
     }
     const results = new Map<PartitionQueue | undefined, PartitionResponse>()
     for (const { name, partitionResponses } of response?.responses ?? []) {
       for (const each of partitionResponses) results.set(this.#queues.get(name)?.get(each.index), each)
     }
+    let hasStored = false
     for (const entry of entries) {
       const result = results.get(entry.queue)
       const code = result?.errorCode ?? (response === undefined ? ErrorCode.NONE : ErrorCode.NETWORK_EXCEPTION)
+      hasStored ||= STORED.includes(code)
       if (STORED.includes(code)) entry.queue.confirm(entry.batch, result)
       else this.#fail(entry, errorOf(code), entry.batch.parts.length > 1)
     }
+    if (hasStored) this.#sends.noteProgress(response?.throttleTimeMs ?? 0)
   }
 
   async #write({ leader, entries, markWritten }: Request): Promise<ResponseOf<typeof produce> | undefined> {
@@ -160,12 +161,14 @@ export class Delivery {
       throw errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     }
     const { acks, timeout: timeoutMs, compression } = first.firstSend.settings
-    const identity = first.stamp?.identity ?? (await this.#identities?.writingTo(entries))
+    failIfAbandoned(entries)
+    const identity = first.identity ?? (await this.#identities?.writingTo(entries))
     if (compression !== 0) await Promise.all(entries.map(each => each.batch.compress()))
     failIfAbandoned(entries)
-    const connection = await cluster.connectionTo(leader, MAIN)
+    const connection = await cluster.connectionTo(leader)
     failIfAbandoned(entries)
-    if (identity !== undefined) for (const { queue, batch } of entries) queue.stamp(batch, identity)
+    if (identity !== undefined)
+      for (const { queue, batch } of entries) queue.stamp(batch, identity, this.#topicIdOf(queue))
     const transactionalId = this.#identities?.transactionalId ?? null
     const topicData = byTopic(entries).map(({ topic: name, partitions }) => ({
       name,
@@ -174,45 +177,67 @@ export class Delivery {
         records: each.batch.seal(transactionalId !== null)
       }))
     }))
-    const options = { maxVersion: PRODUCE_VERSION, expectResponse: acks !== 0 }
-    const response = connection.call(produce, { transactionalId, acks, timeoutMs, topicData }, options)
+    const body = { transactionalId, acks, timeoutMs, topicData }
+    if (acks === 0) {
+      const written = connection.sendOneWay(produce, body, VERSIONS)
+      markWritten()
+      cluster.refreshIfOlder(UNACKNOWLEDGED_METADATA_MS).catch(ignore)
+      return await written
+    }
+    const response = connection.send(produce, body, identity?.transactionVersion === 2 ? ADDING_VERSIONS : VERSIONS)
     markWritten()
-    return await response
+    const bytes = entries.reduce((sum, each) => sum + each.batch.bytes, 0)
+    try {
+      const result = await response
+      if (compression === 0) this.#limit.noteAccepted(bytes)
+      return result
+    } catch (error) {
+      for (const { batch } of entries) if (isLost(error) && ++batch.losses > 1) this.#limit.noteClosed(bytes)
+      throw error
+    }
   }
 
-  async #abortIfMoved({ leader = -1, entries }: Request, isWaiting: () => boolean): Promise<void> {
-    const { cluster } = this.#with
-    const broker = cluster.listedBroker(leader)
-    if (broker === undefined) return
-    await cluster.refreshIfOlder()
-    if (isWaiting() && entries.some(each => cluster.leaderOf(each) !== leader)) broker.connectionPool.cut(MAIN)
+  #topicIdOf({ topic }: Place): string | undefined {
+    return this.#with.cluster.topics.get(topic)?.topicId
   }
 
   /** With `isShared`, the error may be the fault of another send. */
   #fail({ queue, batch }: Entry, error: Failure, isShared: boolean): void {
-    const { stamp } = batch
-    const isForgotten = stamp !== undefined && FORGOTTEN.includes(error.type ?? '')
-    if (isForgotten) this.#identities?.retire(stamp.identity, error)
-    if (isForgotten && this.#identities?.transactionalId === undefined) {
-      // The leader has neither this batch nor the one before it, for example because the topic was created again.
-      batch.stamp = undefined
-      batch.isInDoubt = false
-      Object.assign(error, { retriable: true })
-    }
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
-    batch.isInDoubt ||= batch.stamp !== undefined && (isRetriable(error) || (error.type ?? 'UNKNOWN') === 'UNKNOWN')
-    if (batch.isAbandoned) this.#giveUp(queue, batch, error)
+    batch.isInDoubt ||= batch.stamp !== undefined && isRetriable(error) && !means(error, 'busy')
+    if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
+    else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
     else if (isRetriable(error)) this.#retry(queue, batch, error)
-    else if (isShared && !batch.isIsolated) queue.isolate(batch, TOO_LARGE.includes(error.type ?? ''))
+    else if (isShared && !batch.isIsolated) queue.isolate(batch, means(error, 'too-large'))
     else this.#giveUp(queue, batch, error)
+  }
+
+  /** This leader has neither the batch nor the one before it. If it is outdated, another one may have both, so only a
+   *  batch that is certainly not in the topic gets a new identity. */
+  #afterGap(queue: PartitionQueue, batch: Batch, error: Failure): void {
+    if (batch.whole !== undefined) {
+      queue.reunite(batch.whole)
+      return
+    }
+    const identities = this.#identities!
+    const topicId = this.#topicIdOf(queue)
+    const isNewTopic = topicId !== batch.topicId && topicId !== ZERO_UUID && batch.topicId !== ZERO_UUID
+    identities.retire(batch.stamp!.identity, error)
+    if (identities.transactionalId !== undefined || (batch.isInDoubt && !isNewTopic)) {
+      this.#giveUp(queue, batch, error)
+      return
+    }
+    batch.stamp = undefined
+    batch.isInDoubt = false
+    this.#retry(queue, batch, Object.assign(error, { retriable: true }))
   }
 
   #retry(queue: PartitionQueue, batch: Batch, error: Failure): void {
     const { cluster, patience, logger } = this.#with
     const { topic, partition } = queue
-    if (!queue.isFailing)
+    if (!queue.isFailing && !means(error, 'busy'))
       logger.warn(`A partition has not acknowledged its records: ${error.message}`, { topic, partition })
-    queue.isFailing = true
+    queue.noteFailure(batch)
     this.#sends.noteFailure(error)
     const hasRetriesLeft = (each: Batch): boolean => {
       const last = patience.count(each.failures, error)
@@ -236,10 +261,17 @@ export class Delivery {
     })
   }
 
-  #giveUp({ topic, partition }: Place, { stamp, isInDoubt, parts }: Batch, error: Error): void {
-    if (stamp !== undefined && isInDoubt) this.#identities?.retire(stamp.identity, error)
+  #retireIfInDoubt({ identity, isInDoubt, whole }: Batch, error: Error): void {
+    if (isInDoubt || whole !== undefined) this.#identities?.retire(identity!, error)
+  }
+
+  #giveUp(queue: PartitionQueue, batch: Batch, error: Error): void {
+    const { topic, partition } = queue
+    // The other pieces must keep the identity, and would reuse the sequence numbers of this one.
+    if (batch.isInDoubt && batch.whole !== undefined) queue.markPiecesLost(error)
+    this.#retireIfInDoubt(batch, error)
     this.#with.logger.error(`Failed to send messages: ${error.message}`, { topic, partition })
-    for (const { send } of parts) send.failPart(error)
+    batch.fail(error)
   }
 }
 

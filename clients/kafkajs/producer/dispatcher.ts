@@ -1,11 +1,14 @@
 // Decides when a Produce request starts, and which batches it contains. An idle producer sends immediately. Under load,
 // the limit on requests in flight makes batches grow, without a linger timer.
+
+import { afterIo } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
-import { afterIo } from '../waiting.ts'
 import type { Batch } from './batch.ts'
 import type { PartitionQueue } from './partition-queue.ts'
+import type { RequestLimit } from './request-limit.ts'
 
-const REQUEST_BYTES = 1024 * 1024
+/** For the fields around a batch in a request, without the topic's name. */
+const ENTRY_BYTES = 16
 /** For each broker. */
 const MAX_IN_FLIGHT = 5
 /** With this many sends in flight to a broker, only a full batch starts another request. A request costs a replicated
@@ -28,6 +31,7 @@ export interface Request {
 interface Options {
   /** One batch per partition in flight, so that a retry keeps the order and leaves no gap in the sequence numbers. */
   readonly isSequential: boolean
+  readonly limit: RequestLimit
   leaderOf(place: Place): number | undefined
   /** Never rejects. */
   deliver(request: Request): Promise<void>
@@ -89,18 +93,19 @@ export class Dispatcher {
 
   #take({ leader, due }: Destination): Entry[] {
     const entries: Entry[] = []
+    const maxBytes = this.#options.limit.bytes
     let bytes = 0
     for (const queue of due) {
-      const batch = queue.waiting[0]
       const mayOverlap = !this.#options.isSequential && queue.mayOverlapAt(leader)
-      if (batch === undefined || queue.isBackingOff || (queue.inFlight > 0 && !mayOverlap)) {
+      if (queue.waiting.length === 0 || queue.isBackingOff || (queue.inFlight > 0 && !mayOverlap)) {
         due.delete(queue)
         continue
       }
+      const batch = queue.firstWithin(maxBytes)
       const first = entries[0]?.batch
-      if (first !== undefined && bytes + batch.bytes > REQUEST_BYTES) break
+      if (first !== undefined && bytes + batch.bytes > maxBytes) break
       if (first !== undefined && !mayShareRequest(first, batch)) continue
-      bytes += batch.bytes
+      bytes += batch.bytes + queue.topic.length + ENTRY_BYTES
       due.delete(queue)
       entries.push({ topic: queue.topic, partition: queue.partition, queue, batch: queue.take(leader) })
     }
@@ -152,5 +157,5 @@ function sendCountOf(entries: Entry[]): number {
 
 function mayShareRequest(one: Batch, other: Batch): boolean {
   if (one.isIsolated || other.isIsolated) return false
-  return one.stamp?.identity === other.stamp?.identity && one.hasSettings(other.firstSend.settings)
+  return one.identity === other.identity && one.hasSettings(other.firstSend.settings)
 }

@@ -2,7 +2,7 @@
 import { types } from 'node:util'
 import type { Message } from 'kafkajs'
 import type { RecordContent, RecordField } from '../../../protocol/records/builder.ts'
-import { kafkajs } from '../internals.ts'
+import { kafkajs } from '../hooks/stock.ts'
 
 const RECORD_OVERHEAD_BYTES = 12
 const HEADER_OVERHEAD_BYTES = 3

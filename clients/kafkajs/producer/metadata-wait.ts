@@ -1,8 +1,10 @@
 // The sends that wait for the metadata of their topics. They continue in the order of their calls, and hold up only later
 // sends to the same topics.
+
+import { pauseMsAfter } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
-import type { Failure } from '../internals.ts'
-import { type Failures, pauseMsAfter } from '../waiting.ts'
+import { kafkajsErrorOf } from '../errors.ts'
+import type { Failures } from '../patience.ts'
 import type { Surroundings } from './delivery.ts'
 import type { OpenSends, Send } from './open-sends.ts'
 
@@ -62,10 +64,11 @@ export class MetadataWait {
       try {
         await cluster.learn([topic])
         for (const each of affected()) each.missing = each.missing.filter(other => other !== topic)
-      } catch (error) {
-        this.#sends.noteFailure(error as Failure)
+      } catch (thrown) {
+        const error = kafkajsErrorOf(thrown)
+        this.#sends.noteFailure(error)
         for (const { send, failures } of affected()) {
-          const last = patience.count(failures, error as Failure)
+          const last = patience.count(failures, error)
           if (last !== undefined) send.fail(last)
         }
       }

@@ -1,16 +1,31 @@
 // The sends that have not ended. Each has one deadline, whatever it waits for, and together they have a memory limit.
+// Limits that the application sets are hard. The defaults apply only to a producer that makes no progress.
 import type { RecordMetadata } from 'kafkajs'
-import { type Failure, kafkajs } from '../internals.ts'
+import type { Failure } from '../errors.ts'
+import { kafkajs } from '../hooks/stock.ts'
+import { isMemoryLow } from './free-memory.ts'
 
 /** For the promise and the other objects of a send. */
 const SEND_OVERHEAD_BYTES = 256
 /** Deadlines are checked at least this often, which also ends the timer of a producer that has become idle. */
 const LONGEST_CHECK_MS = 1000
 const SHORTEST_CHECK_MS = 20
+/** The default memory limit applies after this time without an acknowledgement. */
+const STALL_MS = 5000
+/** Beyond the default limit, the free memory is measured after each such amount. */
+const MEASURED_BYTES = 4 * 1024 * 1024
 
 export interface Limits {
   readonly timeoutMs: number
   readonly maxBytes: number
+  readonly isTimeoutHard: boolean
+  readonly isSizeHard: boolean
+}
+
+interface Listener {
+  onRejected(error: unknown): void
+  /** Called after sends have missed their deadlines. */
+  onExpiry(error: Error): void
 }
 
 export interface Settings {
@@ -22,10 +37,13 @@ export interface Settings {
 export class Send {
   readonly id: number
   readonly settings: Settings
-  readonly calledMs = performance.now()
+  /** On the clock of `OpenSends`. */
+  readonly calledMs: number
   readonly outcome: Promise<RecordMetadata[]>
   bytes = 0
   hasEnded = false
+  /** A partition of this send that has failed. While it does, the progress of others does not extend the deadline. */
+  blockedBy: { readonly isFailing: boolean; readonly progressMs: number } | undefined
   readonly #owner: OpenSends
   readonly #results: RecordMetadata[] = []
   #parts = 0
@@ -37,6 +55,7 @@ export class Send {
   constructor(owner: OpenSends, id: number, settings: Settings) {
     this.#owner = owner
     this.id = id
+    this.calledMs = owner.nowMs()
     this.settings = settings
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve
@@ -59,9 +78,12 @@ export class Send {
   #setOpenParts(count: number): void {
     this.#openParts = count
     if (count > 0) return
+    if (this.#error !== undefined) {
+      this.fail(this.#error)
+      return
+    }
     this.#owner.remove(this)
-    if (this.#error === undefined) this.#resolve(this.#results)
-    else this.#reject(this.#error)
+    this.#resolve(this.#results)
   }
 
   /** There is no result with acks 0. */
@@ -76,30 +98,49 @@ export class Send {
   }
 
   fail(error: unknown): void {
+    if (this.hasEnded) return
+    this.#owner.listener.onRejected(this.#error ?? error)
     this.#owner.remove(this)
     this.#reject(this.#error ?? error)
   }
 }
 
 export class OpenSends {
+  readonly listener: Listener
   /** The latest error that was retried, to explain a missed deadline. */
   #lastFailure: { error: Failure; ms: number } | undefined
   readonly #limits: Limits
-  readonly #onExpiry: (error: Error) => void
-  /** In the order of their deadlines. */
+  /** In the order of their calls. */
   readonly #sends = new Set<Send>()
   #bytes = 0
   #nextId = 0
   #timer: NodeJS.Timeout | undefined
+  #checkDueMs = Number.POSITIVE_INFINITY
+  #suspendedMs = 0
+  /** The time of the last acknowledgement, or the end of the pause that its quota has demanded. */
+  #progressMs = 0
+  #busySinceMs = 0
+  #unmeasuredBytes = Number.POSITIVE_INFINITY
+  #isMemoryLow = false
 
-  constructor(limits: Limits, onExpiry: (error: Error) => void) {
+  constructor(limits: Limits, listener: Listener) {
     this.#limits = limits
-    this.#onExpiry = onExpiry
+    this.listener = listener
+  }
+
+  /** Without a hard timeout, this clock stops while the check is overdue: the process is then suspended or blocked. */
+  nowMs(): number {
+    if (this.#limits.isTimeoutHard) return performance.now()
+    return Math.min(performance.now() - this.#suspendedMs, this.#checkDueMs)
+  }
+
+  noteProgress(throttleMs: number): void {
+    this.#progressMs = Math.max(this.#progressMs, this.nowMs() + throttleMs)
   }
 
   add(settings: Settings): Send {
     const send = new Send(this, this.#nextId++, settings)
-    this.#sends.add(send)
+    if (this.#sends.add(send).size === 1) this.#busySinceMs = send.calledMs
     if (this.#timer === undefined) this.#checkIn(this.#limits.timeoutMs)
     return send
   }
@@ -108,7 +149,7 @@ export class OpenSends {
   reserve(send: Send, messageBytes: number): Error | undefined {
     const bytes = messageBytes + SEND_OVERHEAD_BYTES
     const { maxBytes } = this.#limits
-    if (this.#bytes > 0 && this.#bytes + bytes > maxBytes) {
+    if (this.#bytes > 0 && this.#bytes + bytes > maxBytes && !this.#mayExceedLimit(send, bytes)) {
       return new kafkajs.KafkaJSError(
         `The producer's buffer is full: ${this.#bytes} bytes wait for acknowledgement, and maxBufferedBytes is ${maxBytes}. Nothing of this send was written`
       )
@@ -118,43 +159,63 @@ export class OpenSends {
     return undefined
   }
 
+  #mayExceedLimit({ calledMs }: Send, bytes: number): boolean {
+    const stalledMs = Math.min(calledMs, this.#checkDueMs) - Math.max(this.#progressMs, this.#busySinceMs)
+    if (this.#limits.isSizeHard || stalledMs > STALL_MS) return false
+    this.#unmeasuredBytes += bytes
+    if (this.#unmeasuredBytes >= MEASURED_BYTES) {
+      this.#unmeasuredBytes = 0
+      this.#isMemoryLow = isMemoryLow(this.#bytes + bytes)
+    }
+    return !this.#isMemoryLow
+  }
+
   remove(send: Send): void {
     if (this.#sends.delete(send)) this.#bytes -= send.bytes
     send.hasEnded = true
   }
 
   noteFailure(error: Failure): void {
-    this.#lastFailure = { error, ms: performance.now() }
+    this.#lastFailure = { error, ms: this.nowMs() }
   }
 
   /** Resolves when the sends that were called until now have ended. */
-  async idle(): Promise<PromiseSettledResult<unknown>[]> {
-    const outcomes = await Promise.allSettled(Array.from(this.#sends, each => each.outcome))
-    if (this.#sends.size === 0) {
-      clearTimeout(this.#timer)
-      this.#timer = undefined
-    }
-    return outcomes
+  async idle(): Promise<void> {
+    await Promise.allSettled(Array.from(this.#sends, each => each.outcome))
+    if (this.#sends.size === 0) this.#endTimer()
   }
 
   #checkIn(ms: number): void {
-    this.#timer = setTimeout(() => this.#expire(), Math.min(Math.max(ms, SHORTEST_CHECK_MS), LONGEST_CHECK_MS))
+    const boundedMs = Math.min(Math.max(ms, SHORTEST_CHECK_MS), LONGEST_CHECK_MS)
+    this.#checkDueMs = this.nowMs() + boundedMs
+    this.#timer = setTimeout(() => this.#expire(), boundedMs)
+  }
+
+  #endTimer(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#suspendedMs = performance.now() - this.nowMs()
+    this.#checkDueMs = Number.POSITIVE_INFINITY
   }
 
   #expire(): void {
-    this.#timer = undefined
-    const nowMs = performance.now()
+    this.#endTimer()
+    const { timeoutMs, isTimeoutHard } = this.#limits
+    const expiredMs = this.nowMs() - timeoutMs
+    let nextMs = LONGEST_CHECK_MS
     let error: Error | undefined
     for (const send of this.#sends) {
-      const leftMs = send.calledMs + this.#limits.timeoutMs - nowMs
-      if (leftMs > 0) {
-        this.#checkIn(Math.ceil(leftMs))
+      if (send.calledMs > expiredMs) {
+        if (isTimeoutHard) nextMs = Math.ceil(send.calledMs - expiredMs)
         break
       }
+      const progressMs = send.blockedBy?.isFailing ? send.blockedBy.progressMs : this.#progressMs
+      if (!isTimeoutHard && progressMs > expiredMs) continue
       error ??= this.#timeoutOf(send)
       send.fail(error)
     }
-    if (error !== undefined) this.#onExpiry(error)
+    if (this.#sends.size > 0) this.#checkIn(nextMs)
+    if (error !== undefined) this.listener.onExpiry(error)
   }
 
   /** Of the class with which kafkajs ends a send in an outage, so that applications treat both alike. */

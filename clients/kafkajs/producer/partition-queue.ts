@@ -3,8 +3,8 @@ import type { produce } from '../../../protocol/messages/produce.ts'
 import { sequenceAfter } from '../../../protocol/records/batch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Place } from '../by-topic.ts'
-import type { Identity } from '../internals.ts'
 import { Batch, type Stamp } from './batch.ts'
+import type { Identity } from './identity.ts'
 import { bytesOf, type CheckedMessage } from './messages.ts'
 import type { Send } from './open-sends.ts'
 
@@ -25,6 +25,8 @@ export class PartitionQueue implements Place {
   isBackingOff = false
   /** True from a failure until a success. */
   isFailing = false
+  /** When the last request began that did not follow a failure. */
+  progressMs = 0
   #sharedBytes = SHARED_BYTES
   /** The size of the last batch predicts that of the next, which saves growing its buffer. */
   #lastBytes = 0
@@ -49,6 +51,7 @@ export class PartitionQueue implements Place {
     }
     batch.append(send, index, messages)
     this.#lastBytes = batch.bytes
+    if (this.isFailing) send.blockedBy = this
   }
 
   #mayShare(batch: Batch, send: Send, bytes: number): boolean {
@@ -63,6 +66,22 @@ export class PartitionQueue implements Place {
   /** Whether another batch may be sent before those in flight are acknowledged. It would overtake their retries. */
   mayOverlapAt(leader: number | undefined): boolean {
     return !this.isFailing && !this.#mayBeTooLarge && this.leader === leader
+  }
+
+  noteFailure(batch: Batch): void {
+    for (const { parts } of this.isFailing ? [batch] : [batch, ...this.waiting]) {
+      for (const { send } of parts) send.blockedBy = this
+    }
+    this.isFailing = true
+  }
+
+  /** The first waiting batch, which is divided while it combines sends beyond `maxBytes`. */
+  firstWithin(maxBytes: number): Batch {
+    for (;;) {
+      const batch = this.waiting[0]!
+      if (batch.bytes <= maxBytes || batch.parts.length === 1 || batch.isIsolated) return batch
+      this.waiting.splice(0, 1, ...batch.split(Math.ceil(batch.parts.length / 2)))
+    }
   }
 
   take(leader: number | undefined): Batch {
@@ -82,28 +101,51 @@ export class PartitionQueue implements Place {
   /** Gives each send of a rejected batch its own request, so that only the one at fault fails. */
   isolate(batch: Batch, isTooLarge: boolean): void {
     if (isTooLarge) this.#sharedBytes = Math.min(this.#sharedBytes, batch.bytes / 2)
-    const singles = batch.isInDoubt ? [batch] : batch.split()
+    const singles = batch.parts.length === 1 ? [batch] : batch.split(1)
     for (const each of singles) each.isIsolated = true
     this.putBack(...singles)
   }
 
-  stamp(batch: Batch, identity: Identity): void {
-    batch.stamp ??= this.#next?.identity === identity ? this.#next : { identity, sequence: 0 }
+  /** The leader has refused the sequence number of a piece, so it may have the whole batch. It recognises only that. */
+  reunite(whole: Batch): void {
+    const isPiece = (batch: Batch): boolean =>
+      batch.whole === whole || (batch.whole !== undefined && isPiece(batch.whole))
+    this.waiting = this.waiting.filter(each => !isPiece(each))
+    whole.isIsolated = true
+    this.putBack(whole)
+  }
+
+  /** Fails the waiting pieces of a batch that is in doubt. They are dropped when their turn comes. */
+  markPiecesLost(error: Error): void {
+    for (const each of this.waiting) if (each.whole !== undefined) each.fail(error)
+  }
+
+  stamp(batch: Batch, identity: Identity, topicId: string | undefined): void {
+    if (batch.stamp !== undefined) return
+    batch.topicId = topicId
+    batch.stamp = this.#next?.identity === identity ? this.#next : { identity, sequence: 0 }
   }
 
   /** There is no response with acks 0. */
-  confirm({ parts, stamp, recordCount, bytes }: Batch, response: PartitionResponse | undefined): void {
+  confirm({ parts, stamp, recordCount, bytes, whole }: Batch, response: PartitionResponse | undefined): void {
     const { topic: topicName, partition } = this
     const logAppendTime = String(response?.logAppendTimeMs)
     const logStartOffset = String(response?.logStartOffset)
     let offset = response?.baseOffset ?? -1
-    for (const { send, index, count } of parts) {
+    for (const { send, index, count, hasFailed } of parts) {
       const baseOffset = String(offset)
-      send.confirmPart(
-        index,
-        response && { topicName, partition, errorCode: 0, baseOffset, logAppendTime, logStartOffset }
-      )
+      if (!hasFailed)
+        send.confirmPart(
+          index,
+          response && { topicName, partition, errorCode: 0, baseOffset, logAppendTime, logStartOffset }
+        )
       if (offset >= 0) offset += count
+    }
+    if (this.isFailing || whole !== undefined) {
+      for (const each of this.waiting) {
+        each.failures.count = 0
+        each.whole = undefined
+      }
     }
     this.isFailing = false
     this.#acceptedBytes = Math.max(this.#acceptedBytes, bytes)

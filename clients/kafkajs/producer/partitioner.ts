@@ -2,7 +2,7 @@
 // and copies the list of partitions for each message.
 import type { ICustomPartitioner, PartitionMetadata } from 'kafkajs'
 import { partitionOfKey } from '../../remote/partitioner.ts'
-import { kafkajs } from '../internals.ts'
+import { kafkajs } from '../hooks/stock.ts'
 import type { CheckedMessage } from './messages.ts'
 
 export type Partitioner = (topic: string, partitions: PartitionMetadata[], message: CheckedMessage) => number

@@ -1,12 +1,13 @@
 // kafkajs's producer, with the sends and transactions of this folder.
 import type { Logger, Producer, ProducerConfig } from 'kafkajs'
-import type { Cluster } from '../cluster/cluster.ts'
-import { type Identity, plainProducer } from '../internals.ts'
+import { ignore } from '../../cluster/waiting.ts'
+import type { Cluster } from '../cluster.ts'
+import { plainProducer } from '../hooks/internals.ts'
 import { checkPositive } from '../option-checks.ts'
 import type { ProducerOptions } from '../options.ts'
+import { Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
-import { ignore, Patience, Shared } from '../waiting.ts'
-import type { Identities } from './delivery.ts'
+import { renewedIdentities } from './identity.ts'
 import { partitionerOf } from './partitioner.ts'
 import { Sender } from './sender.ts'
 import { Transactions } from './transactions.ts'
@@ -23,7 +24,9 @@ export function createProducer(
   const partitioner = partitionerOf(options.createPartitioner)
   const patience = new Patience(options.retry, options.deliveryTimeout)
   const limits = {
-    timeoutMs: options.deliveryTimeout ?? Math.max(patience.limitMs, cluster.requestTimeoutMs) + LAST_ATTEMPT_MS,
+    timeoutMs: options.deliveryTimeout ?? Math.max(patience.limitMs, cluster.options.requestTimeout) + LAST_ATTEMPT_MS,
+    isTimeoutHard: options.deliveryTimeout !== undefined,
+    isSizeHard: options.maxBufferedBytes !== undefined,
     maxBytes: options.maxBufferedBytes ?? MAX_BUFFERED_BYTES
   }
   let status = 'disconnected'
@@ -31,14 +34,16 @@ export function createProducer(
     patience.setEnding(false)
     await cluster.connect()
     status = 'connected'
+    if (transactions) cluster.siblings.producers.add(transactions)
     if (identities) await patience.repeat(() => identities.writingTo([]))
   }
   const disconnect = async (): Promise<void> => {
     status = 'disconnecting'
     patience.setEnding(true)
-    await Promise.all([sender.idle(), transactions?.sender.idle()])
+    if (transactions) cluster.siblings.producers.delete(transactions)
+    await Promise.all([sender.idle(), transactions?.idle()])
     await cluster.disconnect()
-    transactions?.closeCoordinators()
+    transactions?.close()
     status = 'disconnected'
   }
   // kafkajs's producer checks the settings and emits the events. It sends nothing, so it gets no producer id.
@@ -62,22 +67,4 @@ export function createProducer(
     : undefined
   const transaction = transactions === undefined ? plain.transaction : () => transactions.begin()
   return { ...plain, send: sender.send, sendBatch: sender.sendBatch, transaction }
-}
-
-/** Outside of transactions, any broker gives a new id, and its sequences begin at 0. */
-function renewedIdentities(cluster: Cluster): Identities {
-  const renewal = new Shared<null, Identity>()
-  let current: Identity | undefined
-  const renew = async (): Promise<Identity> => {
-    const response = await cluster.askAny(each => each.initProducerId({ transactionTimeout: 60_000 }))
-    const { producerId, producerEpoch } = response as { producerId: string; producerEpoch: number }
-    current = { getProducerId: () => producerId, getProducerEpoch: () => producerEpoch }
-    return current
-  }
-  return {
-    writingTo: async () => current ?? renewal.run(null, renew),
-    retire(identity) {
-      if (identity === current) current = undefined
-    }
-  }
 }

@@ -2,10 +2,13 @@
 // retry, which loses some records without a key and duplicates others.
 import type { Producer, ProducerBatch, RecordMetadata, TopicMessages } from 'kafkajs'
 import { groupedBy } from '../../../protocol/grouped.ts'
+import { ignore } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
-import { kafkajs, plainSender } from '../internals.ts'
-import { ignore } from '../waiting.ts'
-import { Delivery, type Identities, type Surroundings } from './delivery.ts'
+import { kafkajsErrorOf } from '../errors.ts'
+import { plainSender } from '../hooks/internals.ts'
+import { kafkajs } from '../hooks/stock.ts'
+import { Delivery, type Surroundings } from './delivery.ts'
+import type { Identities } from './identity.ts'
 import { bytesOf, type CheckedMessage, checkMessage } from './messages.ts'
 import { MetadataWait } from './metadata-wait.ts'
 import { type Limits, OpenSends, type Send, type Settings } from './open-sends.ts'
@@ -36,10 +39,12 @@ export class Sender {
   constructor(options: SenderOptions, identities?: Identities) {
     this.#options = options
     this.#identities = identities
-    this.#sends = new OpenSends(options.limits, error => {
-      identities?.noteIncomplete?.(error)
-      this.#delivery.dropAbandoned(error)
-      this.#metadataWait.release()
+    this.#sends = new OpenSends(options.limits, {
+      onRejected: error => identities?.noteRejected?.(kafkajsErrorOf(error)),
+      onExpiry: error => {
+        this.#delivery.dropAbandoned(error)
+        this.#metadataWait.release()
+      }
     })
     this.#delivery = new Delivery(options, this.#sends, identities)
     this.#metadataWait = new MetadataWait(options, this.#sends)
@@ -52,7 +57,7 @@ export class Sender {
   readonly sendBatch: Producer['sendBatch'] = batch => this.#start(batch ?? {}, batch && (batch.topicMessages ?? []))
 
   /** Resolves when the sends that were called until now have ended. */
-  idle(): Promise<PromiseSettledResult<unknown>[]> {
+  idle(): Promise<void> {
     return this.#sends.idle()
   }
 
@@ -85,10 +90,8 @@ export class Sender {
       mustWait ||= this.#metadataWait.isNeededFor(topic)
     }
     const overflow = this.#sends.reserve(send, bytes)
-    if (overflow !== undefined) {
-      this.#identities?.noteIncomplete?.(overflow)
-      send.fail(overflow)
-    } else if (mustWait) this.#enqueueLater(send, contents)
+    if (overflow !== undefined) send.fail(overflow)
+    else if (mustWait) this.#enqueueLater(send, contents)
     else this.#enqueue(send, contents)
   }
 

@@ -1,131 +1,214 @@
-// The transactions of one producer. kafkajs keeps their state; their requests follow the coordinators, and a transaction
-// ends only after its sends.
+// Runs the transactions of one producer by the rules of transaction-state.ts. A transaction ends only after all its calls.
+import assert from 'node:assert'
 import type { Transaction } from 'kafkajs'
-import { byTopic, flatten, type Place } from '../by-topic.ts'
-import { Coordinator } from '../cluster/coordinator.ts'
-import {
-  type CoordinatorKey,
-  createIdentity,
-  type Identity,
-  kafkajs,
-  type TransactionalIdentity
-} from '../internals.ts'
-import { Shared } from '../waiting.ts'
-import type { Identities } from './delivery.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { ignore, Shared } from '../../cluster/waiting.ts'
+import type { Place } from '../by-topic.ts'
+import { flatten, keyOf } from '../by-topic.ts'
+import type { Cluster } from '../cluster.ts'
+import type { Failure } from '../errors.ts'
+import { errorOf, means } from '../errors.ts'
+import { kafkajs } from '../hooks/stock.ts'
+import { oldestFirst } from '../siblings.ts'
+import type { Identities, Identity } from './identity.ts'
 import { Sender, type SenderOptions } from './sender.ts'
-
-type Options = SenderOptions & { transactionalId: string; transactionTimeout: number | undefined }
+import { type RequestOptions, TransactionRequests } from './transaction-requests.ts'
+import { type Event, INITIAL, isNothingToAbort, mayWrite, type State, step } from './transaction-state.ts'
 
 const refusal = (message: string): Error => new kafkajs.KafkaJSNonRetriableError(message)
 
 export class Transactions implements Identities {
   readonly transactionalId: string
-  readonly sender: Sender
-  readonly #options: Options
-  readonly #coordinators = new Map<string, Coordinator>()
-  readonly #starting = new Shared<null, TransactionalIdentity>()
-  #identity: TransactionalIdentity | undefined
-  /** Why it is not known what the open transaction contains. */
-  #doubt: Error | undefined
+  readonly #sender: Sender
+  readonly #cluster: Cluster
+  readonly #requests: TransactionRequests
+  readonly #preparing = new Shared<null, void>()
+  /** Without KIP-890, the partitions of the current transaction. */
+  readonly #added = new Set<string>()
   #adding: { places: Place[]; done: Promise<void> } | undefined
+  /** The end of the last request to a coordinator. They are sent one at a time, in the order of their calls. */
+  #last: Promise<unknown> = Promise.resolve()
+  #closing: Promise<unknown> | undefined
+  #current: Transaction | undefined
+  #state: State = INITIAL
 
-  constructor(options: Options) {
+  constructor(options: SenderOptions & RequestOptions) {
     this.transactionalId = options.transactionalId
-    this.#options = options
-    this.sender = new Sender(options, this)
+    this.#cluster = options.cluster
+    this.#sender = new Sender(options, this)
+    this.#requests = new TransactionRequests(options, () => this.#step({ kind: 'doubted' }))
+  }
+
+  #step(event: Event): void {
+    this.#state = step(this.#state, event)
+  }
+
+  /** Resolves when the sends have ended, and a commit or abort that is under way. */
+  async idle(): Promise<void> {
+    await Promise.all([this.#sender.idle(), this.#closing])
+  }
+
+  /** Ends the retries for sends that have missed their deadlines. */
+  close(): void {
+    this.#requests.close()
+  }
+
+  /** Fences the previous instance, and aborts the transaction that it has left open. */
+  async initialize(): Promise<void> {
+    if (this.#state.phase === 'idle') await this.#preparing.run(null, () => this.#prepare())
+  }
+
+  async #prepare(): Promise<void> {
+    this.#failIfFenced()
+    if (this.#state.due === 'abort') await this.#end(false)
+    if (this.#state.due !== 'init') return
+    const identity = await this.#requests.init(this.#state.identity).catch(this.#noteFencing)
+    this.#step({ kind: 'initialized', identity })
+  }
+
+  async begin(): Promise<Transaction> {
+    await this.#closing
+    await this.initialize()
+    // Applications compare the texts of these refusals, so they are kafkajs's.
+    if (this.#state.phase !== 'idle') {
+      throw refusal(
+        'There is already an ongoing transaction for this producer. Please end the transaction before beginning another.'
+      )
+    }
+    this.#step({ kind: 'begun' })
+    this.#added.clear()
+    const isActive = (): boolean => this.#current === transaction && this.#state.phase === 'open'
+    const whileOpen =
+      <A extends unknown[], R>(action: (...values: A) => Promise<R>) =>
+      (...values: A): Promise<R> =>
+        isActive() ? action(...values) : Promise.reject(refusal('Cannot continue to use transaction once ended'))
+    const closing = (committed: boolean) => async (): Promise<void> => {
+      const closed = this.#close(committed)
+      this.#closing = closed.catch(ignore)
+      await closed
+    }
+    const transaction: Transaction = {
+      isActive,
+      send: whileOpen(this.#sender.send),
+      sendBatch: whileOpen(this.#sender.sendBatch),
+      sendOffsets: whileOpen(this.#sendOffsets),
+      commit: whileOpen(closing(true)),
+      abort: whileOpen(closing(false))
+    }
+    this.#current = transaction
+    return transaction
   }
 
   /** The partitions of all leaders are added in one request, because a coordinator refuses a second one meanwhile. */
   async writingTo(places: Place[]): Promise<Identity> {
-    this.#refuseInDoubt()
-    const identity = this.#identity
-    if (identity === undefined) throw refusal('The transaction was aborted')
-    const add = (): Promise<void> => {
-      const topics = byTopic(this.#adding!.places)
+    const identity = this.#write()
+    const missing = identity.transactionVersion === 2 ? [] : places.filter(each => !this.#added.has(keyOf(each)))
+    if (missing.length === 0) return identity
+    const add = async (): Promise<void> => {
+      const all = this.#adding!.places
       this.#adding = undefined
-      return identity.addPartitionsToTransaction(topics)
+      await this.#requests.addPartitions(this.#write(), all).catch(this.#noteFencing)
+      for (const each of all) this.#added.add(keyOf(each))
     }
-    this.#adding ??= { places: [], done: Promise.resolve().then(add) }
-    this.#adding.places.push(...places)
+    this.#adding ??= { places: [], done: this.#inOrder(add) }
+    this.#adding.places.push(...missing)
     await this.#adding.done
     return identity
   }
 
   retire(identity: Identity, cause: Error): void {
-    if (identity === this.#identity) this.noteIncomplete(cause)
+    if (identity === this.#state.identity) this.noteRejected(cause)
   }
 
-  noteIncomplete(cause: Error): void {
-    this.#doubt ??= cause
+  noteRejected(error: Error): void {
+    this.#step({ kind: 'failed', error })
   }
 
-  #refuseInDoubt(): void {
-    if (this.#doubt) throw refusal(`The transaction must be aborted, because a send failed: ${this.#doubt.message}`)
-  }
-
-  #coordinatorOf(key: CoordinatorKey): object {
-    const name = `${key.coordinatorType} ${key.groupId}`
-    const { cluster, patience } = this.#options
-    const coordinator = this.#coordinators.get(name) ?? new Coordinator(cluster, key, patience)
-    this.#coordinators.set(name, coordinator)
-    return coordinator.methods('initProducerId', 'addPartitionsToTxn', 'addOffsetsToTxn', 'txnOffsetCommit', 'endTxn')
-  }
-
-  /** Ends the retries for sends that have missed their deadlines. */
-  closeCoordinators(): void {
-    for (const each of this.#coordinators.values()) each.close()
-    this.#coordinators.clear()
-  }
-
-  async #newIdentity(): Promise<TransactionalIdentity> {
-    const cluster = {
-      refreshMetadataIfNecessary: () => this.#options.cluster.refreshMetadataIfNecessary(),
-      findGroupCoordinator: (key: CoordinatorKey) => this.#coordinatorOf(key)
-    }
-    const identity = createIdentity({ ...this.#options, cluster, transactional: true })
-    await identity.initProducerId()
-    return identity
-  }
-
-  async begin(): Promise<Transaction> {
-    this.#identity ??= await this.#starting.run(null, () => this.#newIdentity())
-    const identity = this.#identity
-    // Applications compare the texts of these refusals, so they are kafkajs's.
-    if (identity.isInTransaction()) {
-      throw refusal(
-        'There is already an ongoing transaction for this producer. Please end the transaction before beginning another.'
-      )
-    }
-    identity.beginTransaction()
-    let isOpen = true
-    const whileOpen =
-      <A extends unknown[], R>(action: (...values: A) => Promise<R>) =>
-      (...values: A): Promise<R> =>
-        isOpen ? action(...values) : Promise.reject(refusal('Cannot continue to use transaction once ended'))
-    return {
-      isActive: () => isOpen,
-      send: whileOpen(this.sender.send),
-      sendBatch: whileOpen(this.sender.sendBatch),
-      sendOffsets: whileOpen(async offsets => {
-        await identity.sendOffsets(offsets)
-        const groupId = offsets.consumerGroupId
-        for (const each of flatten(offsets.topics)) this.#options.cluster.markOffsetAsCommitted({ groupId, ...each })
-      }),
-      commit: whileOpen(async () => {
-        isOpen = false
-        for (const each of await this.sender.idle()) if (each.status === 'rejected') this.#doubt ??= each.reason
-        isOpen = this.#doubt !== undefined
-        this.#refuseInDoubt()
-        await identity.commit()
-      }),
-      abort: whileOpen(async () => {
-        isOpen = false
-        await this.sender.idle()
-        await identity.abort()
-        // A new epoch starts all sequences again, and shuts out a batch that is still on its way.
-        if (this.#doubt !== undefined) this.#identity = undefined
-        this.#doubt = undefined
+  readonly #sendOffsets: Transaction['sendOffsets'] = async given => {
+    const send = this.#offsetSenderOf(given)
+    await this.#inOrder(() =>
+      send().catch(error => {
+        this.noteRejected(error)
+        throw error
       })
+    )
+  }
+
+  /** The arguments and the member are taken at the call, because both can change while the request waits. */
+  #offsetSenderOf(given: Parameters<Transaction['sendOffsets']>[0]): () => Promise<void> {
+    try {
+      const { consumerGroupId: groupId, topics } = given
+      assert(groupId && topics, 'sendOffsets() needs consumerGroupId and topics')
+      const offsets = flatten(topics).map(each => {
+        const claim = this.#cluster.siblings.claimOf(groupId, each)
+        return { ...each, claim, leaderEpoch: claim?.epochBefore(Number(each.offset)) ?? -1 }
+      })
+      const member = oldestFirst(offsets.flatMap(each => each.claim ?? []))[0]?.member
+      return async () => {
+        if (offsets.length === 0) return
+        const identity = this.#write()
+        if (identity.transactionVersion === 1) await this.#requests.addGroup(identity, groupId).catch(this.#noteFencing)
+        await this.#requests.commitOffsets(identity, groupId, member, offsets)
+        for (const { topic, partition, offset } of offsets)
+          this.#cluster.markOffsetAsCommitted({ groupId, topic, partition, offset })
+      }
+    } catch (error) {
+      return () => Promise.reject(error)
     }
+  }
+
+  async #close(committed: boolean): Promise<void> {
+    this.#step({ kind: 'closing' })
+    await this.#sender.idle()
+    await this.#last
+    if (committed && this.#state.failure !== undefined) {
+      this.#step({ kind: 'commit-refused' })
+      throw this.#whyNotWritable()
+    }
+    try {
+      this.#failIfFenced()
+      if (this.#state.hasWritten) await this.#end(committed)
+    } finally {
+      this.#step({ kind: 'closed' })
+    }
+  }
+
+  async #end(committed: boolean): Promise<void> {
+    const next = await this.#requests.end(this.#state.identity!, committed).catch((error: Failure) => {
+      this.#step({ kind: 'doubted' })
+      return !committed && isNothingToAbort(error.code) ? undefined : this.#noteFencing(error)
+    })
+    this.#step({ kind: 'ended', next })
+  }
+
+  #inOrder(work: () => Promise<void>): Promise<void> {
+    const done = this.#last.then(work)
+    this.#last = done.catch(ignore)
+    return done
+  }
+
+  #write(): Identity {
+    this.#failIfFenced()
+    if (!mayWrite(this.#state)) throw this.#whyNotWritable()
+    this.#step({ kind: 'writing' })
+    return this.#state.identity!
+  }
+
+  #whyNotWritable(): Error {
+    const { failure: cause } = this.#state
+    if (cause === undefined) return refusal('The transaction was aborted')
+    // Applications recognise a successor by this error, whichever call reports it.
+    if (means(cause, 'fenced')) return cause
+    return Object.assign(refusal(`The transaction must be aborted, because a send failed: ${cause.message}`), { cause })
+  }
+
+  #failIfFenced(): void {
+    if (this.#state.isFenced) throw errorOf(ErrorCode.PRODUCER_FENCED)
+  }
+
+  /** Only for the errors of the transaction's coordinator. Others also reject an epoch that a timeout has ended. */
+  readonly #noteFencing = (error: Failure): never => {
+    if (means(error, 'fenced') && this.#state.identity !== undefined) this.#step({ kind: 'fenced' })
+    throw error
   }
 }

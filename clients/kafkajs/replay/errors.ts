@@ -2,7 +2,7 @@
 import { andMore } from '../../../protocol/listing.ts'
 import type { DeletedRange } from '../../ranges.ts'
 import type { Place } from '../by-topic.ts'
-import { kafkajs } from '../internals.ts'
+import { kafkajs } from '../hooks/stock.ts'
 import type { MissingRange } from '../replay-types.ts'
 
 const LISTED_MAX = 5
@@ -39,4 +39,9 @@ export function missingError(ranges: readonly DeletedRange[]): Error {
 export function beyondEndError(place: Place, offset: number, end: number): Error {
   const message = `The offset ${offset} is beyond the end of ${nameOf(place)}, which is ${end}`
   return replayError('ERR_REPLAY_LOG_CHANGED', `${message}. The log may have been truncated or replaced`)
+}
+
+export function truncatedError(place: Place, offset: number, truncatedAt: number): Error {
+  const message = `The log of ${nameOf(place)} was truncated at offset ${truncatedAt}, after it was read up to ${offset}`
+  return replayError('ERR_REPLAY_LOG_CHANGED', message)
 }

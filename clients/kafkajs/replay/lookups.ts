@@ -2,18 +2,17 @@
 import type { RetryOptions } from 'kafkajs'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { metadata } from '../../../protocol/messages/metadata.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { askForMetadata } from '../../cluster/cluster.ts'
+import { mayPass } from '../../cluster/errors.ts'
 import { keyOf, type Place } from '../by-topic.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { MAIN } from '../cluster/connections.ts'
+import type { Cluster } from '../cluster.ts'
+import { errorOf } from '../errors.ts'
 import { listOffsets } from '../fetch/list-offsets.ts'
-import { errorOf, type Failure, kafkajs } from '../internals.ts'
-import { Patience } from '../waiting.ts'
+import { kafkajs } from '../hooks/stock.ts'
+import { Patience } from '../patience.ts'
 import { listOf, nameOf } from './errors.ts'
 
-/** Versions from 10 on have topic ids (KIP-516). */
-const METADATA_VERSION = 12
 /** About a second, for a topic that the responding broker has not learned of yet. */
 const NEW_TOPIC_ATTEMPTS = 10
 
@@ -34,7 +33,7 @@ export class Lookups {
         await this.#cluster.learn(topics)
       } catch (error) {
         const refusal = this.refusalOf(topics)
-        const isFinal = refusal !== undefined && (!(error as Failure).retriable || ++failures >= NEW_TOPIC_ATTEMPTS)
+        const isFinal = refusal !== undefined && (!mayPass(error) || ++failures >= NEW_TOPIC_ATTEMPTS)
         throw isFinal ? refusal : error
       }
       return await this.topicIds(topics)
@@ -55,10 +54,8 @@ export class Lookups {
 
   /** One attempt. Brokers before Apache Kafka 2.8 have no ids. */
   topicIds(names: string[]): Promise<Map<string, string>> {
-    return this.#cluster.askAny(async ({ connectionPool }) => {
-      const connection = await connectionPool.authenticated(MAIN)
-      const request = { topics: names.map(name => ({ name })), allowAutoTopicCreation: false }
-      const { topics } = (await connection.call(metadata, request, { maxVersion: METADATA_VERSION }))!
+    return this.#cluster.brokers.askAny(async connection => {
+      const { topics } = await askForMetadata(connection, names)
       return new Map(topics.filter(each => each.topicId !== ZERO_UUID).map(each => [each.name!, each.topicId]))
     })
   }

@@ -2,7 +2,7 @@
 import { types } from 'node:util'
 import { type Place as Limit, type RangeRequest, type Times, timesOf } from '../../ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
-import { kafkajs } from '../internals.ts'
+import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
 import type { ReplayOptions, ReplayPosition } from '../replay-types.ts'
 import { startFor } from './coverage.ts'

@@ -2,18 +2,18 @@
 import type { Logger, RetryOptions } from 'kafkajs'
 import { EARLIEST, LATEST, READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
+import { afterIo, ignore, Latch, pauseMsAfter } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import type { DeletedRange, OffsetRange } from '../../ranges.ts'
 import { keyOf } from '../by-topic.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { Fetcher } from '../fetch/fetcher.ts'
 import type { PartitionBuffer } from '../fetch/partition-buffer.ts'
 import { LONGEST_WAIT_MS } from '../fetch/plan.ts'
-import type { Emitter } from '../internals.ts'
+import type { Emitter } from '../hooks/internals.ts'
 import type { MissingRange } from '../replay-types.ts'
-import { afterIo, ignore, Latch, pauseMsAfter } from '../waiting.ts'
 import { ArrivalOrder } from './arrival-order.ts'
-import { beyondEndError, listOf, missingError, missingOf, nameOf, replayError } from './errors.ts'
+import { beyondEndError, listOf, missingError, missingOf, nameOf, replayError, truncatedError } from './errors.ts'
 import { Lookups } from './lookups.ts'
 import type { Order, OrderOwner, Turn } from './order.ts'
 import { PartitionReader } from './partition-reader.ts'
@@ -205,12 +205,13 @@ export class Source implements OrderOwner {
     const { buffer } = reader
     const failure = buffer.failure!
     const offset = buffer.fetchOffset!
+    if (failure.truncatedAt !== undefined) throw truncatedError(buffer, offset, failure.truncatedAt)
     const isOutOfRange = failure.type === 'OFFSET_OUT_OF_RANGE'
     const start = isOutOfRange ? await this.#startOf(buffer, offset) : offset
     if (start > offset) {
       const to = Math.min(start, reader.to, offset + GAP_MAX)
       this.#skip([{ topic: buffer.topic, partition: buffer.partition, from: offset, to, certain: true }])
-      buffer.append(emptyBatch(offset, to, 0), null)
+      buffer.append(emptyBatch(offset, to, -1), null)
     } else {
       const earlier = this.#failures.get(reader)
       const count = earlier?.offset === offset ? earlier.count + 1 : 1
@@ -243,6 +244,6 @@ export class Source implements OrderOwner {
     clearInterval(this.#timer)
     this.#fetcher?.close()
     this.#fetched.open()
-    await this.#parts.cluster.close()
+    this.#parts.cluster.close()
   }
 }

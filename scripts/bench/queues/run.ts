@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import stock, { type Message } from 'kafkajs'
 import { Kafka } from '../../../clients/kafkajs/index.ts'
-import { Latch } from '../../../clients/kafkajs/waiting.ts'
+import { Latch } from '../../../clients/cluster/waiting.ts'
 import { pause } from '../../../clients/pause.ts'
 import { queue } from '../../../clients/queue/index.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'

@@ -28,6 +28,10 @@ export class AssignedPartition implements Place {
     this.buffer = new PartitionBuffer(place)
   }
 
+  at(offset: number): Place & { offset: number } {
+    return { topic: this.topic, partition: this.partition, offset }
+  }
+
   get isOutOfRange(): boolean {
     return this.buffer.chunks.length === 0 && this.buffer.failure?.type === 'OFFSET_OUT_OF_RANGE'
   }

@@ -1,14 +1,26 @@
 // The offset commits of one generation. They are sent one at a time, so that a retry cannot overwrite a later commit.
 import type { OffsetsByTopicPartition, TopicOffsets } from 'kafkajs'
-import { byTopic, flatten, type Place } from '../../by-topic.ts'
-import type { Coordinator } from '../../cluster/coordinator.ts'
-import type { MemberIdentity } from '../../internals.ts'
-import { ignore } from '../../waiting.ts'
+import { LATEST, READ_COMMITTED } from '../../../../protocol/constants.ts'
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
+import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import { withBigint } from '../../../cluster/bigints.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
+import { ignore } from '../../../cluster/waiting.ts'
+import type { ByKey } from '../../by-topic.ts'
+import { byTopic, flatten, keyOf, type Place } from '../../by-topic.ts'
+import { type CommittedOffset, codeOfCommit, committedTopics } from '../../committed-offsets.ts'
+import type { MemberIdentity } from '../../siblings.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 
+const COMMIT = withBigint(offsetCommit, 'committedOffset')
+const FETCH = withBigint(offsetFetch, 'committedOffset')
+
 export interface Position extends Place {
   readonly offset: number
+  readonly metadata?: string | null
+  readonly leaderEpoch?: number
 }
 
 export class Commits {
@@ -16,6 +28,7 @@ export class Commits {
   readonly #coordinator: Coordinator
   readonly #member: MemberIdentity
   readonly #partitions: readonly AssignedPartition[]
+  readonly #byKey: ByKey<AssignedPartition>
   /** The client's table by topic and partition, to which its transactions also write. */
   readonly #committed: Record<string, Record<number, string>>
   #last: Promise<unknown> = Promise.resolve()
@@ -27,14 +40,14 @@ export class Commits {
     settings: RunSettings,
     coordinator: Coordinator,
     member: MemberIdentity,
-    partitions: readonly AssignedPartition[]
+    byKey: ByKey<AssignedPartition>
   ) {
     this.#settings = settings
     this.#coordinator = coordinator
     this.#member = member
-    this.#partitions = partitions
-    // A topic can be named like a property of Object.prototype.
-    this.#committed = Object.setPrototypeOf(settings.cluster.committedOffsets(member), null)
+    this.#partitions = [...byKey.values()]
+    this.#byKey = byKey
+    this.#committed = settings.cluster.committedOffsets(member)
   }
 
   /** Runs `work` after all earlier commits, and before later ones. */
@@ -97,30 +110,72 @@ export class Commits {
 
   /** Only within `inOrder`. */
   async commit(topics: TopicOffsets[], isWanted?: (topic: string) => boolean): Promise<void> {
-    await this.#send(topics, isWanted)
+    const offsets = flatten(topics).map(each => {
+      const leaderEpoch = this.#byKey.get(keyOf(each))?.buffer.epochs.before(Number(each.offset)) ?? -1
+      return Object.assign(each, { leaderEpoch })
+    })
+    await this.#send(offsets, isWanted)
     this.#committedMs = Date.now()
     if (topics.length > 0) this.#settings.emitter.emit('consumer.commit_offsets', { ...this.#member, topics })
   }
 
   /** Only within `inOrder`. For a seek, a reset or a starting position, which emit no event. */
   store(positions: Position[]): Promise<void> {
-    return this.#send(
-      byTopic(positions.map(({ topic, partition, offset }) => ({ topic, partition, offset: String(offset) })))
-    )
+    return this.#send(positions.map(each => ({ leaderEpoch: -1, ...each })))
   }
 
-  async #send(topics: TopicOffsets[], isWanted = (_topic: string) => true): Promise<void> {
-    if (topics.length === 0) return
-    await this.#coordinator.ask(broker =>
-      broker.offsetCommit({ ...this.#member, topics: topics.filter(each => isWanted(each.topic)) })
-    )
-    for (const each of flatten(topics)) this.setBase(each)
+  async #send(offsets: CommittedOffset[], isWanted = (_topic: string) => true): Promise<void> {
+    if (offsets.length === 0) return
+    const { groupId, memberId, groupGenerationId: generationIdOrMemberEpoch } = this.#member
+    await this.#coordinator.ask(async connection => {
+      const topics = committedTopics(offsets.filter(each => isWanted(each.topic)))
+      const request = { groupId, memberId, generationIdOrMemberEpoch, topics }
+      this.#coordinator.check(codeOfCommit(await connection.send(COMMIT, request, { upTo: 8 })))
+    })
+    for (const each of offsets) this.setBase(each)
   }
 
-  async fetch(places: Place[]): Promise<Position[]> {
-    if (places.length === 0) return []
-    const request = { groupId: this.#member.groupId, topics: byTopic(places) }
-    const { responses } = await this.#coordinator.ask(broker => broker.offsetFetch(request))
-    return flatten(responses).map(({ topic, partition, offset }) => ({ topic, partition, offset: Number(offset) }))
+  /** The result omits the partitions for which an open transaction has an offset (KIP-447). */
+  async fetch(places: Place[]): Promise<ByKey<Position>> {
+    if (places.length === 0) return new Map()
+    const request = {
+      groupId: this.#member.groupId,
+      topics: byTopic(places).map(({ topic, partitions }) => ({
+        name: topic,
+        partitionIndexes: partitions.map(each => each.partition)
+      })),
+      requireStable: this.#settings.isolationLevel === READ_COMMITTED
+    }
+    return await this.#coordinator.ask(async connection => {
+      const response = await connection.send(FETCH, request, { upTo: 7 })
+      const positions = new Map(
+        places.map(({ topic, partition }): [string, Position] => [
+          keyOf({ topic, partition }),
+          { topic, partition, offset: LATEST }
+        ])
+      )
+      this.#coordinator.check(response.errorCode)
+      for (const { name: topic, partitions } of response.topics) {
+        for (const {
+          partitionIndex: partition,
+          committedOffset,
+          committedLeaderEpoch,
+          metadata,
+          errorCode
+        } of partitions) {
+          const position = {
+            topic,
+            partition,
+            offset: Number(committedOffset),
+            leaderEpoch: committedLeaderEpoch,
+            metadata
+          }
+          positions.set(keyOf(position), position)
+          if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT) positions.delete(keyOf(position))
+          else this.#coordinator.check(errorCode)
+        }
+      }
+      return positions
+    })
   }
 }

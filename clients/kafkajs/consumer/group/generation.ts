@@ -1,11 +1,13 @@
 // What a member owns from one join to the next: its partitions, their commits, and the heartbeats.
 import type { TopicOffsets } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
+import { ignore, Latch, pauseMsAfter } from '../../../cluster/waiting.ts'
 import { pause } from '../../../pause.ts'
 import { type ByKey, flatten, keyOf } from '../../by-topic.ts'
-import type { Coordinator } from '../../cluster/coordinator.ts'
-import { errorOf, type Failure } from '../../internals.ts'
-import { ignore, Latch, pauseMsAfter } from '../../waiting.ts'
+import type { Failure } from '../../errors.ts'
+import { errorOf } from '../../errors.ts'
+import type { MemberIdentity } from '../../siblings.ts'
 import type { RunSettings } from '../settings.ts'
 import { AssignedPartition } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
@@ -23,6 +25,7 @@ export interface GenerationOwner {
   readonly settings: RunSettings
   readonly coordinator: Coordinator
   readonly positions: Positions
+  readonly isIdle: boolean
   onLocated(partition: AssignedPartition): void
   /** Ends the member. */
   fail(error: Failure): void
@@ -30,6 +33,7 @@ export interface GenerationOwner {
 
 export class Generation {
   readonly joined: Joined
+  readonly member: MemberIdentity
   readonly partitions: readonly AssignedPartition[]
   readonly byKey: ByKey<AssignedPartition>
   readonly commits: Commits
@@ -50,14 +54,15 @@ export class Generation {
     const member = { groupId: settings.groupId, memberId: joined.memberId, groupGenerationId: joined.generationId }
     this.#owner = owner
     this.joined = joined
+    this.member = member
     this.partitions = joined.assignment.flatMap(({ topic, partitions }) =>
       [...new Set(partitions)]
         .sort((one, other) => one - other)
         .map(partition => new AssignedPartition({ topic, partition }))
     )
     this.byKey = new Map(this.partitions.map(each => [each.key, each]))
-    this.commits = new Commits(settings, coordinator, member, this.partitions)
-    this.heartbeats = new Heartbeats(settings, coordinator, member, this.fail)
+    this.commits = new Commits(settings, coordinator, member, this.byKey)
+    this.heartbeats = new Heartbeats(owner, member, this.fail)
   }
 
   /** Once true, no further record is given to a handler. */
@@ -117,6 +122,14 @@ export class Generation {
     if (this.#isCommitDeferred && performance.now() >= this.#autoCommitMs + BACKLOG_COMMIT_MS) this.autoCommit()
   }
 
+  /** If this fails, the initial offsets stay, which can only repeat records. */
+  withdrawIfDue(isStopped: boolean): void {
+    const { commits, partitions } = this
+    const { initial } = this.#owner.positions
+    if (initial.isWithdrawalDue(partitions, isStopped))
+      commits.inOrder(() => initial.withdraw(partitions, commits)).catch(ignore)
+  }
+
   /** Called when a handler has returned. Its transaction may have made the application's first commit. */
   afterTask(partition: AssignedPartition): void {
     const { commits, partitions } = this
@@ -129,7 +142,7 @@ export class Generation {
     partition.uncommittedStart = undefined
     // A commit for a partition that another transaction is working on could replace the offset of that transaction.
     const untouched = () => partitions.filter(each => each.position === each.uncommittedStart && !each.buffer.isInUse)
-    commits.inOrder(() => this.#owner.positions.commitStarts(untouched(), commits)).catch(this.fail)
+    commits.inOrder(() => this.#owner.positions.initial.confirm(untouched(), commits)).catch(this.fail)
   }
 
   /** A commit that the application has asked for, by default of the positions. */
@@ -142,7 +155,7 @@ export class Generation {
         const topics = given ?? commits.uncommitted().topics
         await commits.commit(topics)
         for (const each of ownedOf(topics)) each.uncommittedStart = undefined
-        if (topics.length > 0) await this.#owner.positions.commitStarts(this.partitions, commits).catch(this.fail)
+        if (topics.length > 0) await this.#owner.positions.initial.confirm(this.partitions, commits).catch(this.fail)
       })
     } catch (error) {
       if (requiresRejoin(error)) this.fail(error as Failure)
@@ -158,7 +171,7 @@ export class Generation {
   }
 
   /** Commits what has been handled. Handlers that are still running cannot add to that. */
-  async close(): Promise<void> {
+  async close(isStopped: boolean): Promise<void> {
     const { positions, settings } = this.#owner
     const { commits, heartbeats } = this
     const overdue = this.partitions.filter(each => heartbeats.mayHaveExpired || each.buffer.isInUse)
@@ -172,6 +185,7 @@ export class Generation {
         settings.logger.namespace('Consumer').warn(message, { groupId: settings.groupId })
       })
     }
+    this.withdrawIfDue(isStopped)
     await commits.idle()
     heartbeats.stop()
     positions.afterGeneration(this.partitions, this.joined.sizes)

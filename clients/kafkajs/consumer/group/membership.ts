@@ -1,11 +1,24 @@
 // Joins and leaves a classic consumer group, with the assigners of kafkajs. Stock members can be in the same group.
-import type { GroupMemberAssignment, Logger, TopicPartitions } from 'kafkajs'
-import { through } from '../../cluster/connections.ts'
-import type { Coordinator } from '../../cluster/coordinator.ts'
-import { type Exchange, type Failure, type JoinResponse, kafkajs } from '../../internals.ts'
-import { ignore } from '../../waiting.ts'
+import type { GroupMember, GroupMemberAssignment, Logger, TopicPartitions } from 'kafkajs'
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { joinGroup } from '../../../../protocol/messages/join-group.ts'
+import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
+import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
+import { ignore } from '../../../cluster/waiting.ts'
+import type { Failure } from '../../errors.ts'
+import { means } from '../../errors.ts'
+import { kafkajs } from '../../hooks/stock.ts'
 import type { Settings } from '../settings.ts'
 import type { Subscription } from './subscription.ts'
+
+interface JoinResponse {
+  readonly generationId: number
+  readonly leaderId: string
+  readonly memberId: string
+  readonly groupProtocol: string
+  readonly members: GroupMember[]
+}
 
 export interface Joined extends JoinResponse {
   readonly assignment: TopicPartitions[]
@@ -13,12 +26,13 @@ export interface Joined extends JoinResponse {
   readonly sizes: ReadonlyMap<string, number>
 }
 
-const REJOIN_ERRORS = ['REBALANCE_IN_PROGRESS', 'ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID']
+/** How much later than `rebalanceTimeout` the response to a join may arrive. */
+const JOIN_MARGIN_MS = 5000
 
 /** True if the error, or its cause, says that the member's generation is over. */
 export function requiresRejoin(error: unknown): boolean {
   const failure = error as Failure | undefined
-  return [failure, failure?.cause as Failure | undefined].some(each => REJOIN_ERRORS.includes(each?.type ?? ''))
+  return [failure, failure?.cause as Failure | undefined].some(each => means(each, 'rejoin'))
 }
 
 export class Membership {
@@ -49,28 +63,49 @@ export class Membership {
 
   /** If this fails, the coordinator removes the member after its session timeout. */
   async leave(): Promise<void> {
-    const request = { groupId: this.#settings.groupId, memberId: this.#memberId }
-    if (request.memberId !== '') await this.#coordinator.ask(broker => broker.leaveGroup(request)).catch(ignore)
+    const memberId = this.#memberId
+    if (memberId === '') return
+    const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] }
+    await this.#coordinator
+      .ask(async connection =>
+        this.#coordinator.check((await connection.send(leaveGroup, request, { upTo: 4 })).errorCode)
+      )
+      .catch(ignore)
   }
 
   async #join(): Promise<JoinResponse> {
-    const { groupId, sessionTimeout, rebalanceTimeout, assigners } = this.#settings
-    const groupProtocols = assigners.map(each => each.protocol({ topics: [...this.#subscription.topics.keys()] }))
-    // A retry keeps the id that the first attempt was given. Otherwise the group waits for a member that does not exist.
-    const keepId = (error: Failure): never => {
-      this.#memberId = error.memberId ?? this.#memberId
-      throw error
-    }
-    const keepingId = (exchange: Exchange): Exchange => ({
-      ...exchange,
-      response: { ...exchange.response, parse: decoded => exchange.response.parse(decoded).catch(keepId) }
-    })
-    const request = { groupId, sessionTimeout, rebalanceTimeout, groupProtocols }
-    const response = await this.#coordinator.ask(broker =>
-      through(broker, keepingId).joinGroup({ ...request, memberId: this.#memberId })
+    const {
+      cluster,
+      groupId,
+      sessionTimeout: sessionTimeoutMs,
+      rebalanceTimeout: rebalanceTimeoutMs,
+      assigners
+    } = this.#settings
+    const protocols = assigners.map(each => each.protocol({ topics: [...this.#subscription.topics.keys()] }))
+    const request = { groupId, sessionTimeoutMs, rebalanceTimeoutMs, protocolType: 'consumer', protocols }
+    const timeoutMs = Math.max(
+      cluster.transport.requestTimeoutMs,
+      (rebalanceTimeoutMs || sessionTimeoutMs) + JOIN_MARGIN_MS
     )
-    this.#memberId = response.memberId
-    return response
+    const { generationId, leader, memberId, protocolName, members } = await this.#coordinator.ask(async connection => {
+      const send = () => connection.send(joinGroup, { ...request, memberId: this.#memberId }, { upTo: 6, timeoutMs })
+      let response = await send()
+      if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
+        // A retry keeps this id. Otherwise the group waits for a member that does not exist.
+        this.#memberId = response.memberId
+        response = await send()
+      }
+      this.#coordinator.check(response.errorCode)
+      return response
+    })
+    this.#memberId = memberId
+    return {
+      generationId,
+      leaderId: leader,
+      memberId,
+      groupProtocol: protocolName!,
+      members: members.map(({ metadata, ...ids }) => ({ ...ids, memberMetadata: metadata }))
+    }
   }
 
   async #sync(response: JoinResponse): Promise<Joined> {
@@ -79,11 +114,16 @@ export class Membership {
     await cluster.refresh().catch(ignore)
     const sizes = this.#subscription.sizes()
     const groupAssignment = memberId === leaderId ? await this.#assign(response) : []
-    const request = { groupId, generationId, memberId, groupAssignment }
-    const { memberAssignment } = await this.#coordinator.ask(broker => broker.syncGroup(request))
+    const assignments = groupAssignment.map(each => ({ memberId: each.memberId, assignment: each.memberAssignment }))
+    const memberAssignment = await this.#coordinator.ask(async connection => {
+      const synced = await connection.send(syncGroup, { groupId, generationId, memberId, assignments }, { upTo: 4 })
+      this.#coordinator.check(synced.errorCode)
+      return synced.assignment
+    })
     const assigned = kafkajs.AssignerProtocol.MemberAssignment.decode(memberAssignment)?.assignment ?? {}
     const topics = this.#subscribedOf(Object.keys(assigned), response)
-    return { ...response, sizes, assignment: topics.map(topic => ({ topic, partitions: assigned[topic]! })) }
+    // kafkajs reports the partitions in the order of their texts.
+    return { ...response, sizes, assignment: topics.map(topic => ({ topic, partitions: assigned[topic]!.sort() })) }
   }
 
   #assign({ groupProtocol, members }: JoinResponse): Promise<GroupMemberAssignment[]> {

@@ -2,17 +2,17 @@
 // Without a commit, kafkajs asks for the end again after every rebalance, and so skips what was written in between.
 // One object lasts from run() to stop(), through rebalances and restarts.
 import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
+import { ignore } from '../../../cluster/waiting.ts'
 import { type ByKey, keyOf } from '../../by-topic.ts'
 import { listOffsets } from '../../fetch/list-offsets.ts'
-import { ignore } from '../../waiting.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
-import type { Commits, Position } from './commits.ts'
+import type { Commits } from './commits.ts'
+import { InitialOffsets } from './initial-offsets.ts'
 import type { Subscription } from './subscription.ts'
 
-const at = ({ topic, partition }: AssignedPartition, offset: number): Position => ({ topic, partition, offset })
-
 export class Positions {
+  readonly initial: InitialOffsets
   readonly #settings: RunSettings
   readonly #subscription: Subscription
   /** The partition counts when the consumer started. All records of a later partition are newer than the subscription. */
@@ -21,16 +21,11 @@ export class Positions {
   #remembered: ByKey<number> = new Map()
   /** Progress that could not be committed because a handler outlasted the generation. */
   readonly #overdue = new Map<string, { fromOffset: number; partition: AssignedPartition }>()
-  #hasApplicationCommitted = false
 
   constructor(settings: RunSettings, subscription: Subscription) {
     this.#settings = settings
     this.#subscription = subscription
-  }
-
-  /** An application that never commits would return to a committed starting position at every restart. */
-  get #commitsStarts(): boolean {
-    return this.#settings.commitInitialOffsets ?? (this.#settings.autoCommit || this.#hasApplicationCommitted)
+    this.initial = new InitialOffsets(settings)
   }
 
   beforeJoin(): void {
@@ -51,7 +46,7 @@ export class Positions {
     this.#remembered = remembered
     this.#overdue.clear()
     // Without commits, each later owner of an added partition would read it from its beginning again.
-    if (!this.#commitsStarts && partitions.every(each => each.position >= 0)) this.#originalSizes = new Map(sizes)
+    if (!this.initial.areCommitted && partitions.every(each => each.position >= 0)) this.#originalSizes = new Map(sizes)
   }
 
   noteOverdue(partition: AssignedPartition, committedOffset: number): void {
@@ -66,16 +61,6 @@ export class Positions {
     if (overdue.fromOffset !== partition.position || partition.seeks > 0) return false
     partition.position = Math.max(partition.position, overdue.partition.position)
     return true
-  }
-
-  /** Only within `commits.inOrder`, after a commit of the application. */
-  async commitStarts(partitions: readonly AssignedPartition[], commits: Commits): Promise<void> {
-    this.#hasApplicationCommitted = true
-    if (!this.#commitsStarts) return
-    const open = partitions.filter(each => each.uncommittedStart !== undefined)
-    const unchanged = open.filter(each => each.uncommittedStart === commits.baseOf(each))
-    await commits.store(unchanged.map(each => at(each, each.uncommittedStart!)))
-    for (const each of open) each.uncommittedStart = undefined
   }
 
   /** One attempt, only within `commits.inOrder`. A partition whose leader cannot be asked still needs a position. */
@@ -96,19 +81,30 @@ export class Positions {
 
   async #start(partitions: AssignedPartition[], commits: Commits): Promise<void> {
     const existing = partitions.filter(each => this.#settings.cluster.leaderOf(each) !== undefined)
-    const committed = (await commits.fetch(existing)).filter(each => each.offset >= 0 || each.offset === EARLIEST)
+    const stored = await commits.fetch(existing)
+    const stable = existing.filter(each => stored.has(each.key))
+    // The open transaction may be that of a killed predecessor, and would otherwise last until its timeout.
+    if (stable.length < existing.length)
+      for (const each of this.#settings.cluster.siblings.producers) each.initialize().catch(ignore)
+    const committed = [...stored.values()].filter(each => each.offset >= 0 || each.offset === EARLIEST)
+    this.initial.noteFetched(committed)
     const targets = new Map(committed.map(each => [keyOf(each), each.offset]))
-    const offsets = await this.#resolve(existing, each => targets.get(each.key) ?? this.#defaultOf(each))
+    const offsets = await this.#resolve(stable, each => targets.get(each.key) ?? this.#defaultOf(each))
     // With `fromBeginning`, the next owner skips nothing without a commit.
     const uncommitted = [...offsets].filter(([{ key, topic }]) => !targets.has(key) && !this.#isFromBeginning(topic))
     for (const [each, offset] of uncommitted) each.uncommittedStart = offset
-    if (this.#commitsStarts) {
-      await commits.store(uncommitted.map(([each, offset]) => at(each, offset)))
+    if (this.initial.areCommitted) {
+      await this.initial.store(
+        uncommitted.map(([each, offset]) => each.at(offset)),
+        commits
+      )
       for (const [each] of uncommitted) each.uncommittedStart = undefined
     }
     for (const [each, offset] of offsets) {
-      commits.setBase(at(each, offset))
+      const { offset: storedOffset, leaderEpoch = -1 } = stored.get(each.key)!
+      commits.setBase(each.at(offset))
       moveTo(each, offset)
+      if (offset === storedOffset) each.buffer.epochs.note(leaderEpoch, offset - 1, offset)
     }
   }
 
@@ -124,9 +120,10 @@ export class Positions {
   async #seek(partitions: AssignedPartition[], commits: Commits): Promise<void> {
     const seeks = new Map(partitions.map(each => [each, each.seek!]))
     const offsets = await this.#resolve(partitions, each => seeks.get(each)!.offset)
-    if (this.#settings.autoCommit) await commits.store(Array.from(offsets, ([each, offset]) => at(each, offset)))
+    if (this.#settings.autoCommit) await commits.store(Array.from(offsets, ([each, offset]) => each.at(offset)))
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
+      if (each.buffer.chunks.length === 0) each.buffer.epochs.clear()
       if (each.seek === seeks.get(each)) each.seek = undefined
     }
   }
@@ -167,15 +164,29 @@ export class Positions {
       if (first !== undefined && end !== undefined) offsets.set(each, this.#offsetWithin(each, first, end))
     }
     const moved = [...offsets].filter(([each, offset]) => offset !== each.position)
-    if (autoCommit || this.#commitsStarts) await commits.store(moved.map(([each, offset]) => at(each, offset)))
+    if (autoCommit || this.initial.areCommitted)
+      await this.initial.store(
+        moved.map(([each, offset]) => each.at(offset)),
+        commits
+      )
+    for (const [each] of moved) each.buffer.epochs.clear()
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
       each.buffer.clear()
     }
   }
 
-  #offsetWithin({ topic, partition, position }: AssignedPartition, first: number, end: number): number {
+  #offsetWithin({ topic, partition, position, buffer }: AssignedPartition, first: number, end: number): number {
     const { groupId, logger } = this.#settings
+    const truncatedAt = buffer.failure?.truncatedAt
+    if (truncatedAt !== undefined) {
+      const message =
+        'The log was truncated below the position, so records that were read are lost. Reading continues there'
+      logger
+        .namespace('Consumer')
+        .error(message, { groupId, topic, partition, offset: String(position), resetTo: String(truncatedAt) })
+      return truncatedAt
+    }
     const isDeleted = position < first
     if (!isDeleted && position <= end) return position
     const resetTo = isDeleted || this.#isFromBeginning(topic) ? first : end

@@ -1,13 +1,15 @@
 // The topics of a consumer. Brokers do not announce new topics or partitions, so their metadata is polled.
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
-import { kafkajs } from '../../internals.ts'
-import { ignore } from '../../waiting.ts'
+import { ignore } from '../../../cluster/waiting.ts'
+import { kafkajs } from '../../hooks/stock.ts'
 import type { Settings } from '../settings.ts'
 
 /** A partition takes about 40 bytes of a Metadata response, so polling costs less than 1 KB/s at any size. Failovers do
  *  not wait for a poll: a failed or overdue fetch refreshes the metadata. */
 const POLL_MS_PER_PARTITION = 60
 const SHORTEST_POLL_MS = 750
+/** While no records arrive. moldau reports changes in its responses to heartbeats. */
+const IDLE_POLL_MS = 15_000
 
 const pollMsFor = (partitions: number): number => Math.max(SHORTEST_POLL_MS, partitions * POLL_MS_PER_PARTITION)
 
@@ -83,11 +85,12 @@ export class Subscription {
   }
 
   /** Starts the requests that are due. */
-  poll(): void {
+  poll(isIdle: boolean): void {
     const { cluster } = this.#settings
-    let partitions = 0
-    for (const topic of this.topics.keys()) partitions += cluster.partitionsOf(topic).length
-    const isDue = cluster.isOlder() || cluster.isOlder(this.#jitter * pollMsFor(partitions))
+    const sizes = this.sizes()
+    const partitions = [...sizes.values()].reduce((sum, each) => sum + each, 0)
+    const shortestMs = isIdle && sizes.size === this.topics.size ? IDLE_POLL_MS : 0
+    const isDue = cluster.isOlder() || cluster.isOlder(this.#jitter * Math.max(shortestMs, pollMsFor(partitions)))
     if (isDue && this.topics.size > 0) cluster.refresh().catch(ignore)
     if (performance.now() >= this.#searchDueMs) void this.search()
   }
@@ -97,10 +100,10 @@ export class Subscription {
     if (this.#followed.length === 0) return
     const { cluster, metadataMaxAge } = this.#settings
     this.#searchDueMs = Number.POSITIVE_INFINITY
-    const all = (await cluster.allTopics().catch(ignore)) ?? []
-    const partitions = all.reduce((sum, each) => sum + each.partitionMetadata.length, 0)
+    const all = (await cluster.load(null).catch(ignore))?.topics ?? []
+    const partitions = all.reduce((sum, each) => sum + each.partitions.length, 0)
     this.#searchDueMs = performance.now() + Math.min(this.#jitter * pollMsFor(partitions), metadataMaxAge)
-    this.follow(all.map(each => each.topic))
+    this.follow(all.map(each => each.name!))
     for (const topic of this.topics.keys()) {
       if (this.#named.has(topic) || cluster.errorOfTopic(topic)?.type !== 'UNKNOWN_TOPIC_OR_PARTITION') continue
       this.topics.delete(topic)

@@ -1,7 +1,9 @@
 // Writes the records for which a handler keeps failing to the dead-letter topic, with the headers of KIP-1191.
 import type { KafkaMessage, Producer } from 'kafkajs'
 import type { Place } from '../../by-topic.ts'
-import { type Failure, kafkajs } from '../../internals.ts'
+import type { Failure } from '../../errors.ts'
+import { means } from '../../errors.ts'
+import { kafkajs } from '../../hooks/stock.ts'
 import { createProducer } from '../../producer/producer.ts'
 import type { Settings } from '../settings.ts'
 
@@ -24,11 +26,16 @@ export class DeadLetters {
     const headers = { ...message.headers }
     for (const [name, fact] of Object.entries(facts)) headers[`__dlq.errors.${name}`] = String(fact)
     this.#producer ??= createProducer({ cluster: cluster.duplicate(), logger, idempotent: true })
+    const producer = this.#producer
+    const record = { topic: target, messages: [{ key, value, headers }] }
     try {
-      await this.#producer.connect()
-      // Without compression, the added headers could take a record beyond the topic's size limit.
-      const compression = kafkajs.CompressionTypes.GZIP
-      await this.#producer.send({ topic: target, compression, messages: [{ key, value, headers }] })
+      await producer.connect()
+      await producer.send(record).catch(error => {
+        // The record may have fitted its topic only compressed, or without the added headers. A broker closes the
+        // connection of a request that is too large. Compression comes second because some services refuse it.
+        if (!means(error, 'too-large') && !(error.cause instanceof kafkajs.KafkaJSConnectionError)) throw error
+        return producer.send({ ...record, compression: kafkajs.CompressionTypes.GZIP })
+      })
     } catch (error) {
       const what = `Offset ${offset} of topic ${topic}, partition ${partition} was not written to the dead-letter topic ${target}`
       throw Object.assign(new kafkajs.KafkaJSNonRetriableError(`${what}: ${(error as Error).message}`), {

@@ -2,16 +2,17 @@
 // most one task, also across generations. A partition that waits for a retry does not count towards the concurrency.
 import { AsyncResource } from 'node:async_hooks'
 import type { Logger } from 'kafkajs'
+import { Latch } from '../../../cluster/waiting.ts'
+import type { Failure } from '../../errors.ts'
 import type { Fetcher } from '../../fetch/fetcher.ts'
 import { read } from '../../fetch/read.ts'
-import type { Failure } from '../../internals.ts'
-import { Latch } from '../../waiting.ts'
+import type { Marker } from '../../hooks/awaiters.ts'
+import { createMarker, markerByHeartbeat } from '../../hooks/awaiters.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
 import { requiresRejoin } from '../group/membership.ts'
 import type { Positions } from '../group/positions.ts'
 import type { RunSettings } from '../settings.ts'
-import { createMarker, type Marker, markerByHeartbeat } from './awaiters.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { decideRetry } from './retries.ts'
 import { type HandlerFailure, Task, type TaskOwner } from './task.ts'
@@ -141,6 +142,7 @@ export class Runner implements TaskOwner {
     const earlier = this.#attempts.get(key)
     if (earlier?.finalError) return await this.#writeDeadLetter(partition, earlier, earlier.finalError)
     const failure = await task.run(earlier?.halved?.limit ?? Number.POSITIVE_INFINITY)
+    if (task.hasCalledHandler) this.#positions.initial.noteHandler(partition, failure !== undefined)
     if (failure !== undefined) await this.#recover(task, failure)
     else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
     else if (earlier !== undefined && partition.position > (earlier.halved?.lastOffset ?? earlier.offset))

@@ -1,8 +1,10 @@
 // Gives the next batch of one partition to `eachMessage` or `eachBatch`, and advances the partition's position.
 import type { Batch, EachBatchHandler, EachMessageHandler, KafkaMessage, Logger } from 'kafkajs'
+import { afterIo } from '../../../cluster/waiting.ts'
+import type { Failure } from '../../errors.ts'
 import { type Decoded, read } from '../../fetch/read.ts'
-import { type Failure, kafkajs, PlainBatch } from '../../internals.ts'
-import { afterIo } from '../../waiting.ts'
+import { PlainBatch } from '../../hooks/internals.ts'
+import { kafkajs } from '../../hooks/stock.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
 import type { RunSettings } from '../settings.ts'
@@ -36,6 +38,7 @@ export interface HandlerFailure {
 export class Task {
   readonly generation: Generation
   readonly partition: AssignedPartition
+  hasCalledHandler = false
   readonly #owner: TaskOwner
   #hasEnded = false
   #progressMs = performance.now()
@@ -79,6 +82,7 @@ export class Task {
     const startMs = Date.now()
     emitter.emit('consumer.start_batch_process', summary)
     let failure: HandlerFailure | undefined
+    this.hasCalledHandler = !batch.isEmpty()
     if (batch.isEmpty()) partition.position = decoded.endOffset
     else if (eachMessage) failure = await this.#eachMessage(eachMessage, batch.messages)
     else if (eachBatch) failure = await this.#eachBatch(eachBatch, batch)

@@ -1,5 +1,7 @@
 // Watches the running handlers: reports slow ones, and limits how long the member waits for them.
-import { type Failure, kafkajs } from '../../internals.ts'
+
+import type { Failure } from '../../errors.ts'
+import { kafkajs } from '../../hooks/stock.ts'
 import type { Runner } from './runner.ts'
 
 /** The member must have rejoined before the coordinator's timer expires. */

@@ -51,3 +51,5 @@ export const kafkajs: typeof Public & Record<Untyped, new (...details: never[]) 
   ? { ...unmocked, ...main }
   : unmocked
 export const BrokerNotFound: new (message: string) => Error = errors.KafkaJSBrokerNotFound
+export const ConnectionClosed: new (message: string, address: object) => Error = errors.KafkaJSConnectionClosedError
+export const AuthenticationError: new (message: string) => Error = errors.KafkaJSSASLAuthenticationError

@@ -1,7 +1,8 @@
 // Finds out whether a handler awaits the current call. stop() waits for the handlers, so a handler that awaits stop() would
 // wait for itself. V8's asynchronous stack trace lists the functions that await a call. Unlike AsyncLocalStorage, it
 // costs nothing until it is read, and it does not report a handler that only starts the call.
-import { afterIo } from '../../waiting.ts'
+
+import { afterIo } from '../../cluster/waiting.ts'
 
 /** Awaits `work` under a unique name. */
 export type Marker = (work: () => Promise<void>) => Promise<void>

@@ -1,0 +1,177 @@
+// The cluster of one producer, consumer, admin or replay: clients/cluster with the options, retries and metadata format
+// of kafkajs.
+import type { BrokerMetadata, PartitionMetadata, RetryOptions } from 'kafkajs'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { closedError } from '../cluster/brokers.ts'
+import { Cluster as BaseCluster } from '../cluster/cluster.ts'
+import { decisiveCode } from '../cluster/errors.ts'
+import { Requests } from '../cluster/requests.ts'
+import type { ClusterMetadata, TopicMetadata } from '../cluster/topics.ts'
+import type { Transport } from '../cluster/transport.ts'
+import { pauseMsAfter } from '../cluster/waiting.ts'
+import { pause } from '../pause.ts'
+import type { Place } from './by-topic.ts'
+import type { Failure } from './errors.ts'
+import { errorOf } from './errors.ts'
+import type { HookedCluster } from './hooks/plug-in-cluster.ts'
+import { Patience, withBackoff } from './patience.ts'
+import { Siblings } from './siblings.ts'
+import { seedsOf } from './transport/seeds.ts'
+import { type CompleteOptions, type TransportOptions, transportOf, withDefaults } from './transport/transport.ts'
+
+interface ClusterOptions extends TransportOptions {
+  readonly metadataMaxAge?: number | undefined
+  readonly allowAutoTopicCreation?: boolean | undefined
+  readonly isolationLevel?: number | undefined
+  readonly siblings?: Siblings
+}
+
+/** Apache Kafka reports a topic as unknown until it has created it, and until the responding broker has heard of it. */
+const CREATION_MS = 4000
+const PROPAGATION_MS = 500
+
+export class Cluster extends BaseCluster implements HookedCluster {
+  readonly options: ClusterOptions & CompleteOptions
+  readonly transport: Transport
+  readonly siblings: Siblings
+  readonly onDisconnect = new Set<() => Promise<void>>()
+  /** Tracers and assigners read the metadata here. */
+  readonly brokerPool: { metadata: BrokerMetadata | null } = { metadata: null }
+
+  constructor(given: ClusterOptions) {
+    const options = withDefaults(given)
+    const transport = transportOf(options)
+    super({
+      transport,
+      seeds: () => seedsOf(options.brokers),
+      metadataMaxAgeMs: Number(options.metadataMaxAge ?? 0),
+      mayCreateTopics: options.allowAutoTopicCreation ?? true
+    })
+    this.options = options
+    this.transport = transport
+    this.siblings = options.siblings ?? new Siblings()
+    this.onMetadata.add(() => {
+      this.brokerPool.metadata = metadataOf({ ...this.latest!, topics: this.topics.all() })
+    })
+  }
+
+  /** The same cluster, with separate connections. */
+  duplicate(): Cluster {
+    return new Cluster(this.options)
+  }
+
+  requests(retry: RetryOptions | undefined): Requests {
+    const patience = new Patience(retry)
+    return new Requests(this, attempt => patience.repeat(this.#untilDisconnect(attempt)))
+  }
+
+  async connect(): Promise<void> {
+    if (!this.isConnected()) await this.#retry(() => this.brokers.askAny(async () => {}))
+  }
+
+  override async disconnect(): Promise<void> {
+    const listeners = [...this.onDisconnect]
+    this.onDisconnect.clear()
+    await Promise.all([super.disconnect(), ...listeners.map(each => each())])
+    if (this.latest === undefined) this.brokerPool.metadata = null
+  }
+
+  #untilDisconnect<T>(attempt: () => Promise<T>): () => Promise<T> {
+    const { brokers } = this
+    return () => (brokers.isClosed ? Promise.reject(closedError()) : attempt())
+  }
+
+  #retry<T>(attempt: () => Promise<T>): Promise<T> {
+    return withBackoff(this.options.retry, this.#untilDisconnect(attempt))
+  }
+
+  refreshMetadata(): Promise<void> {
+    return this.#retry(() => this.refresh())
+  }
+
+  async refreshMetadataIfNecessary(): Promise<void> {
+    if (this.isOlder()) await this.refreshMetadata()
+  }
+
+  /** Of all topics, unless some are named. */
+  metadata({ topics = [] }: { topics?: string[] } = {}): Promise<BrokerMetadata> {
+    return this.#retry(async () => {
+      const response = await this.load(topics.length > 0 ? topics : null, this.options.allowAutoTopicCreation ?? true)
+      const code = decisiveCode(topics.map(each => this.topics.get(each)?.errorCode ?? ErrorCode.NONE))
+      if (code !== ErrorCode.NONE) throw errorOf(code)
+      return metadataOf(response)
+    })
+  }
+
+  async addMultipleTargetTopics(topics: string[]): Promise<void> {
+    const learn = this.#untilDisconnect(() => this.learn(topics))
+    let leftMs = this.options.allowAutoTopicCreation === false ? PROPAGATION_MS : CREATION_MS
+    for (let failures = 1; ; failures++) {
+      try {
+        return await this.#retry(learn)
+      } catch (error) {
+        if ((error as Failure).type !== 'UNKNOWN_TOPIC_OR_PARTITION' || leftMs <= 0) throw error
+      }
+      const pauseMs = pauseMsAfter(failures)
+      leftMs -= pauseMs
+      await pause(pauseMs)
+    }
+  }
+
+  errorOfTopic(topic: string): Failure | undefined {
+    const code = this.topics.get(topic)?.errorCode
+    return code ? errorOf(code) : undefined
+  }
+
+  partitionsOf(name: string): PartitionMetadata[] {
+    const topic = this.topics.get(name)
+    return topic === undefined ? [] : partitionMetadataOf(topic)
+  }
+
+  getNodeIds(): string[] {
+    return Array.from(this.brokers.listed.keys(), String)
+  }
+
+  /** By topic and partition. */
+  committedOffsets({ groupId }: { groupId: string }): Record<string, Record<number, string>> {
+    const { offsets } = this.siblings
+    // A topic can be named like a property of Object.prototype.
+    if (!offsets.has(groupId)) offsets.set(groupId, Object.create(null))
+    return offsets.get(groupId)!
+  }
+
+  markOffsetAsCommitted({ groupId, topic, partition, offset }: Place & { groupId: string; offset: string }): void {
+    const byName = this.committedOffsets({ groupId })
+    byName[topic] ??= {}
+    byName[topic][partition] = offset
+  }
+}
+
+/** A partitioner gets this list for each message. */
+const converted = new WeakMap<TopicMetadata, PartitionMetadata[]>()
+
+export function partitionMetadataOf(topic: TopicMetadata): PartitionMetadata[] {
+  const known = converted.get(topic)
+  if (known !== undefined) return known
+  const partitions = topic.partitions.map(each => ({
+    partitionErrorCode: each.errorCode,
+    partitionId: each.partitionIndex,
+    leader: each.leaderId,
+    replicas: each.replicaNodes,
+    isr: each.isrNodes,
+    offlineReplicas: each.offlineReplicas
+  }))
+  converted.set(topic, partitions)
+  return partitions
+}
+
+function metadataOf({ brokers, clusterId, controllerId, topics, throttleTimeMs }: ClusterMetadata): BrokerMetadata {
+  const topicMetadata = topics.map(each => ({
+    topicErrorCode: each.errorCode,
+    topic: each.name!,
+    isInternal: each.isInternal,
+    partitionMetadata: partitionMetadataOf(each)
+  }))
+  const throttle = { throttleTime: 0, clientSideThrottleTime: throttleTimeMs }
+  return { ...throttle, brokers, clusterId, controllerId, topicMetadata } as BrokerMetadata
+}

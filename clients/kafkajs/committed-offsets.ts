@@ -1,0 +1,28 @@
+// What OffsetCommit and TxnOffsetCommit have in common.
+
+import { decisiveCode } from '../cluster/errors.ts'
+import type { Place } from './by-topic.ts'
+import { byTopic } from './by-topic.ts'
+
+export interface CommittedOffset extends Place {
+  readonly offset: string | number
+  readonly metadata?: string | null | undefined
+  /** Of the record before the offset, or -1. With it, the next reader detects a truncation (KIP-320). */
+  readonly leaderEpoch: number
+}
+
+export function committedTopics(offsets: CommittedOffset[]) {
+  return byTopic(offsets).map(({ topic, partitions }) => ({
+    name: topic,
+    partitions: partitions.map(({ partition, offset, metadata, leaderEpoch }) => ({
+      partitionIndex: Number(partition),
+      committedOffset: BigInt(String(offset)),
+      committedLeaderEpoch: leaderEpoch,
+      committedMetadata: metadata ?? null
+    }))
+  }))
+}
+
+export function codeOfCommit({ topics }: { topics: { partitions: { errorCode: number }[] }[] }): number {
+  return decisiveCode(topics.flatMap(each => each.partitions).map(each => each.errorCode))
+}

@@ -1,0 +1,91 @@
+// Converts the errors of clients/cluster to the classes of kafkajs. Whether they are retried follows its table.
+import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
+import { isFailure, type MoldauError } from '../../protocol/failure.ts'
+import type { Api } from '../../protocol/schema.ts'
+import { UnsupportedApi } from '../cluster/connection.ts'
+import type { Meaning } from '../cluster/errors.ts'
+import { isLost, isTransient, meaningOf, ResponseError } from '../cluster/errors.ts'
+import { ConnectionFailure, nameOf, type SentRequest } from '../cluster/transport.ts'
+import { ERROR_TEXTS } from './hooks/internals.ts'
+import { BrokerNotFound, ConnectionClosed, kafkajs } from './hooks/stock.ts'
+
+export interface Failure extends Error {
+  readonly type?: string
+  readonly code?: number | string
+  readonly retriable?: boolean
+  readonly retryCount?: number
+  readonly retryTime?: number
+}
+
+/** kafkajs takes these for bugs that no retry can fix. */
+const PROGRAMMING_ERRORS = ['RangeError', 'ReferenceError', 'SyntaxError', 'TypeError']
+/** What brokers send instead to the request versions of kafkajs, and what applications therefore test for. */
+const OLDER_CODES = new Map<number, number>([
+  [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH],
+  [ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.INVALID_TXN_STATE]
+])
+
+export const isRetriable = (error: Failure): boolean =>
+  error.retriable !== false && !PROGRAMMING_ERRORS.includes(error.name)
+
+/** True for an error response with this meaning. */
+export const means = (error: Failure | undefined, meaning: Meaning): boolean =>
+  error?.type !== undefined && typeof error.code === 'number' && meaningOf(error.code) === meaning
+
+export function errorOf(given: number): Failure {
+  const code = OLDER_CODES.get(given) ?? given
+  const texts = ERROR_TEXTS.find(each => each.code === code) ?? { type: errorName(code), message: errorMessage(code) }
+  return new kafkajs.KafkaJSProtocolError(Object.assign(new Error(), texts, { code, retriable: isTransient(code) }))
+}
+
+export function nonRetriable(error: Failure): Failure {
+  return Object.assign(new kafkajs.KafkaJSNonRetriableError(error), { cause: error.cause ?? error })
+}
+
+/** Errors of kafkajs and of the application are returned as they are. */
+export function kafkajsErrorOf(error: unknown): Failure {
+  if (error instanceof ResponseError) return errorOf(error.errorCode)
+  if (isFailure(error)) return convertedFailure(error)
+  return typeof error === 'object' && error !== null ? (error as Failure) : new kafkajs.KafkaJSError(String(error))
+}
+
+function convertedFailure(failure: MoldauError): Failure {
+  const { code, message, cause } = failure
+  if (failure instanceof ConnectionFailure) return connectionErrorOf(failure)
+  if (failure instanceof UnsupportedApi) {
+    const { api } = failure
+    return new kafkajs.KafkaJSServerDoesNotSupportApiKey(message, { apiKey: api.key, apiName: apiNameOf(api) })
+  }
+  // transport/ passes the errors for the application through clients/cluster as causes.
+  if (cause instanceof kafkajs.KafkaJSError || (code === 'ERR_AUTHENTICATION' && cause)) return cause as Failure
+  if (isLost(failure)) return new BrokerNotFound(message)
+  return new kafkajs.KafkaJSNonRetriableError(code === 'ERR_CLOSED' ? 'The client has disconnected' : message)
+}
+
+export const isConnectTimeout = (error: unknown): boolean =>
+  error instanceof ConnectionFailure && error.stage === 'socket' && error.code === 'ERR_TIMEOUT'
+
+function connectionErrorOf(failure: ConnectionFailure): Failure {
+  const { address, stage, request, message, cause } = failure
+  const broker = nameOf(address)
+  if (request !== undefined) {
+    const details = { broker, ...timesOf(request) }
+    return new kafkajs.KafkaJSRequestTimeoutError(`Request ${titleOf(request)} timed out`, details as never)
+  }
+  if (stage === 'closed') return new ConnectionClosed('Closed connection', address)
+  const prefixes = { create: 'Failed to connect', login: 'The login has failed' }
+  const prefix = stage === 'create' || stage === 'login' ? prefixes[stage] : 'Connection error'
+  const text = isConnectTimeout(failure) ? 'Connection timeout' : `${prefix}: ${message}`
+  const error = new kafkajs.KafkaJSConnectionError(text, { broker, code: (cause as Failure)?.code as string })
+  if (cause instanceof Error) error.stack += `\n  Caused by: ${cause.stack}`
+  return error
+}
+
+export const apiNameOf = ({ name }: Api): string => (name === 'FindCoordinator' ? 'GroupCoordinator' : name)
+
+export const titleOf = ({ api, version }: SentRequest): string =>
+  `${apiNameOf(api)}(key: ${api.key}, version: ${version})`
+
+export function timesOf({ correlationId, createdMs, sentMs }: SentRequest) {
+  return { correlationId, createdAt: createdMs, sentAt: sentMs, pendingDuration: sentMs - createdMs }
+}

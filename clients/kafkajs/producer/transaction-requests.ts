@@ -1,0 +1,150 @@
+// The requests of a transactional producer to its own coordinator and to those of groups.
+import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
+import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
+import { endTxn } from '../../../protocol/messages/end-txn.ts'
+import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
+import { withBigint } from '../../cluster/bigints.ts'
+import type { Connection } from '../../cluster/connection.ts'
+import { Coordinator } from '../../cluster/coordinator.ts'
+import { decisiveCode, isLost } from '../../cluster/errors.ts'
+import type { Place } from '../by-topic.ts'
+import { byTopic } from '../by-topic.ts'
+import type { Cluster } from '../cluster.ts'
+import { type CommittedOffset, codeOfCommit, committedTopics } from '../committed-offsets.ts'
+import { means } from '../errors.ts'
+import type { Patience } from '../patience.ts'
+import type { MemberIdentity } from '../siblings.ts'
+import type { Identity } from './identity.ts'
+import { INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from './identity.ts'
+
+const ADD_PARTITIONS = withBigint(addPartitionsToTxn, 'v3AndBelowProducerId')
+const ADD_OFFSETS = withBigint(addOffsetsToTxn, 'producerId')
+const COMMIT_OFFSETS = withBigint(withBigint(txnOffsetCommit, 'producerId'), 'committedOffset')
+const END = withBigint(endTxn, 'producerId')
+/** Brokers tell the two protocols apart by the versions of TxnOffsetCommit and EndTxn. */
+const VERSIONS = { 1: { upTo: 3 }, 2: { from: 5, upTo: 5 } }
+
+export interface RequestOptions {
+  readonly cluster: Cluster
+  readonly patience: Patience
+  readonly transactionalId: string
+  readonly transactionTimeout: number | undefined
+}
+
+export class TransactionRequests {
+  readonly #options: RequestOptions
+  readonly #onDoubt: () => void
+  /** By group id. The transaction's own has the key null. */
+  readonly #coordinators = new Map<string | null, Coordinator>()
+  /** With KIP-890, the EndTxn that has issued the current epoch. */
+  #lastEnd: { identity: Identity; committed: boolean } | undefined
+
+  /** `onDoubt` is called for each request that gets no response. */
+  constructor(options: RequestOptions, onDoubt: () => void) {
+    this.#options = options
+    this.#onDoubt = onDoubt
+  }
+
+  /** Ends all retries. */
+  close(): void {
+    for (const each of this.#coordinators.values()) each.close()
+    this.#coordinators.clear()
+  }
+
+  #ask<T extends { errorCode: number }>(
+    groupId: string | null,
+    request: (connection: Connection) => Promise<T>
+  ): Promise<T> {
+    const { cluster, patience, transactionalId } = this.#options
+    const kind = groupId === null ? 'transactional id' : 'group'
+    const coordinator =
+      this.#coordinators.get(groupId) ?? new Coordinator(cluster, kind, groupId ?? transactionalId, patience.repeat)
+    this.#coordinators.set(groupId, coordinator)
+    return coordinator.ask(async connection => {
+      const response = await request(connection).catch(error => {
+        if (isLost(error)) this.#onDoubt()
+        throw error
+      })
+      coordinator.check(response.errorCode)
+      return response
+    })
+  }
+
+  async init(previous: Identity | undefined): Promise<Identity> {
+    const { transactionalId, transactionTimeout } = this.#options
+    const request = {
+      ...previous,
+      transactionalId,
+      transactionTimeoutMs: Number(transactionTimeout ?? TRANSACTION_TIMEOUT_MS)
+    }
+    let level = 0
+    const { producerId, producerEpoch } = await this.#ask(null, connection => {
+      level = connection.features.get('transaction.version') ?? 0
+      return connection.send(INIT_PRODUCER_ID, request, { upTo: 4 })
+    })
+    this.#lastEnd = undefined
+    return { producerId, producerEpoch, transactionVersion: level >= 2 ? 2 : 1 }
+  }
+
+  async addPartitions({ producerId, producerEpoch }: Identity, places: Place[]): Promise<void> {
+    const request = {
+      v3AndBelowTransactionalId: this.#options.transactionalId,
+      v3AndBelowProducerId: producerId,
+      v3AndBelowProducerEpoch: producerEpoch,
+      v3AndBelowTopics: byTopic(places).map(({ topic, partitions }) => ({
+        name: topic,
+        partitions: partitions.map(each => each.partition)
+      }))
+    }
+    await this.#ask(null, async connection => {
+      const { resultsByTopicV3AndBelow: topics } = await connection.send(ADD_PARTITIONS, request, VERSIONS[1])
+      const results = topics.flatMap(each => each.resultsByPartition)
+      return { errorCode: decisiveCode(results.map(each => each.partitionErrorCode)) }
+    })
+  }
+
+  async addGroup(identity: Identity, groupId: string): Promise<void> {
+    const request = { ...identity, transactionalId: this.#options.transactionalId, groupId }
+    await this.#ask(null, connection => connection.send(ADD_OFFSETS, request, VERSIONS[1]))
+  }
+
+  /** The group checks that `member` is in its current generation (KIP-447). */
+  async commitOffsets(
+    identity: Identity,
+    groupId: string,
+    member: MemberIdentity | undefined,
+    offsets: CommittedOffset[]
+  ): Promise<void> {
+    const request = {
+      ...identity,
+      transactionalId: this.#options.transactionalId,
+      groupId,
+      memberId: member?.memberId,
+      generationIdOrMemberEpoch: member?.groupGenerationId,
+      topics: committedTopics(offsets)
+    }
+    await this.#ask(groupId, async connection => ({
+      errorCode: codeOfCommit(await connection.send(COMMIT_OFFSETS, request, VERSIONS[identity.transactionVersion!]))
+    }))
+  }
+
+  /** With KIP-890, returns the next identity. */
+  async end(identity: Identity, committed: boolean): Promise<Identity | undefined> {
+    const { producerId, producerEpoch } = await this.#sendEnd(identity, committed).catch(async error => {
+      const last = this.#lastEnd
+      if (committed || last === undefined || !means(error, 'fenced')) throw error
+      // While the markers of the previous transaction are being written, the coordinator calls the current epoch fenced.
+      // A repetition of that EndTxn waits for them, and fails if there is a successor.
+      await this.#sendEnd(last.identity, last.committed)
+      return await this.#sendEnd(identity, committed)
+    })
+    if (identity.transactionVersion !== 2) return undefined
+    this.#lastEnd = { identity, committed }
+    return { ...identity, producerId, producerEpoch }
+  }
+
+  #sendEnd(identity: Identity, committed: boolean): Promise<Identity> {
+    const request = { ...identity, transactionalId: this.#options.transactionalId, committed }
+    return this.#ask(null, connection => connection.send(END, request, VERSIONS[identity.transactionVersion!]))
+  }
+}

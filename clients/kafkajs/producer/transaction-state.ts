@@ -1,0 +1,88 @@
+// The state machine of a transactional producer. It does no I/O.
+//
+// A request whose fate is unknown can still arrive during a later transaction, unless the epoch changes in between.
+// With KIP-890, each EndTxn changes it. Otherwise the producer renews its epoch, in two steps:
+// 1. It aborts. That proves that it still owns the transactional id: InitProducerId would abort the open transaction of
+//    a successor before it compares the epoch.
+// 2. It sends InitProducerId with its id and epoch (KIP-360), so that it cannot fence a successor.
+import assert from 'node:assert'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Identity } from './identity.ts'
+
+export interface State {
+  /** 'closing' lasts from commit() or abort() until the coordinator has responded. */
+  readonly phase: 'idle' | 'open' | 'closing'
+  readonly identity: Identity | undefined
+  /** The request that must succeed before the next transaction. */
+  readonly due: 'none' | 'abort' | 'init'
+  /** True if a broker may know of the current transaction. */
+  readonly hasWritten: boolean
+  /** The first failure of a call. The current transaction can then only be aborted. */
+  readonly failure: Error | undefined
+  /** Final. */
+  readonly isFenced: boolean
+}
+
+export type Event =
+  | { readonly kind: 'initialized'; readonly identity: Identity }
+  | { readonly kind: 'begun' | 'writing' | 'closing' | 'closed' | 'commit-refused' | 'fenced' }
+  /** A request got no response, or the outcome of an EndTxn is not what was asked for. */
+  | { readonly kind: 'doubted' }
+  | { readonly kind: 'failed'; readonly error: Error }
+  /** The coordinator has no open transaction. With KIP-890, it names the next identity. */
+  | { readonly kind: 'ended'; readonly next: Identity | undefined }
+
+export const INITIAL: State = {
+  phase: 'idle',
+  identity: undefined,
+  due: 'init',
+  hasWritten: false,
+  failure: undefined,
+  isFenced: false
+}
+
+export function step(state: State, event: Event): State {
+  const { phase, due, failure, isFenced, hasWritten } = state
+  switch (event.kind) {
+    case 'initialized':
+      assert(phase === 'idle' && due === 'init' && !isFenced)
+      return { ...state, identity: event.identity, due: 'none' }
+    case 'begun':
+      assert(phase === 'idle' && due === 'none' && !isFenced)
+      return { ...state, phase: 'open' }
+    case 'writing':
+      assert(mayWrite(state))
+      return hasWritten ? state : { ...state, hasWritten: true }
+    case 'failed':
+      if (phase === 'idle') return state
+      // A failed batch may be stored or on its way, so the next sequence numbers are unknown too.
+      return { ...state, failure: failure ?? event.error, due: hasWritten ? 'abort' : due }
+    case 'doubted':
+      return due === 'none' ? { ...state, due: 'abort' } : state
+    case 'closing':
+      assert(phase === 'open')
+      return { ...state, phase: 'closing' }
+    case 'commit-refused':
+      assert(phase === 'closing' && failure !== undefined)
+      return { ...state, phase: 'open' }
+    case 'ended':
+      assert(phase !== 'open')
+      if (event.next !== undefined) return { ...state, identity: event.next, due: 'none' }
+      // Only an abort directly before InitProducerId proves the ownership.
+      return phase === 'idle' ? { ...state, due: 'init' } : state
+    case 'closed':
+      assert(phase === 'closing')
+      return { ...state, phase: 'idle', hasWritten: false, failure: undefined }
+    case 'fenced':
+      return { ...state, isFenced: true }
+  }
+}
+
+/** Also true while closing, for the sends that were called before. */
+export const mayWrite = ({ phase, failure, isFenced }: State): boolean =>
+  phase !== 'idle' && failure === undefined && !isFenced
+
+/** True if this error of an abort says that no transaction is open: none was added, it has ended, or the transactional
+ *  id has expired. */
+export const isNothingToAbort = (code: unknown): boolean =>
+  code === ErrorCode.INVALID_TXN_STATE || code === ErrorCode.INVALID_PRODUCER_ID_MAPPING

@@ -1,0 +1,73 @@
+// The options of `new Kafka()` as a transport of clients/cluster.
+import net from 'node:net'
+import tls from 'node:tls'
+import type { ISocketFactory, KafkaConfig, Logger } from 'kafkajs'
+import { VERSION } from '../../../broker/version.ts'
+import { KAFKAJS_SOFTWARE } from '../../../protocol/constants.ts'
+import type { Transport } from '../../cluster/transport.ts'
+import type { Emitter } from '../hooks/internals.ts'
+import { withoutRepeats } from '../quiet-logger.ts'
+import { SaslLogin } from './login.ts'
+import { observerOf } from './observer.ts'
+
+export interface TransportOptions extends KafkaConfig {
+  readonly logger: Logger
+  readonly instrumentationEmitter?: Emitter | undefined
+  readonly maxInFlightRequests?: number | undefined
+}
+
+export type CompleteOptions = TransportOptions &
+  Required<Pick<KafkaConfig, 'connectionTimeout' | 'requestTimeout' | 'socketFactory'>>
+
+/** As in Kafka's Java client. It includes the TLS handshake. */
+const CONNECTION_TIMEOUT_MS = 10_000
+/** The defaults of kafkajs. */
+const REQUEST_TIMEOUT_MS = 30_000
+const AUTHENTICATION_TIMEOUT_MS = 10_000
+const REAUTHENTICATION_MS = 10_000
+const KEEP_ALIVE_MS = 60_000
+
+/** With Nagle's algorithm, a small request waits for the ACK of the one before it, which usually comes with its response. */
+const openSocket: ISocketFactory = ({ host, port, ssl, onConnect }) => {
+  const name = net.isIP(host) === 0 ? { servername: host } : undefined
+  const socket = ssl ? tls.connect({ host, port, ...name, ...ssl }, onConnect) : net.connect({ host, port }, onConnect)
+  return socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true)
+}
+
+export function withDefaults<T extends TransportOptions>(given: T): T & CompleteOptions {
+  return {
+    ...given,
+    connectionTimeout: Number(given.connectionTimeout ?? CONNECTION_TIMEOUT_MS),
+    requestTimeout: Number(given.requestTimeout ?? REQUEST_TIMEOUT_MS),
+    socketFactory: given.socketFactory ?? openSocket
+  }
+}
+
+export function transportOf(options: CompleteOptions): Transport {
+  const {
+    clientId = 'kafkajs',
+    ssl = null,
+    enforceRequestTimeout = true,
+    sasl,
+    socketFactory,
+    requestTimeout
+  } = options
+  const logger = withoutRepeats(options.logger).namespace('Connection')
+  const thresholdMs = Number(options.reauthenticationThreshold ?? REAUTHENTICATION_MS)
+  return {
+    clientId,
+    software: { name: KAFKAJS_SOFTWARE, version: VERSION },
+    connectTimeoutMs: options.connectionTimeout,
+    requestTimeoutMs: enforceRequestTimeout ? requestTimeout : Number.POSITIVE_INFINITY,
+    loginTimeoutMs: Math.max(requestTimeout, options.authenticationTimeout ?? AUTHENTICATION_TIMEOUT_MS),
+    maxInFlight: Number(options.maxInFlightRequests) || undefined,
+    observer: observerOf(clientId, logger, options.instrumentationEmitter),
+    connect({ host, port }, onConnect) {
+      const socket = socketFactory({ host, port, ssl: ssl as tls.ConnectionOptions, onConnect })
+      // A socket factory may set an idle timeout.
+      socket.on('timeout', () => socket.emit('error', new Error('the socket has timed out')))
+      return socket
+    },
+    loginAt: address => (sasl ? new SaslLogin(sasl, address, logger, thresholdMs) : undefined)
+  }
+}
