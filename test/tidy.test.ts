@@ -29,6 +29,7 @@ const ROOMS: Record<string, readonly string[]> = {
   'classic-level': ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
   msgpackr: ['storage/', 'clients/records/message-pack.ts'],
   kafkajs: ['clients/'],
+  'kafkajs/src': ['clients/kafkajs/hooks/'],
   aws4: ['storage/store/s3/'],
   'node:fs': [
     'storage/files/direct-writes.ts',

@@ -66,10 +66,10 @@ export class Cluster {
     return this.#brokers.connected().length > 0
   }
 
-  /** Waits for the open requests. A later request connects again. */
-  async disconnect(): Promise<void> {
+  /** A later request connects again. */
+  async disconnect(awaitsRequests = true): Promise<void> {
     const brokers = this.#brokers
-    await brokers.idle()
+    if (awaitsRequests) await brokers.idle()
     if (brokers.isClosed) return
     this.#brokers = this.#noBrokers()
     this.#latest = undefined
@@ -190,7 +190,10 @@ export class Cluster {
       if (brokers.isClosed || performance.now() < dueMs) return
       for (const { topic } of partitions) this.targetTopics.add(topic)
       await this.refreshIfOlder()
-      if (isWaiting() && partitions.some(each => this.topics.hasReplaced(nodeId, each))) broker?.abandon(purpose)
+      const moved = partitions.filter(each => this.leaderOf(each) !== nodeId)
+      if (moved.length === 0 || broker === undefined || !isWaiting()) return
+      const isReplaced = moved.some(each => this.topics.hasReplaced(nodeId, each)) || !(await broker.responds())
+      if (isReplaced && isWaiting()) broker.abandon(purpose)
     })
   }
 }

@@ -69,10 +69,10 @@ export class Cluster extends BaseCluster implements HookedCluster {
     if (!this.isConnected()) await this.#retry(() => this.brokers.askAny(async () => {}))
   }
 
-  override async disconnect(): Promise<void> {
+  override async disconnect(awaitsRequests = true): Promise<void> {
     const listeners = [...this.onDisconnect]
     this.onDisconnect.clear()
-    await Promise.all([super.disconnect(), ...listeners.map(each => each())])
+    await Promise.all([super.disconnect(awaitsRequests), ...listeners.map(each => each())])
     if (this.latest === undefined) this.brokerPool.metadata = null
   }
 

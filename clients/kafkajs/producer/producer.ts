@@ -42,8 +42,9 @@ export function createProducer(
     patience.setEnding(true)
     if (transactions) cluster.siblings.producers.delete(transactions)
     await Promise.all([sender.idle(), transactions?.idle()])
-    await cluster.disconnect()
+    // The remaining requests are those of sends that have missed their deadlines.
     transactions?.close()
+    await cluster.disconnect(false)
     status = 'disconnected'
   }
   // kafkajs's producer checks the settings and emits the events. It sends nothing, so it gets no producer id.

@@ -1,4 +1,6 @@
 // The requests of a transactional producer to its own coordinator and to those of groups.
+
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
@@ -38,6 +40,8 @@ export class TransactionRequests {
   readonly #coordinators = new Map<string | null, Coordinator>()
   /** With KIP-890, the EndTxn that has issued the current epoch. */
   #lastEnd: { identity: Identity; committed: boolean } | undefined
+  /** True once the coordinator has not known the producer id. Only KIP-360 then tells an expiry from a successor. */
+  #wasUnknown = false
 
   /** `onDoubt` is called for each request that gets no response. */
   constructor(options: RequestOptions, onDoubt: () => void) {
@@ -65,6 +69,7 @@ export class TransactionRequests {
         if (isLost(error)) this.#onDoubt()
         throw error
       })
+      this.#wasUnknown ||= response.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING
       coordinator.check(response.errorCode)
       return response
     })
@@ -80,7 +85,7 @@ export class TransactionRequests {
     let level = 0
     const { producerId, producerEpoch } = await this.#ask(null, connection => {
       level = connection.features.get('transaction.version') ?? 0
-      return connection.send(INIT_PRODUCER_ID, request, { upTo: 4 })
+      return connection.send(INIT_PRODUCER_ID, request, { from: this.#wasUnknown ? 3 : 0, upTo: 4 })
     })
     this.#lastEnd = undefined
     return { producerId, producerEpoch, transactionVersion: level >= 2 ? 2 : 1 }

@@ -25,7 +25,7 @@ export interface State {
 
 export type Event =
   | { readonly kind: 'initialized'; readonly identity: Identity }
-  | { readonly kind: 'begun' | 'writing' | 'closing' | 'closed' | 'commit-refused' | 'fenced' }
+  | { readonly kind: 'init-failed' | 'begun' | 'writing' | 'closing' | 'closed' | 'commit-refused' | 'fenced' }
   /** A request got no response, or the outcome of an EndTxn is not what was asked for. */
   | { readonly kind: 'doubted' }
   | { readonly kind: 'failed'; readonly error: Error }
@@ -47,6 +47,8 @@ export function step(state: State, event: Event): State {
     case 'initialized':
       assert(phase === 'idle' && due === 'init' && !isFenced)
       return { ...state, identity: event.identity, due: 'none' }
+    case 'init-failed':
+      return state.identity === undefined ? state : { ...state, due: 'abort' }
     case 'begun':
       assert(phase === 'idle' && due === 'none' && !isFenced)
       return { ...state, phase: 'open' }

@@ -43,9 +43,9 @@ export class Transactions implements Identities {
     this.#state = step(this.#state, event)
   }
 
-  /** Resolves when the sends have ended, and a commit or abort that is under way. */
+  /** Resolves when the calls have ended. */
   async idle(): Promise<void> {
-    await Promise.all([this.#sender.idle(), this.#closing])
+    await Promise.all([this.#sender.idle(), this.#last, this.#closing])
   }
 
   /** Ends the retries for sends that have missed their deadlines. */
@@ -62,7 +62,10 @@ export class Transactions implements Identities {
     this.#failIfFenced()
     if (this.#state.due === 'abort') await this.#end(false)
     if (this.#state.due !== 'init') return
-    const identity = await this.#requests.init(this.#state.identity).catch(this.#noteFencing)
+    const identity = await this.#requests.init(this.#state.identity).catch(error => {
+      this.#step({ kind: 'init-failed' })
+      return this.#noteFencing(error)
+    })
     this.#step({ kind: 'initialized', identity })
   }
 

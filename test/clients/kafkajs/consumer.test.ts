@@ -1,7 +1,13 @@
 // The consumer of `moldau/kafkajs`: where it begins to read, and what makes it join again.
 // Runs alone: its brokers stop when the last test of the process has ended.
+import type { Socket } from 'node:net'
+import plain from 'kafkajs'
 import tap, { test } from 'tap'
+import { decodeRequest, parseRequestHeader } from '../../../protocol/frame.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
+import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import { startBroker } from '../../harness/brokers.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { nextEvent, numbers, Stage, spread } from './stage.ts'
 
 const broker = await startBroker()
@@ -14,7 +20,8 @@ tap.teardown(() => standard.stop())
 
 for (const [autoCommit, config, expected] of [
   [true, {}, ['1', '2']],
-  [false, {}, ['2']],
+  [false, {}, ['1', '2']],
+  [false, { commitInitialOffsets: false }, ['2']],
   [false, { commitInitialOffsets: true }, ['1', '2']]
 ] as const) {
   test(`after a restart with autoCommit ${autoCommit} and ${JSON.stringify(config)}, the group reads ${expected}`, async t => {
@@ -30,14 +37,107 @@ for (const [autoCommit, config, expected] of [
   })
 }
 
-test("the application's first commit also stores where its other partitions have started", async t => {
-  const stage = await new Stage(t, standard).create(2)
-  await standard.produce(stage.topic, spread(numbers(4), 2))
-  const consumer = await stage.consumer()
-  await consumer.run({ autoCommit: false })
-  t.strictSame(await stage.committed(), ['-1', '-1'])
-  await consumer.commitOffsets([{ topic: stage.topic, partition: 0, offset: '1' }])
-  t.strictSame(await stage.committed(), ['1', '2'])
+for (const [handler, expected] of [
+  ['returns', ['-1', '-1']],
+  ['fails', ['2', '2']],
+  ['commits', ['3', '2']]
+] as const) {
+  test(`without autoCommit, a stop leaves the offsets ${expected} if the handler ${handler}`, async t => {
+    const stage = await new Stage(t, standard).create(2)
+    const { topic } = stage
+    await standard.produce(topic, spread(numbers(4), 2))
+    const consumer = await stage.consumer()
+    await consumer.run({
+      autoCommit: false,
+      async eachMessage(payload) {
+        await stage.eachMessage(payload)
+        if (handler === 'fails') throw new Error('the database is down')
+        if (handler === 'commits') await consumer.commitOffsets([{ topic, partition: 0, offset: '3' }])
+      }
+    })
+    t.strictSame(await stage.committed(), ['2', '2'])
+    await standard.produce(topic, spread(['4'], 2))
+    await stage.handledWith(['4'])
+    await consumer.disconnect()
+    t.strictSame(await stage.committed(), expected)
+  })
+}
+
+test('maxBytes bounds a batch although several responses are buffered', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { topic } = stage
+  for (const each of numbers(8)) await broker.produce(topic, [each.padEnd(1000)])
+  const consumer = await stage.consumer({ maxBytes: 2500 })
+  const prefetched = nextEvent(consumer, 'consumer.fetch', 4)
+  const sizes: number[] = []
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({
+    async eachBatch({ batch }) {
+      await prefetched
+      sizes.push(batch.messages.length)
+    }
+  })
+  await broker.caughtUp(topic)
+  t.strictSame(sizes, [2, 2, 2, 2])
+})
+
+test('an idle consumer lets its fetches and heartbeats wait, and a seek interrupts the fetch', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { topic } = stage
+  const nextWait = (api: typeof fetch | typeof heartbeat) =>
+    new Promise<{ waitMs: number; socket: Socket }>(resolve =>
+      stage.atNext(api.name as 'Fetch', (socket, bytes) => {
+        const frame = bytes.subarray(4)
+        const { apiVersion, position } = parseRequestHeader(frame)
+        resolve({ waitMs: decodeRequest(api, apiVersion, frame, position).maxWaitMs, socket })
+      })
+    )
+  await broker.produce(topic, ['0'])
+  const [fetched, consumer] = await Promise.all([nextWait(fetch), stage.member()])
+  consumer.seek({ topic, partition: 0, offset: '0' })
+  await stage.handledWith(['0'])
+  t.strictSame([fetched.waitMs, fetched.socket.destroyed], [5000, true])
+  const held = await eventually(
+    () => nextWait(heartbeat),
+    each => each.waitMs > 1
+  )
+  t.equal(held.waitMs, 2500)
+})
+
+test('subscribe() waits for a topic that is being created', async t => {
+  const stage = await new Stage(t, broker).create()
+  broker.faults.fail('Metadata', 'UNKNOWN_TOPIC_OR_PARTITION', { topic: stage.topic, times: 3 })
+  await t.resolves(stage.consumer())
+})
+
+test('a dead letter is compressed only if it is too large otherwise', async t => {
+  const stage = await new Stage(t, broker).create()
+  const topic = `${stage.topic}-failed`
+  await stage.admin.createTopics({ topics: [{ topic, configEntries: [{ name: 'max.message.bytes', value: '1000' }] }] })
+  const consumer = await stage.consumer({ deadLetter: { topic, attempts: 1 } })
+  const firstRequest = new Promise<Buffer>(resolve => stage.atNext('Produce', (_, bytes) => resolve(bytes)))
+  await consumer.run({ eachMessage: () => Promise.reject(new Error('invalid')) })
+  await broker.produce(stage.topic, ['a'.repeat(100), 'b'.repeat(5000)])
+  await broker.caughtUp(stage.topic)
+  t.ok((await firstRequest).includes('a'.repeat(100)))
+  t.equal((await broker.records(topic)).length, 2)
+})
+
+test('an assigner can use the brokers of its cluster', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { topic } = stage
+  let ends: unknown
+  const byLag: plain.PartitionAssigner = context => {
+    const usual = plain.PartitionAssigners.roundRobin(context)
+    const assign: typeof usual.assign = async group => {
+      ends = await context.cluster.fetchTopicsOffset([{ topic, partitions: [{ partition: 0 }], fromBeginning: false }])
+      return await usual.assign(group)
+    }
+    return { ...usual, assign }
+  }
+  await broker.produce(topic, numbers(2))
+  await stage.member({ partitionAssigners: [byLag] })
+  t.strictSame(ends, [{ topic, partitions: [{ partition: 0, offset: '2' }] }])
 })
 
 test('a commit for only the first partition does not make the group read old records of the others', async t => {

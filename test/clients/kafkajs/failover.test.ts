@@ -6,7 +6,11 @@ import { eventually } from '../../harness/waiting.ts'
 import { numbers, Stage, sorted, spread } from './stage.ts'
 
 const cluster = await startCluster({
-  settings: { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
+  settings: {
+    'offsets.topic.num.partitions': 1,
+    'transaction.state.log.num.partitions': 1,
+    'unclean.leader.election.interval.ms': 500
+  }
 })
 tap.teardown(() => cluster.stop())
 
@@ -114,4 +118,38 @@ test('a partition that moves during its handler is not handled a second time', a
   await stage.handledWith(['1'])
   await cluster.produce(stage.topic, ['2'])
   t.strictSame(await stage.handledWith(['2']), numbers(3))
+})
+
+test('after an unclean election, a paused and a restarted consumer continue where the log was truncated', async t => {
+  const stage = new Stage(t, cluster)
+  const { topic } = stage
+  const configEntries = [
+    { name: 'unclean.leader.election.enable', value: 'true' },
+    { name: 'min.insync.replicas', value: '1' }
+  ]
+  await stage.admin.createTopics({
+    topics: [{ topic, configEntries, replicaAssignment: [{ partition: 0, replicas: [2, 3] }] }]
+  })
+  const paused = await stage.member({ sessionTimeout: 1_000_000 })
+  const stopped = await stage.member({ groupId: 'restarted' })
+  const { put } = await stage.producer()
+  const countOf = (value: string): number => stage.handled.filter(each => each === value).length
+  await put(['0'])
+  await cluster.kill(3)
+  await put(['1', '2'])
+  await stage.until(() => countOf('2') >= 2)
+  paused.pause([{ topic }])
+  await stopped.disconnect()
+  await cluster.kill(2)
+  await cluster.restart(3)
+  await put(['3', '4', '5'])
+  await cluster.restart(2)
+  paused.resume([{ topic }])
+  await stage.member({ groupId: 'restarted' })
+  await stage.until(() => countOf('5') >= 2)
+  t.strictSame(['3', '4'].map(countOf), [2, 2])
+  t.strictSame(
+    stage.logs.filter(each => /truncated/.test(each.message)).map(each => each.resetTo),
+    ['1', '1']
+  )
 })

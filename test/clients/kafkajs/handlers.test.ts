@@ -3,9 +3,9 @@
 
 import type { ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
 import tap, { type Test, test } from 'tap'
+import { Latch } from '../../../clients/cluster/waiting.ts'
 import { markHandlers } from '../../../clients/kafkajs/hooks/marked-handlers.ts'
 import type { ConsumerConfig } from '../../../clients/kafkajs/types.ts'
-import { Latch } from '../../../clients/cluster/waiting.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { nextEvent, numbers, Stage, spread } from './stage.ts'
 

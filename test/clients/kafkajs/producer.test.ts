@@ -5,7 +5,7 @@ import plain from 'kafkajs'
 import tap, { test } from 'tap'
 import * as mended from '../../../clients/kafkajs/index.ts'
 import { startBroker } from '../../harness/brokers.ts'
-import { numbers, Stage, sorted, spread } from './stage.ts'
+import { numbers, protocolError, Stage, sorted, spread } from './stage.ts'
 
 const broker = await startBroker()
 tap.teardown(() => broker.stop())
@@ -135,40 +135,6 @@ test('disconnect() waits for the sends before it', async t => {
   await disconnect()
   t.strictSame(await stage.stored(), ['0'])
   await sent
-})
-
-test('each request of a transaction is repeated, and the commit waits for the sends', async t => {
-  const stage = await new Stage(t, broker).create(2)
-  const { topic } = stage
-  for (const api of ['AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit'] as const)
-    broker.faults.fail(api, 'NOT_COORDINATOR')
-  stage.loseResponse('EndTxn')
-  const transaction = await (await stage.producer({ transactionalId: topic })).transaction()
-  await transaction.sendOffsets({
-    consumerGroupId: topic,
-    topics: [{ topic, partitions: [{ partition: 0, offset: '1' }] }]
-  })
-  await Promise.all([transaction.send({ topic, messages: spread(numbers(4), 2) }), transaction.commit()])
-  const consumer = await stage.consumer({ groupId: 'reader' })
-  await consumer.subscribe({ topic, fromBeginning: true })
-  await consumer.run(stage)
-  t.strictSame(await stage.handledWith(numbers(4)), numbers(4))
-})
-
-test('a transaction with a send of unknown outcome can only be aborted, and the next one is stored', async t => {
-  const stage = await new Stage(t, broker).create()
-  const { topic } = stage
-  await stage.member()
-  const producer = await stage.producer({ transactionalId: topic })
-  const first = await producer.transaction()
-  stage.loseResponse('Produce', 0, () => broker.faults.fail('Produce', 'UNKNOWN_SERVER_ERROR'))
-  await t.rejects(first.send({ topic, messages: spread(['0']) }))
-  await t.rejects(first.commit(), /must be aborted/)
-  await first.abort()
-  const second = await producer.transaction()
-  await second.send({ topic, messages: spread(['1']), compression: plain.CompressionTypes.LZ4 })
-  await second.commit()
-  t.strictSame(await stage.handledWith(['1']), ['1'])
 })
 
 test('every codec is written and read', async t => {
@@ -346,4 +312,76 @@ test('a send chooses other partitions if its topic was created again with fewer'
     t.strictSame(sorted(await stage.stored()), numbers(30))
     t.strictSame([...new Set(results.map(each => each.partition))].sort(), [0, 1])
   }
+})
+
+test('a batch that may be stored is not sent under a new producer id', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true })
+  stage.loseResponse('Produce', 0, () => broker.faults.fail('Produce', 'OUT_OF_ORDER_SEQUENCE_NUMBER'))
+  await t.rejects(put(['0']), protocolError('OUT_OF_ORDER_SEQUENCE_NUMBER'))
+  await put(['1'])
+  t.strictSame(await stage.stored(), numbers(2))
+})
+
+for (const invalid of [0, 2]) {
+  test(`after a lost response, the invalid send number ${invalid} of a batch fails alone`, async t => {
+    const stage = new Stage(t, broker)
+    const { topic } = stage
+    await stage.admin.createTopics({
+      topics: [{ topic, configEntries: [{ name: 'cleanup.policy', value: 'compact' }] }]
+    })
+    const { send } = await stage.producer({ idempotent: true })
+    const sendOne = (value: string) =>
+      send({ topic, messages: [{ key: value === `${invalid}` ? null : value, value }] })
+    stage.loseResponse('Produce')
+    const outcomes = await Promise.allSettled(numbers(4).map(sendOne))
+    await sendOne('4')
+    t.strictSame(
+      outcomes.flatMap((each, at) => (each.status === 'rejected' ? at : [])),
+      [invalid]
+    )
+    t.strictSame(await stage.stored(), numbers(5).toSpliced(invalid, 1))
+  })
+}
+
+test('a stored batch that is divided after lost responses is stored once', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { put } = await stage.producer({ idempotent: true })
+  stage.loseResponse('Produce', 0, () => stage.loseResponse('Produce'))
+  const results = await Promise.all(numbers(10).map(each => put([each.padEnd(10_000)])))
+  await put(['10'])
+  t.strictSame(
+    results.map(([each]) => each?.baseOffset),
+    numbers(10)
+  )
+  t.strictSame(
+    (await stage.stored()).map(each => each.trim()),
+    numbers(11)
+  )
+})
+
+test('small sends are stored by a broker with a low request limit', async t => {
+  const limited = await startBroker({ settings: { 'socket.request.max.bytes': 50_000 } })
+  t.teardown(() => limited.stop())
+  for (const idempotent of [false, true]) {
+    const stage = await new Stage(t, limited).create(4)
+    const { put } = await stage.producer({ idempotent })
+    await Promise.all(numbers(400).map(each => put([each.padEnd(4000)], 4)))
+    t.strictSame(
+      sorted(await stage.stored()).map(each => each.trim()),
+      numbers(400)
+    )
+  }
+})
+
+test('with acks 0, a closed connection makes the next send load the metadata', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { send, on } = await stage.producer()
+  const record = { topic: stage.topic, acks: 0, messages: spread(['0']) }
+  const [socket] = await Promise.all([new Promise<Socket>(resolve => stage.atNext('Produce', resolve)), send(record)])
+  await new Promise(resolve => socket.end().on('close', resolve))
+  const requests: string[] = []
+  on('producer.network.request', ({ payload }) => requests.push(payload.apiName))
+  await send(record)
+  t.strictSame(requests, ['ApiVersions', 'Metadata', 'Produce'])
 })

@@ -9,7 +9,7 @@ import { Kafka } from '../../../clients/kafkajs/index.ts'
 import type { Kafka as Client, ConsumerConfig, ProducerConfig } from '../../../clients/kafkajs/types.ts'
 
 const HOUR_MS = 3_600_000
-const KEYS = { Produce: 0, Fetch: 1, JoinGroup: 11, EndTxn: 26, SaslAuthenticate: 36 }
+const KEYS = { Produce: 0, Fetch: 1, Metadata: 3, JoinGroup: 11, Heartbeat: 12, EndTxn: 26, SaslAuthenticate: 36 }
 
 export const numbers = (count: number, from = 0): string[] =>
   Array.from({ length: count }, (_, index) => `${from + index}`)
@@ -17,6 +17,8 @@ export const sorted = (values: Iterable<string>): string[] =>
   [...values].sort((one, other) => Number(one) - Number(other))
 export const spread = (values: string[], partitions = 1) =>
   values.map(value => ({ value, partition: Number(value) % partitions }))
+
+export const protocolError = (type: string) => ({ name: 'KafkaJSProtocolError', type })
 
 /** Resolves with the payload of the consumer's `count`th event of this type from now on. */
 export function nextEvent<T>(
@@ -41,7 +43,9 @@ export class Stage {
   connections = 0
   /** Nothing reaches these ports. */
   readonly silent = new Set<number>()
-  /** Emits the key of each request, with its socket. */
+  /** If true, new connections do not learn that the broker has KIP-890. */
+  hidesTransactionVersion = false
+  /** Emits the key of each request, with its socket and its bytes. */
   readonly #requests = new EventEmitter()
   readonly #changes = new EventEmitter()
   readonly #clients: { disconnect(): Promise<void> }[] = []
@@ -63,15 +67,19 @@ export class Stage {
 
   #watched(socket: Socket, port: number): Socket {
     this.connections++
+    socket.once('data', (versions: Buffer) => {
+      const at = versions.lastIndexOf('transaction.version')
+      if (this.hidesTransactionVersion && at >= 0) versions.write('x', at)
+    })
     const write = socket.write.bind(socket)
     socket.write = (bytes: Buffer) => {
-      this.#requests.emit(`${bytes.readInt16BE(4)}`, socket)
+      this.#requests.emit(`${bytes.readInt16BE(4)}`, socket, bytes)
       return this.silent.has(port) || write(bytes)
     }
     return socket
   }
 
-  atNext(api: keyof typeof KEYS, action: (socket: Socket) => void): void {
+  atNext(api: keyof typeof KEYS, action: (socket: Socket, bytes: Buffer) => void): void {
     this.#requests.once(`${KEYS[api]}`, action)
   }
 

@@ -1,0 +1,72 @@
+// The deadline and the memory limit of sends, on a clock that the test moves.
+import { type Test, test } from 'tap'
+import { ignore } from '../../../clients/cluster/waiting.ts'
+import { OpenSends } from '../../../clients/kafkajs/producer/open-sends.ts'
+
+/** The tests are synchronous, so nothing else sees the replaced clock. */
+function withClock(name: string, isHard: boolean, run: (t: Test, scene: ReturnType<typeof prepare>) => void): void {
+  test(`${isHard ? 'explicit' : 'default'} limits: ${name}`, async t => {
+    const scene = prepare(t, isHard)
+    try {
+      run(t, scene)
+    } finally {
+      for (const each of scene.replaced) each.restore()
+    }
+  })
+}
+
+function prepare(t: Test, isHard: boolean) {
+  let nowMs = 0
+  let check: () => void = ignore
+  const setTimer = (callback: () => void): void => {
+    check = callback
+  }
+  const replaced = [t.capture(performance, 'now', () => nowMs), t.capture(globalThis, 'setTimeout', setTimer)]
+  const limits = { timeoutMs: 45_000, maxBytes: 1000, isTimeoutHard: isHard, isSizeHard: isHard }
+  const sends = new OpenSends(limits, { onRejected: ignore, onExpiry: ignore })
+  const add = () => {
+    const send = sends.add({ acks: -1, timeout: 0, compression: 0 })
+    send.outcome.catch(ignore)
+    return send
+  }
+  const suspend = (seconds: number): void => {
+    nowMs += 1000 * seconds
+    check()
+  }
+  const wait = (seconds: number): void => {
+    for (let left = seconds; left > 0; left--) suspend(1)
+  }
+  return { sends, add, suspend, wait, replaced }
+}
+
+for (const isHard of [false, true]) {
+  withClock('acknowledgements and the deadline', isHard, (t, { sends, add, wait }) => {
+    const healthy = add()
+    const blocked = add()
+    blocked.blockedBy = { isFailing: true, progressMs: 0 }
+    wait(40)
+    sends.noteProgress(10_000)
+    wait(54)
+    t.strictSame([healthy.hasEnded, blocked.hasEnded], [isHard, true])
+    wait(1)
+    t.ok(healthy.hasEnded)
+  })
+
+  withClock('a suspended process', isHard, (t, { add, suspend, wait }) => {
+    const send = add()
+    suspend(600)
+    wait(43)
+    t.equal(send.hasEnded, isHard)
+    wait(1)
+    t.ok(send.hasEnded)
+  })
+
+  withClock('sends beyond the memory limit', isHard, (t, { sends, add, wait }) => {
+    const isAccepted = (bytes = 2000): boolean => sends.reserve(add(), bytes) === undefined
+    t.strictSame([isAccepted(), isAccepted()], [true, !isHard])
+    wait(6)
+    t.notOk(isAccepted())
+    sends.noteProgress(0)
+    t.strictSame([isAccepted(), isAccepted(2 ** 50)], [!isHard, false])
+  })
+}
