@@ -6,56 +6,89 @@ import { createRequire, isBuiltin } from 'node:module'
 import { compileFunction } from 'node:vm'
 import type { Room } from './courier.ts'
 
-interface Timer {
-  cancel(): void
+/** What `setTimeout` returns. */
+class Timer {
+  readonly #start: () => { cancel(): void }
+  #running: { cancel(): void }
+
+  constructor(clock: Room['clock'], ms: number, run: () => void) {
+    this.#start = () => clock.after(ms, run)
+    this.#running = this.#start()
+  }
+
+  cancel(): void {
+    this.#running.cancel()
+  }
+
+  refresh(): this {
+    this.cancel()
+    this.#running = this.#start()
+    return this
+  }
+
+  ref(): this {
+    return this
+  }
+
+  unref(): this {
+    return this
+  }
 }
 
 /** kafkajs looks for timed-out requests every 100 ms on each connection, which would be most events of a run. */
 const TIMEOUT_CHECK = { askedMs: 100, usedMs: 2000 }
 const RANDOM_STEPS = 2 ** 32
 const compiled = new Map<string, ReturnType<typeof compileFunction>>()
+const resolved = new Map<string, string>()
+const realRequire = createRequire(import.meta.url)
 
 export function simulatedRequire(name: string, machine: Pick<Room, 'clock' | 'random'>): unknown {
   const globals = globalsOf(machine)
   const parameters = ['module', 'exports', 'require', '__filename', ...Object.keys(globals)]
   const modules = new Map<string, { exports: unknown }>()
   const requireFrom = (parent: string) => (specifier: string) => {
-    if (specifier === 'node:timers') return { setImmediate: (run: () => void) => machine.clock.after(0, run) }
-    const real = createRequire(parent)
-    const file = real.resolve(specifier)
-    if (isBuiltin(file) || file.endsWith('.json')) return real(file)
+    if (specifier === 'node:timers') return globals
+    const file = resolve(parent, specifier)
+    if (isBuiltin(file) || file.endsWith('.json')) return realRequire(file)
     const known = modules.get(file)
     if (known !== undefined) return known.exports
     const loading = { exports: {} }
     modules.set(file, loading)
     const body = compiled.get(file) ?? compileFunction(readFileSync(file, 'utf8'), parameters, { filename: file })
     compiled.set(file, body)
-    body(loading, loading.exports, remembering(requireFrom(file)), file, ...Object.values(globals))
+    body(loading, loading.exports, requireFrom(file), file, ...Object.values(globals))
     return loading.exports
   }
   return requireFrom(import.meta.url)(name)
 }
 
 /** kafkajs requires an encoder and a decoder for each request, and resolving a name asks the file system. */
-function remembering(load: (specifier: string) => unknown): (specifier: string) => unknown {
-  const loaded = new Map<string, unknown>()
-  return specifier => loaded.get(specifier) ?? loaded.set(specifier, load(specifier)).get(specifier)
+function resolve(parent: string, specifier: string): string {
+  const key = `${parent} ${specifier}`
+  const file = resolved.get(key) ?? createRequire(parent).resolve(specifier)
+  resolved.set(key, file)
+  return file
 }
 
 function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<string, unknown> {
   const cancel = (timer?: Timer | null): void => timer?.cancel()
+  const hrtime = ([seconds, nanos]: [number, number] = [0, 0]): [number, number] => {
+    const passed = Math.round(clock.monotonicMs() * 1e6) - seconds * 1e9 - nanos
+    return [Math.floor(passed / 1e9), passed % 1e9]
+  }
   return {
     // An idle connection of kafkajs sets a timer with a negative delay, which does nothing but set the next one.
-    setTimeout: (run: () => void, ms = 0) => (ms < 0 ? null : clock.after(ms, run)),
+    setTimeout: (run: (...values: unknown[]) => void, ms = 0, ...values: unknown[]) =>
+      ms < 0 ? null : new Timer(clock, ms, () => run(...values)),
     setInterval: (run: () => void, ms: number): Timer => {
-      const next = (): Timer =>
-        clock.after(ms === TIMEOUT_CHECK.askedMs ? TIMEOUT_CHECK.usedMs : ms, () => {
-          timer = next()
-          run()
-        })
-      let timer = next()
-      return { cancel: () => timer.cancel() }
+      const timer = new Timer(clock, ms === TIMEOUT_CHECK.askedMs ? TIMEOUT_CHECK.usedMs : ms, () => {
+        timer.refresh()
+        run()
+      })
+      return timer
     },
+    setImmediate: (run: () => void) => new Timer(clock, 0, run),
+    clearImmediate: cancel,
     clearTimeout: cancel,
     clearInterval: cancel,
     Date: Object.assign(class extends Date {}, { now: () => clock.nowMs() }),
@@ -66,6 +99,6 @@ function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<st
       crypto: { randomBytes: (length: number) => Buffer.from(Array.from({ length }, () => random.below(256))) }
     },
     // NODE_ENV=test would change how kafkajs retries.
-    process: { env: {}, arch: process.arch, platform: process.platform }
+    process: { env: {}, arch: process.arch, platform: process.platform, nextTick: process.nextTick, hrtime }
   }
 }
