@@ -157,7 +157,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     budget: 810,
     ci: ['commands', 'installed', 'upgrade'],
     full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
-    release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0']
+    release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0']
   },
   { name: 'kafkajs-tests', about: "kafkajs's own tests", tools: ['clients'], release: ['kafkajs-own-tests'] },
   { name: 'installers', about: 'pnpm, yarn, Bun and Deno', tools: [], release: ['installers'] },

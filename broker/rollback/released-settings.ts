@@ -203,5 +203,11 @@ export const ADDED_SETTINGS: Readonly<Record<Release, Partial<Record<Scope, stri
       moldau.schema.registry.failover.ms moldau.schema.registry.id.range`,
     topic: `
       moldau.deletion.protection moldau.remote.backup.enable`
+  },
+  '0.5.0': {
+    broker: 'moldau.disk.shared',
+    group: `
+      moldau.alerts.enable moldau.alerts.ignored.topics moldau.share.order moldau.share.partition.max.tracked.records
+      moldau.share.paused`
   }
 }

@@ -20,7 +20,7 @@ import {
 import { nodeRdkafka } from './clients/node-rdkafka.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
-import { upgrade, upgradeFromFirst, upgradeFromSecond, upgradeFromThird } from './cluster/upgrade.ts'
+import { upgrade, upgradeFromFirst, upgradeFromFourth, upgradeFromSecond, upgradeFromThird } from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
 import { connect } from './connect/connect.ts'
 import { mirrorMaker } from './connect/mirror-maker.ts'
@@ -109,6 +109,7 @@ export const SUITES: readonly Suite[] = [
   mixed,
   powerCuts,
   upgrade,
+  upgradeFromFourth,
   upgradeFromThird,
   upgradeFromSecond,
   upgradeFromFirst,
@@ -161,6 +162,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         javaGroups,
         mirrorUpgrade,
         upgrade,
+        upgradeFromFourth,
         upgradeFromThird,
         upgradeFromSecond,
         upgradeFromFirst,
@@ -229,6 +231,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'mirror-upgrade': ['0.3.0'],
     chart: [NEWEST_RELEASE],
     upgrade: [NEWEST_RELEASE],
+    'upgrade-0.4.0': isFast ? [] : ['0.4.0'],
     'upgrade-0.3.0': isFast ? [] : ['0.3.0'],
     'upgrade-0.2.0': isFast ? [] : ['0.2.0'],
     'upgrade-0.1.0': isFast ? [] : ['0.1.0']

@@ -137,22 +137,40 @@ export async function brokerIn(t: Test, directory: string, options?: BrokerOptio
   return broker
 }
 
-/** Starts three brokers with the log directories `data-1` to `data-3`. They are killed after the test. */
-export async function clusterIn(t: Test, directory: string, shared: Settings): Promise<[Broker, Broker, Broker]> {
-  const controllers = (await freePorts(3)).map(port => `127.0.0.1:${port}`)
-  const start = async (id: number): Promise<Broker> => {
-    const port = await freePort()
-    const settings = {
-      ...shared,
-      'process.roles': 'broker,controller',
-      'node.id': id,
-      'controller.quorum.voters': controllers.map((address, index) => `${index + 1}@${address}`).join(),
-      listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://${controllers[id - 1]}`,
-      'controller.listener.names': 'CONTROLLER',
-      'min.insync.replicas': 2,
-      'offsets.topic.replication.factor': 3
-    }
-    return await brokerIn(t, directory, { logDirs: [`data-${id}`], settings, port })
+export interface Nodes {
+  /** The broker is killed after the test. */
+  start(id: number): Promise<Broker>
+  /** The settings of a node, for a command that needs no running broker. */
+  flagsOf(id: number): string
+}
+
+/** Three nodes with the log directories `data-1` to `data-3`. `ports` are those of the brokers, then of the controllers. */
+export function nodesIn(t: Test, directory: string, shared: Settings, ports: readonly number[]): Nodes {
+  const controllers = ports.slice(3).map(port => `127.0.0.1:${port}`)
+  const settingsOf = (id: number): Settings => ({
+    ...shared,
+    'process.roles': 'broker,controller',
+    'node.id': id,
+    'log.dirs': join(directory, `data-${id}`),
+    'controller.quorum.voters': controllers.map((address, index) => `${index + 1}@${address}`).join(),
+    listeners: `PLAINTEXT://127.0.0.1:${ports[id - 1]},CONTROLLER://${controllers[id - 1]}`,
+    'controller.listener.names': 'CONTROLLER',
+    'min.insync.replicas': 2,
+    'offsets.topic.replication.factor': 3
+  })
+  return {
+    start: id => brokerIn(t, directory, { settings: settingsOf(id), port: ports[id - 1]! }),
+    flagsOf: id =>
+      Object.entries(settingsOf(id))
+        .map(([key, value]) => `--set '${key}=${value}'`)
+        .join(' ')
   }
-  return await Promise.all([start(1), start(2), start(3)])
+}
+
+export function startAll({ start }: Nodes): Promise<[Broker, Broker, Broker]> {
+  return Promise.all([start(1), start(2), start(3)])
+}
+
+export async function clusterIn(t: Test, directory: string, shared: Settings): Promise<[Broker, Broker, Broker]> {
+  return await startAll(nodesIn(t, directory, shared, await freePorts(6)))
 }

@@ -3,7 +3,8 @@ import { createRequire } from 'node:module'
 
 export interface Entries {
   moldau: typeof import('../../clients/entry.ts')
-  'moldau/kafkajs': typeof import('kafkajs')
+  'moldau/kafkajs': Omit<typeof import('kafkajs'), 'Kafka'> &
+    Pick<typeof import('../../clients/kafkajs/index.ts'), 'Kafka'>
   'moldau/queue': typeof import('../../clients/queue/index.ts')
 }
 

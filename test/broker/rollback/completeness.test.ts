@@ -42,14 +42,7 @@ test('no setting of the last release has changed its values, default or effect u
         `${each.scope} ${each.name}: ${each.allowed}; ${each.defaultText}; ${each.ignored ? 'ignored' : each.update}`
     )
     .filter(line => !released.has(line))
-  t.strictSame(
-    changed,
-    [
-      'broker moldau.log.journal.bytes: a long from 0 to 1073741824; 536870912; read-only',
-      'group moldau.share.not.before.enable: true or false; true; read-only'
-    ],
-    REVIEW
-  )
+  t.strictSame(changed, [], REVIEW)
 })
 
 test('no capability of nodes was added unnoticed', async t => {

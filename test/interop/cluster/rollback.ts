@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
+import { isBefore } from '../../../broker/rollback/releases.ts'
 import type { RollbackReport } from '../../../clients/admin/rollback-check.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
@@ -32,11 +33,12 @@ export async function obstaclesTo(release: string, bootstrap: string): Promise<R
   return obstacles
 }
 
-/** Uses a setting that the release lacks, and undoes that with the printed command. */
+/** Uses a setting of 0.5.0. For an earlier release, the printed command must undo that. */
 export async function prepareRollback(release: string, bootstrap: string): Promise<void> {
   await moldau(bootstrap, `config set group:${GROUP} moldau.alerts.enable=false`)
   const commands = (await obstaclesTo(release, bootstrap)).flatMap(each => each.commands)
-  assert.deepEqual(commands, [`moldau config delete group:${GROUP} moldau.alerts.enable`])
+  const undoing = `moldau config delete group:${GROUP} moldau.alerts.enable`
+  assert.deepEqual(commands, isBefore(release, '0.5.0') ? [undoing] : [])
   for (const each of commands) await moldau(bootstrap, each.slice('moldau '.length))
   assert.deepEqual(await obstaclesTo(release, bootstrap), [])
 }

@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { isBefore } from '../../../broker/rollback/releases.ts'
 import { VERSION } from '../../../broker/version.ts'
 import { connect } from '../../../clients/connection.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
@@ -37,6 +38,7 @@ const TOGETHER_MS = 2000
 const METADATA_VERSION = 'metadata.version'
 
 export const upgrade = upgradeFrom(NEWEST_RELEASE, 'upgrade')
+export const upgradeFromFourth = upgradeFrom('0.4.0', 'upgrade-0.4.0')
 export const upgradeFromThird = upgradeFrom('0.3.0', 'upgrade-0.3.0')
 export const upgradeFromSecond = upgradeFrom('0.2.0', 'upgrade-0.2.0')
 export const upgradeFromFirst = upgradeFrom('0.1.0', 'upgrade-0.1.0')
@@ -78,7 +80,7 @@ interface Stage {
 }
 
 async function setUp(directory: string, release: Release, nodeOptions: readonly string[]): Promise<Stage> {
-  const store = release === NEWEST_RELEASE ? newStore(join(directory, 'store')) : null
+  const store = isBefore(release, '0.4.0') ? null : newStore(join(directory, 'store'))
   const set = store === null ? [] : [`moldau.remote.store=${store}`, 'moldau.remote.backup.interval.ms=5000']
   const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length, set, withConsole: release !== '0.1.0' })
   const notes = new Notes(PARTITIONS)
@@ -138,7 +140,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
   const java = fast ? undefined : tools
   if (!fast && tools === undefined) checks.skip('Java', noTools)
   if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
-  // A cluster of the newest release is at the highest level already, and its nodes restart in the rollback.
+  // A cluster of 0.4.0 or later is at the highest level already, and its nodes restart in the rollback.
   if (stage.store === null) {
     await checks.check('metadata.version is raised under load, and kept after a restart of each node', () =>
       raiseLevel(stage)

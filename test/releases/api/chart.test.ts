@@ -58,7 +58,7 @@ function identityOf(manifest: string): string {
 }
 
 test('the names of the values', async t => {
-  checkNames(t, 'chart-values', valueNames(SCHEMA), '0.3.0')
+  checkNames(t, 'chart-values', valueNames(SCHEMA), '0.3.0', '0.5.0')
 })
 
 test('the schema accepts the values of 0.3.0', async t => {

@@ -7,7 +7,7 @@ import { ALL_RELEASES, CANDIDATE, folderOf, releasedFiles } from '../released-fi
 import { linesOf } from '../shell.ts'
 
 /** Fields whose presence or type depends on the moment of the request. */
-const VOLATILE_FIELD = /^cluster: \.findings\[|(advice|[aA]g[eo]Ms|lagMs|sourceEndOffset) /
+const VOLATILE_FIELD = /^cluster: \.findings\[|\.lagSeries\.|(advice|behindMs|[aA]g[eo]Ms|lagMs|sourceEndOffset) /
 
 const namesIn = (path: string): string[] => linesOf(readFileSync(path, 'utf8'))
 

@@ -1,6 +1,8 @@
-// All released commands, flags, settings, HTTP routes and exports still exist.
+// All released commands, flags, settings, HTTP routes, exports, alerts and log events still exist.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'tap'
-import { temporaryDirectory } from '../../harness/directories.ts'
+import { PROJECT, temporaryDirectory } from '../../harness/directories.ts'
 import { brokerIn } from '../broker.ts'
 import { imported, required } from '../package.ts'
 import { ALL_RELEASES } from '../released-files.ts'
@@ -37,4 +39,11 @@ test('exports', async t => {
     names.push(...inBothForms.map(name => `${entry} ${name}`))
   }
   checkNames(t, 'exports', names, '0.2.0', '0.4.0')
+})
+
+test('alerts and log events', async t => {
+  const namesIn = (file: string, pattern: RegExp) =>
+    readFileSync(join(PROJECT, 'docs', file), 'utf8').match(pattern) ?? []
+  checkNames(t, 'alerts', namesIn('alerts.yml', /(?<=alert: )\w+/g), '0.5.0')
+  checkNames(t, 'log-events', namesIn('reference/log-events.md', /(?<=^\| `)[a-z][\w-]*(?=`)/gm), '0.5.0')
 })

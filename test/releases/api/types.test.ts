@@ -1,8 +1,38 @@
 // TypeScript programs that were written for a release still compile, as ES modules and as CommonJS.
 import { join } from 'node:path'
 import { test } from 'tap'
+import { writeClientPackage } from '../../../scripts/client-package/contents.ts'
 import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import { NodeProgram } from '../../harness/processes.ts'
+
+const CLIENT_PACKAGE = 'the client package of 0.5.0'
+
+const clientProgram = (client: string): string => `
+import { Kafka } from '${client}'
+import type { ConsumerConfig, ConsumerOptions, DeadLetterOptions, KafkaWithReplay, MissingRange, ProducerConfig, ProducerOptions, Replay, ReplayBatch, ReplayLimit } from '${client}'
+import type { ReplayMessage, ReplayOffset, ReplayOptions, ReplayPartitionPosition, ReplayPosition, ReplayProgress } from '${client}'
+export async function use(offset: ReplayOffset, stored: ReplayPosition | null, signal: AbortSignal) {
+  const kafka: KafkaWithReplay = new Kafka({ brokers: [] })
+  const any: Kafka = kafka
+  any.replay?.({ topic: 'sales', follow: true, signal })
+  const limits: ProducerOptions = { deliveryTimeout: 1, maxBufferedBytes: 1 }
+  const producer: ProducerConfig = { idempotent: true, ...limits }
+  const deadLetter: DeadLetterOptions = { topic: 'failed', attempts: 3 }
+  const own: ConsumerOptions = { handlerTimeout: 1, maxBufferedBytes: 1, commitInitialOffsets: true, followNewTopics: true, deadLetter }
+  const consumer: ConsumerConfig = { groupId: 'billing', ...own }
+  void [any.producer(producer), any.consumer(consumer), any.producer({ deliveryTimeout: 1 })]
+  const limit: ReplayLimit[] = [new Date(), offset, 1n, { 0: '1' }, [{ topic: 'sales', partition: 0, offset }]]
+  const options: ReplayOptions = { topics: ['sales'], partitions: { sales: [0] }, from: stored, to: limit[0], maxLateness: 1, order: 'timestamp', allowMissing: 'uncertain', stallTimeout: 1, maxBufferedBytes: 1 }
+  const messages: Replay<ReplayMessage> = new Kafka({ brokers: [] }).replay({ topic: 'sales', partitions: [0] })
+  for await (const { topic, partition, message } of messages) console.log(topic.length + partition, message.offset.length)
+  const batches: Replay<ReplayBatch> = kafka.replay({ ...options, batches: true })
+  const first: ReplayPartitionPosition | undefined = batches.position?.partitions[0]
+  const { messages: count, done, total, fraction }: ReplayProgress = batches.progress
+  const missing: readonly MissingRange[] = batches.missing
+  await batches.return()
+  return [first?.offset.length, count + done + total + fraction, missing[0]?.certain, batches.position?.topicIds]
+}
+`
 
 const PROGRAMS = {
   '0.3.0': `
@@ -48,7 +78,25 @@ export async function replaceInTest(kafka = new Kafka({ brokers: [] })) {
   const ofBroker = (await startBroker()).kafka()
   kafka = ofBroker
   kafka = (await startCluster()).kafka()
-}`
+}`,
+  '0.5.0': `${clientProgram('moldau/kafkajs')}
+import { startBroker, startCluster } from 'moldau'
+import type * as main from 'moldau'
+import { queue } from 'moldau/queue'
+import type { AddOptions, Backoff, NewJob, QueueOptions, ReleaseOptions } from 'moldau/queue'
+export async function jobs(same: [main.AddOptions, main.Backoff, main.NewJob, main.ReleaseOptions]) {
+  const stock: Kafka = (await startBroker({ apply: 'cluster.json' })).kafka()
+  await startCluster({ apply: new URL('file:///cluster.json') })
+  const backoff: Backoff = { firstMs: 1, factor: 2, maxMs: 3 }
+  const options: QueueOptions = { group: 'g', order: 'key', attempts: 3, backoff, deadLetters: 'dlq.g', delays: false, isolation: 'read_committed', jobTimeoutMs: 1 }
+  const added: AddOptions = { key: new Uint8Array(), delayMs: 1, at: new Date(), headers: { a: 'b' }, topic: 'jobs' }
+  const job: NewJob = { value: 'tea', ...added }
+  const release: ReleaseOptions = { delayMs: 1 }
+  const all = queue('jobs', options)
+  await Promise.all([all.add('tea', added), all.addAll([job]), all.run(each => each.release('why', release).then(() => each.release(release)))])
+  return [stock, same]
+}`,
+  [CLIENT_PACKAGE]: clientProgram('kafkajs')
 }
 
 const TSC = join(PROJECT, 'node_modules/typescript/bin/tsc')
@@ -67,6 +115,7 @@ const TSCONFIG = JSON.stringify({
 for (const [release, program] of Object.entries(PROGRAMS)) {
   test(`the types of ${release}`, async t => {
     const cwd = directoryInProject({ 'tsconfig.json': TSCONFIG, 'program.mts': program, 'program.cts': program })
+    if (release === CLIENT_PACKAGE) writeClientPackage(join(cwd, 'node_modules/kafkajs'))
     const { code, out } = await new NodeProgram([TSC, '-p', '.'], { cwd }).ended
     t.strictSame({ code, out }, { code: 0, out: '' })
   })

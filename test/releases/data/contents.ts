@@ -62,3 +62,12 @@ export const LARGE_IN_SNAPSHOTS = range(0, 50)
 
 /** The settings of the standby in mirror.tgz. */
 export const WITH_MIRROR_SECRET = { ...SMALL, 'moldau.mirror.secret': 'the secret of the standby' }
+
+/** The committed offsets after the transactions of PAYMENTS were written twice. */
+export const PAYMENTS_TWICE = [...PAYMENTS, 7, 8, 12]
+
+/** The topic `wide` of journal-large.tgz. The number of its partition is added to the size of a record. */
+export const WIDE = { partitions: 64, records: 36, bytes: 30_000 }
+
+/** The topic `events` of shutdown.tgz has two segments, and records before and after its last checkpoint. */
+export const EVENTS = { start: 7, checkpointed: 40, end: 60, bytes: 30_000 }

@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { brokerIn } from '../broker.ts'
 import { releasedFiles } from '../released-files.ts'
 import { factsIn, testEach } from './archives.ts'
-import { bytesIn, JOURNAL_FILE, JOURNAL_PARTITIONS, type JournalFacts, PAYMENTS } from './contents.ts'
+import { bytesIn, JOURNAL_FILE, JOURNAL_PARTITIONS, type JournalFacts, PAYMENTS, WIDE } from './contents.ts'
 import { committedOffsets, consumePartitions, range, recordsAt, send } from './records.ts'
 
 const KILLED = releasedFiles('journal-killed.tgz', '0.3.0')
@@ -68,3 +68,25 @@ testEach(OVERLAPPING, 'the loss of a commit that was not fsynced is not corrupti
   const counts = await recoverAndAppend(t, directory, before)
   await recoverAndAppend(t, directory, counts)
 })
+
+testEach(
+  releasedFiles('journal-large.tgz', '0.5.0'),
+  'logs are recovered from their first record',
+  async (t, directory) => {
+    for (const added of [0, 1]) {
+      const broker = await brokerIn(t, directory)
+      const found = await consumePartitions(broker, 'wide', 'fresh', 'payments')
+      t.strictSame(found['fresh-0'], recordsAt(range(0, 3 + added)))
+      t.strictSame(found['payments-0'], recordsAt(PAYMENTS))
+      t.strictSame(await committedOffsets(broker, 'billing', 'payments'), [5])
+      const producer = await broker.producer()
+      for (const partition of range(0, WIDE.partitions)) {
+        const bytes = WIDE.bytes + partition
+        t.strictSame(found[`wide-${partition}`], recordsAt(range(0, WIDE.records + added), bytes))
+        await send(producer, 'wide', [WIDE.records + added], { partition, bytes })
+      }
+      await send(producer, 'fresh', [3 + added])
+      await broker.kill()
+    }
+  }
+)

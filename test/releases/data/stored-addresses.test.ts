@@ -1,4 +1,4 @@
-// Mirrors and profiles, which store the address of a broker. All tests with fixed ports are in this file, so that they
+// Mirrors and profiles, which store the address of a broker. All tests with their ports are in this file, so that they
 // never run concurrently.
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'

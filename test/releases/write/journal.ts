@@ -1,12 +1,13 @@
 // Writes the archives for data/journal.test.ts.
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { liveEntries } from '../../../storage/journal/live-entries.ts'
-import { type Broker, brokerIn } from '../broker.ts'
-import { bytesIn, JOURNAL_FILE, JOURNAL_PARTITIONS, type JournalFacts } from '../data/contents.ts'
+import { type Broker, brokerIn, clientConfig } from '../broker.ts'
+import { bytesIn, JOURNAL_FILE, JOURNAL_PARTITIONS, type JournalFacts, WIDE } from '../data/contents.ts'
 import { messageAt, range, send } from '../data/records.ts'
+import { required } from '../package.ts'
 import { producePayments } from './payments.ts'
 import { truncateJournaled, WITHOUT_CHECKPOINTS } from './power-failure.ts'
 import type { Writer } from './workspace.ts'
@@ -101,4 +102,34 @@ export const writeOverlappingJournal: Writer = async (t, workspace) => {
   assert.ok(truncated.includes('medium-7') && truncated.includes('payments-0'), `the journal has only ${truncated}`)
   workspace.save('facts.json', { acknowledged, open })
   workspace.pack('journal-overlapping.tgz', 'data', 'facts.json')
+}
+
+/** The journal grows only under a fast load. */
+export const writeLargeJournal: Writer = async (t, workspace) => {
+  const broker = await brokerIn(t, workspace.directory, { settings: WITHOUT_CHECKPOINTS })
+  await broker.ok(`topic create wide -p ${WIDE.partitions}`)
+  const { Kafka } = required('moldau/kafkajs')
+  const producer = await broker.connect(new Kafka(clientConfig(broker.bootstrap)).producer({ idempotent: true }))
+  for (const offset of range(0, WIDE.records)) {
+    const messages = range(0, WIDE.partitions).map(partition =>
+      messageAt(offset, { partition, bytes: WIDE.bytes + partition })
+    )
+    await producer.send({ topic: 'wide', messages })
+  }
+  await broker.ok('topic create fresh payments -p 1 --set segment.ms=36500d')
+  await send(producer, 'fresh', range(0, 3))
+  await producePayments(broker)
+  await broker.ok('group seek billing --create --topic payments --to 5')
+  await broker.kill()
+
+  const data = join(workspace.directory, 'data')
+  const truncated = truncateJournaled(data)
+  for (const name of ['fresh-0', 'wide-0']) assert.ok(truncated.includes(name), `the journal lacks ${name}`)
+  for (const name of truncated) {
+    // Of a log with this mark, only the directory has been fsynced.
+    const files = readdirSync(join(data, name))
+    if (!files.some(each => each.startsWith('moldau-topic-'))) continue
+    for (const file of files) if (!file.endsWith('.log')) truncateSync(join(data, name, file))
+  }
+  workspace.pack('journal-large.tgz', 'data')
 }

@@ -8,8 +8,13 @@ import { outputOf } from '../../harness/processes.ts'
 import { writeBackupHistory } from './backup-history.ts'
 import { writeCoordinators, writeStartOffsets } from './coordinators.ts'
 import { writeDeletedTopics } from './deleted-topics.ts'
-import { writeJournal, writeOverlappingJournal } from './journal.ts'
+import { writeJournal, writeLargeJournal, writeOverlappingJournal } from './journal.ts'
+import { writeRecoveredQuorum, writeSkippedEpochs } from './outages.ts'
+import { writeQueues } from './queues.ts'
+import { writeReplacedTopics } from './replaced-topics.ts'
+import { writeReplayPositions } from './replay-positions.ts'
 import { writeSchemas } from './schemas.ts'
+import { writeShutdown } from './shutdown.ts'
 import { writeMirror, writeProfiles, writeReversedMirror } from './stored-addresses.ts'
 import { writeTiered } from './tiered.ts'
 import { writeCleanBroker, writeCluster, writeKilledBroker } from './topics.ts'
@@ -34,6 +39,13 @@ const STEPS: Readonly<Record<string, Writer>> = {
   'start-offsets': writeStartOffsets,
   'journal-killed': writeJournal,
   'journal-overlapping': writeOverlappingJournal,
+  'journal-large': writeLargeJournal,
+  shutdown: writeShutdown,
+  'skipped-epochs': writeSkippedEpochs,
+  'recovered-quorum': writeRecoveredQuorum,
+  queues: writeQueues,
+  'replaced-topics': writeReplacedTopics,
+  'replay-positions': writeReplayPositions,
   schemas: writeSchemas,
   tiered: writeTiered,
   'backup-history': writeBackupHistory,

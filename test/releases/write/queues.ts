@@ -1,0 +1,47 @@
+// Writes the archive for data/queues.test.ts.
+import assert from 'node:assert/strict'
+import type { Job, NewJob } from '../../../clients/queue/index.ts'
+import { startWithStore } from '../data/brokers.ts'
+import { isPostponed, MAILS, ORDERS, type QueueTopic, queueOf, work } from '../data/queues.ts'
+import { range } from '../data/records.ts'
+import type { Writer } from './workspace.ts'
+
+const FIFTY_YEARS_MS = 50 * 365 * 86_400_000
+const SOON_MS = 60_000
+
+export const writeQueues: Writer = async (t, workspace) => {
+  const broker = await startWithStore(t, workspace.directory)
+  await broker.ok('topic create orders mails reminders -p 1')
+  const add = async (topic: QueueTopic, jobs: NewJob[]): Promise<void> => {
+    const queue = queueOf(broker, topic)
+    await queue.addAll(jobs).finally(() => queue.close())
+  }
+  await add(
+    'orders',
+    range(0, ORDERS).map(n => ({ key: n % 2 === 0 ? 'busy' : `k${n % 50}`, value: `order ${n}` }))
+  )
+  await add(
+    'mails',
+    range(0, MAILS).map(n => ({ value: `mail ${n}` }))
+  )
+  const dueMs = Date.now() + SOON_MS
+  await add('reminders', [
+    { value: 'rejected' },
+    { value: 'far', delayMs: FIFTY_YEARS_MS },
+    { value: 'done' },
+    { value: 'soon', delayMs: SOON_MS }
+  ])
+
+  const release = (job: Job) => job.release({ delayMs: isPostponed(job.offset) ? FIFTY_YEARS_MS : dueMs - Date.now() })
+  await work(queueOf(broker, 'reminders'), 2, job => job.offset === 0 && job.reject())
+  await work(queueOf(broker, 'mails'), MAILS, job => job.offset % 2 === 1 && release(job))
+  await work(queueOf(broker, 'orders', { order: 'key' }), ORDERS / 2 + 1, job => job.offset === 0 && release(job))
+  await broker.ok('group pause kitchen')
+  const { out } = await broker.run('cluster can-roll-back 0.4.0')
+  for (const group of ['kitchen', 'post'])
+    assert.ok(out.includes(`group ${group} has so many`), `${group} has no pages`)
+  await broker.ok('store backup')
+  await broker.stop()
+  assert.ok(Date.now() < dueMs, 'jobs became due too early')
+  workspace.pack('queues.tgz', 'data', 'bucket')
+}
