@@ -237,7 +237,7 @@ const rooms: Rule = tree =>
     .flatMap(([path, text]) =>
       importsOf(text)
         .filter(({ from, typeOnly }) => {
-          const name = folderOf(from)
+          const name = from.startsWith('kafkajs/src/') ? 'kafkajs/src' : folderOf(from)
           if (name === 'pino') return path !== PINO_ROOM && !(typeOnly && path.startsWith('broker/'))
           return ROOMS[name] !== undefined && !ROOMS[name].some(room => path.startsWith(room))
         })
