@@ -245,6 +245,11 @@ export class Connection {
       frame.readInt16BE(ERROR_CODE_AT) === ErrorCode.NONE
         ? decodeResponse(apiVersions, NAMED_VERSION, frame).body
         : await this.#sendAtOnce(apiVersions, 0, {})
+    if (errorCode === ErrorCode.UNSUPPORTED_VERSION)
+      throw new MoldauError(
+        'ERR_UNSUPPORTED_VERSION',
+        `the broker at ${nameOf(this.address)} does not offer ApiVersions`
+      )
     if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `the broker at ${nameOf(this.address)}`)
     this.offers = offersOf(apiKeys)
     this.features = new Map(finalizedFeatures.map(each => [each.name, each.maxVersionLevel]))

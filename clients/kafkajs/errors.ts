@@ -62,9 +62,6 @@ function convertedFailure(failure: MoldauError): Failure {
   return new kafkajs.KafkaJSNonRetriableError(code === 'ERR_CLOSED' ? 'The client has disconnected' : message)
 }
 
-export const isConnectTimeout = (error: unknown): boolean =>
-  error instanceof ConnectionFailure && error.stage === 'socket' && error.code === 'ERR_TIMEOUT'
-
 function connectionErrorOf(failure: ConnectionFailure): Failure {
   const { address, stage, request, message, cause } = failure
   const broker = nameOf(address)
@@ -75,7 +72,7 @@ function connectionErrorOf(failure: ConnectionFailure): Failure {
   if (stage === 'closed') return new ConnectionClosed('Closed connection', address)
   const prefixes = { create: 'Failed to connect', login: 'The login has failed' }
   const prefix = stage === 'create' || stage === 'login' ? prefixes[stage] : 'Connection error'
-  const text = isConnectTimeout(failure) ? 'Connection timeout' : `${prefix}: ${message}`
+  const text = stage === 'socket' && failure.code === 'ERR_TIMEOUT' ? 'Connection timeout' : `${prefix}: ${message}`
   const error = new kafkajs.KafkaJSConnectionError(text, { broker, code: (cause as Failure)?.code as string })
   if (cause instanceof Error) error.stack += `\n  Caused by: ${cause.stack}`
   return error

@@ -1,9 +1,10 @@
 // How long to retry, by the option `retry`.
 import type { RetryOptions } from 'kafkajs'
+import { isFailure } from '../../protocol/failure.ts'
 import { pauseMsAfter } from '../cluster/waiting.ts'
 import { pause } from '../pause.ts'
 import type { Failure } from './errors.ts'
-import { isConnectTimeout, isRetriable, kafkajsErrorOf } from './errors.ts'
+import { isRetriable, kafkajsErrorOf } from './errors.ts'
 import { kafkajs } from './hooks/stock.ts'
 
 export type Backoff = Required<Omit<RetryOptions, 'restartOnFailure'>>
@@ -19,7 +20,7 @@ export const RETRY_DEFAULTS: Backoff = {
 const TEST_RETRY: Backoff = { retries: 15, initialRetryTime: 50, multiplier: 1.5, maxRetryTime: 1000, factor: 0.02 }
 const BACKOFF_DEFAULTS = process.env.NODE_ENV === 'test' ? TEST_RETRY : RETRY_DEFAULTS
 
-/** By default, connection timeouts are retried for as long as in kafkajs, whose attempts are shorter. */
+/** By default, timeouts end a connect() after about as long as in kafkajs, whose attempts are shorter. */
 const CONNECTING_MS = 15_000
 /** kafkajs's default retries end after 9 s, which is when Apache Kafka begins to replace a dead broker. */
 const FAILOVER_MS = 30_000
@@ -35,6 +36,8 @@ export interface Failures {
  *  decide only how long to go on, and the pauses stay short. */
 export class Patience {
   readonly #retries: number
+  /** By default fewer, because one timeout takes as long as all other retries together. */
+  readonly #timeoutRetries: number
   readonly #configuredMs: number = 0
   /** How long retries continue after the first failure. */
   readonly limitMs: number
@@ -47,6 +50,7 @@ export class Patience {
     const pauseAt = (index: number): number =>
       Math.min(setting('initialRetryTime') * setting('multiplier') ** index, setting('maxRetryTime'))
     this.#retries = setting('retries')
+    this.#timeoutRetries = retry.retries ?? 1
     const growing = Math.min(this.#retries, 100)
     for (let index = 0; index < growing; index++) this.#configuredMs += pauseAt(index)
     this.#configuredMs += (this.#retries - growing) * pauseAt(growing)
@@ -66,7 +70,8 @@ export class Patience {
     const retryCount = failures.count++
     if (retryCount === 0) failures.sinceMs = nowMs
     const limitMs = error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.limitMs
-    if (nowMs < this.#endMs && (retryCount < this.#retries || nowMs < failures.sinceMs + limitMs)) return undefined
+    const retries = error instanceof kafkajs.KafkaJSRequestTimeoutError ? this.#timeoutRetries : this.#retries
+    if (nowMs < this.#endMs && (retryCount < retries || nowMs < failures.sinceMs + limitMs)) return undefined
     return new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime: pauseMsAfter(failures.count) })
   }
 
@@ -110,7 +115,7 @@ export async function withBackoff<T>(retry: RetryOptions | undefined, attempt: (
       const error = kafkajsErrorOf(thrown)
       if (!isRetriable(error) || error.type === 'UNKNOWN_TOPIC_OR_PARTITION') throw error
       const retryTime = retryTimeOf(backoff, retryCount)
-      const isUnreachable = isConnectTimeout(thrown) && performance.now() > connectingUntilMs
+      const isUnreachable = isFailure(thrown, 'ERR_TIMEOUT') && retryCount > 0 && performance.now() > connectingUntilMs
       if (retryCount >= backoff.retries || isUnreachable)
         throw new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime })
       await pause(retryTime)

@@ -15,6 +15,7 @@ import { byTopic, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Failure } from '../errors.ts'
 import { errorOf, isRetriable, kafkajsErrorOf, means } from '../errors.ts'
+import { kafkajs } from '../hooks/stock.ts'
 import type { Patience } from '../patience.ts'
 import type { Batch } from './batch.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
@@ -203,11 +204,13 @@ export class Delivery {
 
   /** With `isShared`, the error may be the fault of another send. */
   #fail({ queue, batch }: Entry, error: Failure, isShared: boolean): void {
+    // Any other class comes from the application's codec, which would get the same input again.
+    const mayRetry = error instanceof kafkajs.KafkaJSError && isRetriable(error)
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
-    batch.isInDoubt ||= batch.stamp !== undefined && isRetriable(error) && !means(error, 'busy')
+    batch.isInDoubt ||= batch.stamp !== undefined && mayRetry && !means(error, 'busy')
     if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
     else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
-    else if (isRetriable(error)) this.#retry(queue, batch, error)
+    else if (mayRetry) this.#retry(queue, batch, error)
     else if (isShared && !batch.isIsolated) queue.isolate(batch, means(error, 'too-large'))
     else this.#giveUp(queue, batch, error)
   }
