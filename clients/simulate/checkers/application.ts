@@ -6,6 +6,12 @@ import { demand } from '../world/violation.ts'
 /** The values of the committed records by their offsets, for each partition. */
 export type Logs = ReadonlyMap<string, ReadonlyMap<Offset, string>>
 
+export function copiesIn(logs: Logs): Map<string, number> {
+  const copies = new Map<string, number>()
+  for (const log of logs.values()) for (const value of log.values()) copies.set(value, (copies.get(value) ?? 0) + 1)
+  return copies
+}
+
 export interface ResolvedSend {
   readonly service: string
   /** Counts the calls. */
@@ -115,8 +121,7 @@ export class ApplicationHistory {
   }
 
   checkSends(logs: Logs): void {
-    const copies = new Map<string, number>()
-    for (const log of logs.values()) for (const value of log.values()) copies.set(value, (copies.get(value) ?? 0) + 1)
+    const copies = copiesIn(logs)
     for (const { values, isIdempotent, metStop, batches, after } of this.#sends) {
       // A stopping broker stores the request that it refuses, and kafkajs may repeat it.
       const mostCopies = metStop && !this.#isMended ? 2 : 1

@@ -7,6 +7,7 @@ import { demandSoon } from '../checkers/groups/settled.ts'
 import { committedBatchesOf, fetchCommitted } from '../models/committed-reader.ts'
 import { Application, GROUP, type Library } from '../models/kafkajs/application.ts'
 import { PlannedChanges, type PlannedChangesOptions } from '../models/kafkajs/planned-changes.ts'
+import { Transfers } from '../models/kafkajs/transfers.ts'
 import type { Statistics } from '../world/statistics.ts'
 
 export interface KafkajsWorkloadOptions extends Omit<PlannedChangesOptions, 'application' | 'history'> {
@@ -26,6 +27,8 @@ export class KafkajsWorkload {
   readonly #history: ApplicationHistory
   readonly #application: Application
   readonly #changes: PlannedChanges
+  /** Null with stock kafkajs, which does not keep such transactions whole. */
+  readonly #transfers: Transfers | null
   #coordinator: number | undefined
 
   constructor(options: KafkajsWorkloadOptions) {
@@ -37,7 +40,9 @@ export class KafkajsWorkload {
     this.#history = history
     this.#application = new Application({ ...options, room: options.courier.room, history })
     this.#changes = new PlannedChanges({ ...options, application: this.#application, history })
-    this.counts = [this.#application.counts, this.#changes.counts]
+    const { library, courier, rest } = options
+    this.#transfers = library === 'kafkajs' ? null : new Transfers(this.#application.client('transfers'), courier, rest)
+    this.counts = [this.#application.counts, this.#changes.counts, this.#transfers?.counts ?? {}]
   }
 
   async run(): Promise<void> {
@@ -49,9 +54,11 @@ export class KafkajsWorkload {
     while (this.#history.isLossless && !this.#application.isReading) await pause(clock, POLL_MS)
     this.#history.allowJoinsUntil(clock.monotonicMs())
     const producing = this.#application.produce().catch(onFailed)
+    const transferring = this.#transfers?.run(onFailed)
     await this.#changes.run()
+    this.#transfers?.stop()
     this.#application.stop()
-    if (this.#history.isLossless) await Promise.all([producing, ...this.#changes.sends])
+    if (this.#history.isLossless) await Promise.all([producing, transferring, ...this.#changes.sends])
   }
 
   stop(): void {
@@ -72,6 +79,7 @@ export class KafkajsWorkload {
     if (!history.isLossless) history.close()
     const logs = await this.#readLogs()
     history.checkSends(logs)
+    await this.#transfers?.verify(logs)
     if (history.isLossless) await demandSoon(courier.room.clock, 'nothing-skipped', () => history.unread(logs))
     history.checkReads(logs)
   }

@@ -20,13 +20,16 @@ test('kafkajs loses and skips nothing through planned changes, and a seed determ
   t.ok(one.statistics.kafkajsSends > 0 && one.statistics.plannedChanges > 0)
 })
 
-test('moldau/kafkajs loses and skips nothing when brokers die, hang and vanish', longOnly, async t => {
+test('moldau/kafkajs loses, skips and tears nothing when brokers die, hang and vanish', longOnly, async t => {
   const faults = (['kill', 'pause', 'power-loss'] as const).map(
     (kind, node): Fault => ({ atMs: 4000 + 9000 * node, kind, node, other: 3, ms: 8000, dice: 1 })
   )
-  const { violation, statistics } = await simulate({ ...PLANNED, ms: 30_000, faults, clients: ['moldau/kafkajs'] })
-  t.equal(violation?.message, undefined)
-  t.ok(statistics.kafkajsSends > 0)
+  const beforeKip890 = { seed: 3, clients: ['basic', 'transactions', 'moldau/kafkajs'] } as const
+  for (const run of [{ clients: ['moldau/kafkajs'] } as const, beforeKip890]) {
+    const { violation, statistics } = await simulate({ ...PLANNED, ms: 30_000, faults, ...run })
+    t.equal(violation?.message, undefined)
+    t.ok(statistics.kafkajsSends > 0 && statistics.kafkajsCommits > 0)
+  }
 })
 
 test('a run takes only one of the two packages', async t => {

@@ -109,7 +109,7 @@ export class Application {
 
   /** A service starts, and so knows of added partitions, sends one record and ends. */
   async sendOnce(topic: string, partition: number): Promise<void> {
-    const producer = this.#client('once').producer()
+    const producer = this.client('once').producer()
     await this.#send(ONCE, 1, async ([message]) => {
       await producer.connect()
       return await producer.send({ topic, messages: [{ ...message!, partition }] })
@@ -117,7 +117,7 @@ export class Application {
     await producer.disconnect()
   }
 
-  #client(clientId: string, killed?: AbortSignal): KafkaJs.Kafka {
+  client(clientId: string, killed?: AbortSignal): KafkaJs.Kafka {
     const onEndedEarly = (): void => {
       if (this.#o.library === 'kafkajs') this.#brokenMs.set(clientId, this.#o.room.clock.monotonicMs())
     }
@@ -128,7 +128,7 @@ export class Application {
     const { random, clock } = this.#o.room
     while (!this.#isStopping) {
       const life = new AbortController()
-      const producer = this.#client(service.name, life.signal).producer(service.config)
+      const producer = this.client(service.name, life.signal).producer(service.config)
       const write = ([message]: KafkaJs.Message[]) =>
         new Promise<KafkaJs.RecordMetadata[]>((resolve, reject) => {
           const limitMs = random.below(KILL_ONE_IN) === 0 ? random.below(5) : HUNG_MS
@@ -152,7 +152,7 @@ export class Application {
     const { random } = this.#o.room
     while (!this.#isStopping) {
       // After a failure, the sequences or the transaction of a producer are beyond repair.
-      const producer = this.#client(name).producer(config)
+      const producer = this.client(name).producer(config)
       const write = async (messages: KafkaJs.Message[]) => {
         const transaction = config.transactionalId === undefined ? null : await producer.transaction()
         const batches = await (transaction ?? producer).send({ topic: ORDERS, messages })
@@ -225,7 +225,7 @@ export class Application {
   /** Starts a new consumer whenever kafkajs has given up, as a supervisor would. */
   async #keepConsuming(member: string): Promise<never> {
     for (;;) {
-      const consumer = this.#client(member).consumer({ groupId: GROUP })
+      const consumer = this.client(member).consumer({ groupId: GROUP })
       const gaveUp = new Promise<void>(resolve => {
         consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || resolve())
       })
