@@ -60,7 +60,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'the test files up to the set full, in their long form and with a fresh seed',
     command: 'npm test -- --set full --seed $FRESH_SEED',
-    budget: 2400,
+    budget: 2500,
     tools: ['browser', 'cluster']
   },
   {
@@ -102,6 +102,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     budget: 700,
     ci: [
       'compression',
+      'fault-table-quick',
       'group-protocols',
       'java-files',
       'java-tools',
@@ -159,6 +160,13 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
     release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0']
   },
+  {
+    name: 'fault-table',
+    about: 'moldau/kafkajs under faults, compared with stock kafkajs and 0.5.0',
+    tools: [],
+    budget: 500,
+    full: ['fault-table']
+  },
   { name: 'kafkajs-tests', about: "kafkajs's own tests", tools: ['clients'], release: ['kafkajs-own-tests'] },
   { name: 'installers', about: 'pnpm, yarn, Bun and Deno', tools: [], release: ['installers'] },
   { name: 'power-cuts', about: 'a broker on a file system that loses power', tools: [], release: ['power-cuts'] },
@@ -214,7 +222,7 @@ const SUITE_PARTS: readonly Part[] = [
     name: 'ci-suites',
     sets: ['ci'],
     about: 'some suites with real clients',
-    budget: 310,
+    budget: 330,
     tools: ['clients', 'java', 'prometheus'],
     ...interop(CI_SUITES, '--fast')
   },

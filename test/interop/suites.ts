@@ -31,6 +31,7 @@ import { differentialRights } from './differential/rights.ts'
 import { clientPackage } from './drop-in/client-package.ts'
 import { kafkajsMocks } from './drop-in/mocks.ts'
 import { tracing } from './drop-in/tracing.ts'
+import { faultTable, faultTableQuick } from './fault-table/suite.ts'
 import { type Build, NEWEST_RELEASE } from './frame/cache.ts'
 import type { Suite } from './frame/suite.ts'
 import { groupProtocols, groupProtocolsThree } from './groups/group-protocols.ts'
@@ -75,6 +76,8 @@ export const SUITES: readonly Suite[] = [
   tracing,
   kafkajsMocks,
   kafkajsOwnTests,
+  faultTable,
+  faultTableQuick,
   mixedGroup,
   replayOnKafka,
   kcat,
@@ -148,6 +151,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
     {
       atOnce: 2,
       suites: [
+        faultTable,
         installers,
         container,
         runningGroups,
@@ -166,6 +170,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         upgradeFromThird,
         upgradeFromSecond,
         upgradeFromFirst,
+        faultTableQuick,
         schemas,
         commands,
         groupProtocolsThree,
@@ -229,6 +234,8 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'mirror-maker': ['connect'],
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
     'mirror-upgrade': ['0.3.0'],
+    'fault-table': ['0.5.0'],
+    'fault-table-quick': ['0.5.0'],
     chart: [NEWEST_RELEASE],
     upgrade: [NEWEST_RELEASE],
     'upgrade-0.4.0': isFast ? [] : ['0.4.0'],
