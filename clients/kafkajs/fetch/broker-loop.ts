@@ -3,6 +3,7 @@ import type { Logger } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { askForMetadata } from '../../cluster/cluster.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { isTransient, mayPass, ResponseError } from '../../cluster/errors.ts'
 import { ignore, pauseMsAfter, SILENCE_MS, whileSilent } from '../../cluster/waiting.ts'
@@ -32,6 +33,7 @@ type Response = ResponseOf<typeof fetch>
 const FETCH_VERSION = 12
 /** Waiting this long for an open request is cheaper than reconnecting. */
 const TOLERATED_WAIT_MS = 50
+const FENCED_RESPONSES = 4
 const SESSION_ERRORS: number[] = [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH]
 
 export interface FetchOptions extends FetchSizes {
@@ -66,6 +68,8 @@ export class BrokerLoop {
   #dueMs = 0
   #isRunning = false
   #wasAborted = false
+  /** Responses with FENCED_LEADER_EPOCH since the metadata was loaded from this broker. */
+  #fencedResponses = 0
 
   constructor(nodeId: number, options: FetchOptions, owner: LoopOwner) {
     this.#nodeId = nodeId
@@ -180,6 +184,10 @@ export class BrokerLoop {
     if (response.errorCode === ErrorCode.NONE) this.#accept(response, plan)
     else if (SESSION_ERRORS.includes(response.errorCode) && request.sessionEpoch > 0) this.#session.confirm(wanted, 0)
     else throw new ResponseError(response.errorCode, `broker ${nodeId}`)
+    // The refresh has not brought the epoch that this broker has: the others lag, or their response is overdue.
+    if (this.#fencedResponses < FENCED_RESPONSES) return
+    this.#fencedResponses = 0
+    cluster.accept(await askForMetadata(connection, [...cluster.targetTopics]))
   }
 
   #unchecked(): PartitionBuffer[] {
@@ -204,6 +212,8 @@ export class BrokerLoop {
 
   #accept({ sessionId, responses }: Response, { wanted }: Plan): void {
     this.#session.confirm(wanted, sessionId)
+    if (responses.some(({ partitions }) => partitions.some(each => each.errorCode === ErrorCode.FENCED_LEADER_EPOCH)))
+      this.#fencedResponses++
     const failed: Target[] = []
     let isRedirected = false
     for (const { topic, partitions } of responses) {

@@ -2,7 +2,7 @@
 // An idle member sends few. moldau holds each of them until it has news, so the member still hears of a rebalance at once.
 import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
-import { ignore, Shared } from '../../../cluster/waiting.ts'
+import { afterRunning, ignore, Shared } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import type { Settings } from '../settings.ts'
@@ -86,12 +86,13 @@ export class Heartbeats {
       try {
         await coordinator.ask(async connection => {
           const timeoutMs = maxWaitMs + this.#settings.cluster.transport.requestTimeoutMs
+          // A connection that has gone silent is replaced while the session lasts. The retry waits for a slow broker.
+          const limitMs = sentMs === 0 ? maxWaitMs + this.#settings.sessionTimeout / 3 : Number.POSITIVE_INFINITY
+          const cancel = afterRunning(limitMs, () => this.#isStopped || connection.abandon())
           sentMs = performance.now()
-          const response = await connection.send(
-            heartbeat,
-            { groupId, memberId, generationId, maxWaitMs },
-            { timeoutMs }
-          )
+          const response = await connection
+            .send(heartbeat, { groupId, memberId, generationId, maxWaitMs }, { timeoutMs })
+            .finally(cancel)
           coordinator.check(response.errorCode)
           if (maxWaitMs > 0) this.#noteMetadata(response.metadataVersion)
         }, maxWaitMs)
