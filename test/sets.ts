@@ -120,6 +120,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/queue/security',
     'clients/records/plain-filters',
     'clients/records/searches',
+    'clients/remote/logins',
     'clients/schemas/console',
     'clients/schemas/replay',
     'cluster/',

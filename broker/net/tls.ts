@@ -181,6 +181,11 @@ export function hostRefusal(host: string, certificate: X509Certificate): string 
   return nodeTls().checkServerIdentity(host, certificate.toLegacyObject())?.message ?? null
 }
 
+/** True if a certificate or the protocol was refused, and false for a failure of the network. */
+export function isTlsRefusal(error: unknown): boolean {
+  return /^(ERR_SSL_|ERR_TLS_|EPROTO$|UNABLE_TO_|INVALID_(CA|PURPOSE))|CERT/.test(systemCode(error) ?? '')
+}
+
 /** Returns the human-readable part of an OpenSSL error. The full message also has addresses and source file names. */
 export function tlsReason(error: Error): string {
   return (error as { reason?: string }).reason ?? /SSL routines:[^:]*:([^:]+)/.exec(error.message)?.[1] ?? error.message

@@ -13,7 +13,7 @@ import { checkBuiltIn, type FileReader, failSetting, type Properties } from '../
 import { envelopeOf } from '../net/envelopes.ts'
 import { type Address, type Login, type Network, nodeNetwork, type Send, systemCode } from '../net/network.ts'
 import type { Caller } from '../net/request-context.ts'
-import { type ClientTls, connectTls, openTlsStream, tlsReason } from '../net/tls.ts'
+import { type ClientTls, connectTls, isTlsRefusal, openTlsStream, tlsReason } from '../net/tls.ts'
 import { type Clock, systemClock } from '../runtime/clock.ts'
 import { tokenSource } from './oauth/token-source.ts'
 import { optionsAfter, parseJaasModules } from './sasl/jaas.ts'
@@ -163,9 +163,8 @@ function refusalIn({ code, message, cause }: MoldauError, { host, port }: Addres
   const refusal = (what: string, why: string) =>
     new MoldauError('ERR_AUTHENTICATION', `${what} ${host}:${port} failed: ${why}`, { cause })
   if (code === 'ERR_AUTHENTICATION' || code === 'ERR_CONFIG') return refusal('authentication at', message)
-  const tlsCode = systemCode(cause) ?? ''
-  if (!/^(ERR_SSL_|ERR_TLS_|EPROTO$|UNABLE_TO_|INVALID_(CA|PURPOSE))|CERT/.test(tlsCode)) return null
-  const advice = /SELF_SIGNED|^UNABLE_TO_/.test(tlsCode)
+  if (!isTlsRefusal(cause)) return null
+  const advice = /SELF_SIGNED|^UNABLE_TO_/.test(systemCode(cause) ?? '')
     ? "; ssl.truststore.location must contain the broker's CA certificate"
     : ''
   return refusal('the TLS handshake with', tlsReason(cause as Error) + advice)

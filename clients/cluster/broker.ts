@@ -1,16 +1,18 @@
 // The connections to one address. A connection that has ended is replaced when it is next needed.
 import { Connection } from './connection.ts'
 import { type Address, ConnectionFailure, type Transport } from './transport.ts'
-import { ignore, SILENCE_MS, within } from './waiting.ts'
+import { ignore, Shared, SILENCE_MS, within } from './waiting.ts'
 
-/** A broker responds in order, so fetches, which wait for records, have a connection of their own. */
-export type Purpose = 'main' | 'fetch'
+/** A broker responds in order, so fetches, which wait for records, have a connection of their own. So do the
+ *  commands' requests to a certain broker, which must not wait behind one that needs the controller. */
+export type Purpose = 'main' | 'fetch' | 'direct'
 
 export class Broker {
   readonly address: Address
   readonly #transport: Transport
   readonly #onLost: () => void
   readonly #connections = new Map<Purpose, Connection>()
+  readonly #probing = new Shared<null, boolean>()
   #isClosed = false
 
   constructor({ host, port }: Address, transport: Transport, onLost: () => void) {
@@ -38,7 +40,11 @@ export class Broker {
   }
 
   /** Tells a slow request from a stopped process, on a new connection without a login. */
-  async responds(): Promise<boolean> {
+  responds(): Promise<boolean> {
+    return this.#probing.run(null, () => this.#probe())
+  }
+
+  async #probe(): Promise<boolean> {
     if (this.#isClosed) return false
     const probe = new Connection(this.address, { ...this.#transport, loginAt: ignore })
     await within(SILENCE_MS, probe.ready().catch(ignore))
@@ -64,6 +70,7 @@ export class Broker {
   close(): void {
     this.#isClosed = true
     this.abandon('fetch')
+    this.abandon('direct')
     this.#connections.get('main')?.close()
   }
 }

@@ -60,7 +60,7 @@ export class Brokers {
     const askSeeds = async (): Promise<T> => {
       const others = (await this.#currentSeeds()).map(each => this.at(each)).filter(each => !known.includes(each))
       if (others.length === 0) throw new MoldauError('ERR_DISCONNECTED', 'no broker responds')
-      return firstOf(inTurn(others))
+      return firstOf(inTurn([...new Set(others)]))
     }
     return await firstOf([...inTurn(known), askSeeds])
   }

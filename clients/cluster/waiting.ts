@@ -1,6 +1,7 @@
 // When to try again, and when to ask another broker.
 import { setImmediate } from 'node:timers'
 import { backoffMs } from '../../protocol/backoff.ts'
+import { isFailure } from '../../protocol/failure.ts'
 import { mayPass } from './errors.ts'
 
 /** After this time without a response, the other brokers are asked whether the cluster has moved on. */
@@ -53,11 +54,14 @@ export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> 
 }
 
 /** Returns the first result. The next attempt starts when one fails or is slow, and those that have failed are repeated
- *  while another is still open. Rejects when all have failed, or one with an error that is not retriable. */
+ *  while another is still open. Rejects when each has failed once, or one with a permanent error. A refused login counts
+ *  only if no other attempt succeeds, because its cause may be one broker's, such as an expired certificate. */
 export function firstOf<T>(attempts: (() => Promise<T>)[]): Promise<T> {
   const untried = [...attempts]
   const failed: typeof attempts = []
+  const undecided = new Set(attempts)
   let timer: NodeJS.Timeout | undefined
+  let refusal: unknown
   let firstError: unknown
   let isOver = false
   return new Promise<T>((resolve, reject) => {
@@ -67,9 +71,12 @@ export function firstOf<T>(attempts: (() => Promise<T>)[]): Promise<T> {
       const attempt = untried.shift() ?? failed.shift()
       attempt?.().then(resolve, error => {
         firstError ??= error
-        if (isOver || !mayPass(error)) reject(error)
-        else if (failed.push(attempt) === attempts.length) reject(firstError)
-        else if (untried.length > 0) next()
+        undecided.delete(attempt)
+        if (isFailure(error, 'ERR_AUTHENTICATION')) refusal ??= error
+        else if (mayPass(error)) failed.push(attempt)
+        else return reject(error)
+        if (undecided.size === 0) reject(refusal ?? firstError)
+        else if (!isOver && untried.length > 0) next()
       })
     }
     next()

@@ -95,7 +95,7 @@ async function checkListener(config: BrokerConfig): Promise<void> {
 }
 
 async function checkHasJoined(config: BrokerConfig, address: Address, network: Network): Promise<void> {
-  const remote = await Remote.connect({ addresses: [address], network, requestTimeoutMs: LIMIT_MS })
+  const remote = await Remote.connect({ addresses: [address], network, requestTimeoutMs: LIMIT_MS, apiTimeoutMs: 0 })
   try {
     if (!config.isBroker) return await checkController(config, remote)
     const { brokers } = await remote.metadata([])

@@ -1,7 +1,8 @@
 // The locks that a worker has at one leader. Decides which acknowledgements and renewals the next request contains, and
 // what the leader's response means for each lock. Performs no I/O.
-import { ErrorCode, errorMessage, errorName, isRetriable } from '../../protocol/errors.ts'
+import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
+import { isTransient } from '../cluster/errors.ts'
 import type { Lock, SharePartition } from './lock.ts'
 
 export interface Acknowledgements {
@@ -113,7 +114,7 @@ export class HeldLocks {
       // A group that forbids renewals returns the same error as a lost lock. So the worker stops renewing, and keeps
       // the locks until they expire.
       for (const lock of locks) if (lock.acknowledgement === 'renew') lock.dueMs = lock.expiresMs
-    } else if (isRetriable(errorCode) && !NOT_LEADER.includes(errorCode)) {
+    } else if (isTransient(errorCode) && !NOT_LEADER.includes(errorCode)) {
       for (const lock of locks) lock.dueMs = nowMs + RETRY_MS
     } else {
       this.lose(locks, `${result.errorMessage || errorMessage(errorCode)} (${errorName(errorCode)})`)

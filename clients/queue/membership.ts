@@ -7,6 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
+import { meaningOf } from '../cluster/errors.ts'
 import { type ClusterMetadata, type Remote, ResponseError } from '../remote/remote.ts'
 import { RETRY_MS } from './held-locks.ts'
 import type { SharePartition } from './lock.ts'
@@ -15,6 +16,8 @@ export interface Routes {
   /** The partitions to fetch from that have a leader. */
   readonly partitions: readonly (SharePartition & { readonly leader: Address })[]
   readonly brokers: readonly Address[]
+  /** The brokers that lead any partition of the topics. */
+  readonly leaders: readonly Address[]
 }
 
 export interface MembershipOptions {
@@ -98,8 +101,8 @@ export class Membership {
 
   async #heartbeat(): Promise<void> {
     const { errorCode, errorMessage, memberEpoch, assignment, heartbeatIntervalMs } = await this.#send(this.#epoch)
-    const { UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, GROUP_ID_NOT_FOUND } = ErrorCode
-    const isRemoved = [UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, GROUP_ID_NOT_FOUND].some(code => code === errorCode)
+    const { GROUP_ID_NOT_FOUND } = ErrorCode
+    const isRemoved = meaningOf(errorCode) === 'rejoin' || errorCode === GROUP_ID_NOT_FOUND
     if (isRemoved && this.#epoch !== JOINING_EPOCH) {
       this.#epoch = JOINING_EPOCH
       this.#intervalMs = FIRST_INTERVAL_MS
@@ -147,7 +150,8 @@ export class Membership {
         return []
       })
     })
-    return { partitions, brokers }
+    const leading = new Set(topics.flatMap(topic => topic.partitions.map(each => each.leaderId)))
+    return { partitions, brokers, leaders: brokers.filter(each => leading.has(each.nodeId)) }
   }
 
   #warnIfRecreated(topic: string, topicId: string): void {

@@ -2,18 +2,19 @@
 // It has at most one request in flight, because each request carries the next epoch. The leader releases the session's
 // locks when the connection ends.
 import type { Address, Network } from '../../broker/net/network.ts'
-import { PeerLink } from '../../broker/net/peers.ts'
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
-import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
+import { Connection } from '../cluster/connection.ts'
+import { SILENCE_MS, whileSilent } from '../cluster/waiting.ts'
 import { addressText } from '../remote/addresses.ts'
 import { isDenied } from '../remote/denied.ts'
 import { ResponseError } from '../remote/remote.ts'
+import { transportOf } from '../remote/transport.ts'
 import { acquiredIn } from './acquired.ts'
 import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
 import { type Acknowledgements, HeldLocks, partitionKey, RETRY_MS, sourceKey } from './held-locks.ts'
@@ -35,6 +36,8 @@ export interface SessionOptions {
   readonly onChange: () => void
   /** Called for a failed request or partition. The session tries again later. */
   readonly onFailure: (error: Error) => void
+  /** Called at intervals while a response is late, because another broker may have become the leader. */
+  readonly onSilence: () => void
   readonly onWarning: (warning: Error) => void
 }
 
@@ -49,6 +52,7 @@ interface Grant {
 
 /** The first version of ShareFetch and ShareAcknowledge with renewals and with an exact limit on the records. */
 export const SHARE_VERSION = 2
+const VERSIONS = { from: SHARE_VERSION, upTo: SHARE_VERSION }
 const ACKNOWLEDGE_TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
 const RECORD_LIMIT_MODE = 1
 const OPENING_EPOCH = 0
@@ -67,13 +71,15 @@ export class Session implements LeaderState {
   assigned: readonly SharePartition[] = []
   requested = 0
   isBusy = false
+  /** True while a response is late. */
+  isSilent = false
   emptyFetches = 0
   fetchDueMs = 0
   /** True if the latest request was a fetch. */
   hasJustFetched = false
   readonly #address: Address
   readonly #o: SessionOptions
-  #link: PeerLink | null = null
+  #link: Connection | null = null
   #epoch = OPENING_EPOCH
   /** The partitions that the leader has in this session. */
   #registered: ReadonlyMap<string, SharePartition> = new Map()
@@ -98,13 +104,13 @@ export class Session implements LeaderState {
    *  would tie up the worker's capacity until the timeout, and the worker could not fetch from other leaders. */
   fetch(maxRecords: number, maxWaitMs: number): void {
     if (this.#link === null) {
-      void this.#track(this.#connection().send(apiVersions, 0, {}))
+      void this.#track(this.#connect())
       this.#o.onChange()
       return
     }
     this.requested = maxRecords
     this.hasJustFetched = true
-    void this.#track(this.#fetch(maxRecords, maxWaitMs))
+    void this.#track(this.#fetch(this.#link, maxRecords, maxWaitMs), maxWaitMs)
   }
 
   acknowledge(acknowledgements: Acknowledgements): void {
@@ -118,14 +124,14 @@ export class Session implements LeaderState {
     if (this.#epoch !== OPENING_EPOCH) {
       const request = { ...this.#identity, shareSessionEpoch: CLOSING_EPOCH, topics: [] }
       // A failure is ignored, because closing the connection also ends the session.
-      await this.#link?.send(shareAcknowledge, SHARE_VERSION, request).catch(() => {})
+      await this.#link?.send(shareAcknowledge, request, VERSIONS).catch(() => {})
     }
     this.disconnect('the session was closed')
   }
 
   /** Ends the connection. The next fetch opens a new session. */
   disconnect(reason: string): void {
-    this.#link?.close()
+    this.#link?.abandon()
     this.#link = null
     this.#isOrdered = false
     this.#epoch = OPENING_EPOCH
@@ -145,23 +151,23 @@ export class Session implements LeaderState {
     return `the broker at ${addressText(this.#address)}`
   }
 
-  #connection(): PeerLink {
-    this.#link ??= new PeerLink({
-      ...this.#o,
-      address: () => this.#address,
-      timeoutMs: () => this.#o.requestTimeoutMs + this.#throttleMs,
-      onDown: () => {
-        this.disconnect(`the connection to ${this.#title} has ended`)
-        this.#o.onChange()
-      }
+  #connect(): Promise<Connection> {
+    this.#link = new Connection(this.#address, transportOf(this.#o), () => {
+      this.disconnect(`the connection to ${this.#title} has ended`)
+      this.#o.onChange()
     })
-    return this.#link
+    return this.#link.ready()
   }
 
-  async #track(request: Promise<unknown>): Promise<void> {
+  /** `waitMs` is how long the leader may wait on purpose before it responds. */
+  async #track(request: Promise<unknown>, waitMs = 0): Promise<void> {
+    const dueMs = this.#o.clock.monotonicMs() + this.#throttleMs + waitMs + SILENCE_MS / 2
     this.isBusy = true
     try {
-      await request
+      await whileSilent(request, async () => {
+        this.isSilent = this.#o.clock.monotonicMs() >= dueMs
+        if (this.isSilent) this.#o.onSilence()
+      })
     } catch (cause) {
       const isOfConnection = isFailure(cause) && !(cause instanceof ResponseError)
       const error = isOfConnection ? new MoldauError(cause.code, `${this.#title}: ${cause.message}`) : (cause as Error)
@@ -171,6 +177,7 @@ export class Session implements LeaderState {
       this.#o.onFailure(error)
     }
     this.isBusy = false
+    this.isSilent = false
     this.requested = 0
     this.#o.onChange()
   }
@@ -183,7 +190,7 @@ export class Session implements LeaderState {
     this.#throttleMs = response.throttleTimeMs
   }
 
-  async #fetch(maxRecords: number, maxWaitMs: number): Promise<void> {
+  async #fetch(link: Connection, maxRecords: number, maxWaitMs: number): Promise<void> {
     const startMs = this.#o.clock.monotonicMs()
     const sources = new Map(this.assigned.map(each => [sourceKey(each), each]))
     const forgotten = [...this.#registered.values()].filter(each => !sources.has(sourceKey(each)))
@@ -204,8 +211,7 @@ export class Session implements LeaderState {
       forgottenTopicsData: byTopic(forgotten, each => each.partition)
     }
     const timeoutMs = this.#o.requestTimeoutMs + this.#throttleMs + maxWaitMs
-    const link = this.#connection()
-    const response = await link.send(shareFetch, SHARE_VERSION, request, timeoutMs)
+    const response = await link.send(shareFetch, request, { ...VERSIONS, timeoutMs })
     this.#advanceEpoch(response)
     const receivedMs = this.#o.clock.monotonicMs()
     const rules = response.groupRules[0] ?? (await this.#o.derivedRules())
@@ -260,7 +266,8 @@ export class Session implements LeaderState {
     // The leader delays its response while the share coordinator is unavailable. A timeout closes the session and
     // releases all its locks, so it gains nothing before those locks expire. A renewal does not need the coordinator.
     const timeoutMs = Math.max(this.#o.requestTimeoutMs + this.#throttleMs, isRenewal ? 0 : this.#lockMs)
-    const response = await this.#connection().send(shareAcknowledge, SHARE_VERSION, request, timeoutMs)
+    // Locks end with their connection, so there is one.
+    const response = await this.#link!.send(shareAcknowledge, request, { ...VERSIONS, timeoutMs })
     this.#advanceEpoch(response)
     const nowMs = this.#o.clock.monotonicMs()
     const results = byPartition(response.responses)

@@ -37,17 +37,20 @@ export class Sessions {
     return [...this.#sessions.values()]
   }
 
-  route({ partitions, brokers }: Routes): void {
+  route({ partitions, brokers, leaders }: Routes): void {
     const byLeader = groupedBy(partitions, each => addressText(each.leader))
     for (const [address, [{ leader }]] of byLeader) {
       if (!this.#sessions.has(address)) this.#sessions.set(address, new Session(leader, this.#o))
     }
     const running = new Set(brokers.map(addressText))
+    const leading = new Set(leaders.map(addressText))
     for (const [address, session] of this.#sessions) {
       session.assigned = byLeader.get(address) ?? []
-      // Aborts requests to a broker that has left. A hung fetch would otherwise keep the worker from fetching from the
-      // new leader.
+      // Aborts requests to a broker that has left or was replaced. A hung fetch would otherwise keep the worker from
+      // fetching from the new leader.
       if (!running.has(address)) session.disconnect(`the broker at ${address} has left the cluster`)
+      else if (session.isSilent && !leading.has(address))
+        session.disconnect(`the broker at ${address} does not respond, and is not the leader`)
     }
     this.schedule()
   }

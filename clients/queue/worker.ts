@@ -192,6 +192,7 @@ export class Worker {
       derivedRules: rulesReader(remote, this.#o.group, this.#clock),
       wanted: () => this.#wanted(),
       onDelivery: delivery => this.#receive(delivery),
+      onSilence: () => this.#membership?.refreshRoutes(),
       onChange: () => this.#changed()
     })
     this.#sessions = sessions

@@ -19,6 +19,7 @@ import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import { meaningOf } from '../cluster/errors.ts'
 import { type MemberAssignment, RawMember } from '../raw/member.ts'
 import { groupInfo } from './groups.ts'
 import { type Remote, ResponseError } from './remote.ts'
@@ -151,7 +152,7 @@ export class GroupMember {
     const request = this.#member.leaveRequest()
     // LeaveGroup needs a new connection. A JoinGroup request may still be waiting on the old connection, and a broker
     // responds to the requests of a connection in order.
-    const remote = await this.#remote.another()
+    const remote = await this.#remote.another({ addresses: this.#remote.addresses })
     this.#remote.close()
     try {
       if (request.memberId === '') return
@@ -244,10 +245,7 @@ export class GroupMember {
 
 const NOTHING = { assignedPartitions: [] as { topic: string; partitions: number[] }[] }
 
-function isRebalance(code: number): boolean {
-  const { REBALANCE_IN_PROGRESS, ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID } = ErrorCode
-  return code === REBALANCE_IN_PROGRESS || code === ILLEGAL_GENERATION || code === UNKNOWN_MEMBER_ID
-}
+const isRebalance = (code: number): boolean => meaningOf(code) === 'rejoin'
 
 function byTopic<T extends TopicPartition>(partitions: readonly T[]): [string, T[]][] {
   return [...groupedBy(partitions, each => each.topic)]

@@ -2,11 +2,11 @@
 import { X509Certificate } from 'node:crypto'
 import { type DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import type { Address, Network } from '../../broker/net/network.ts'
-import { PeerLink } from '../../broker/net/peers.ts'
-import { systemClock } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { saslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+import { Connection } from '../cluster/connection.ts'
+import { transportOf } from './transport.ts'
 
 const LIMIT_MS = 2000
 
@@ -14,21 +14,16 @@ const LIMIT_MS = 2000
  *  If the login is missing, the listener answers ApiVersions, and then closes the connection at the next request
  *  without giving a reason. */
 export async function missingLogin(network: Network, address: Address): Promise<readonly string[] | null> {
-  const link = new PeerLink({
-    network,
-    clock: systemClock,
-    clientId: 'moldau',
-    address: () => address,
-    timeoutMs: () => LIMIT_MS
-  })
+  const connection = new Connection(address, transportOf({ network, requestTimeoutMs: LIMIT_MS }))
   try {
-    const { errorCode, mechanisms } = await link.send(saslHandshake, 1, { mechanism: 'NONE' })
+    await connection.ready()
+    const { errorCode, mechanisms } = await connection.send(saslHandshake, { mechanism: 'NONE' })
     return errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM ? mechanisms : null
   } catch (error) {
     if (isFailure(error)) return null
     throw error
   } finally {
-    link.close()
+    connection.abandon()
   }
 }
 

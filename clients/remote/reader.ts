@@ -2,7 +2,7 @@
 // because they need exact offsets, binary headers and every codec. Each leader has at most one fetch in flight, and at
 // most one response per leader is buffered for the caller. So memory does not grow if the caller is slow.
 import { waysPast } from '../../protocol/damage-advice.ts'
-import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -22,7 +22,7 @@ import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { pause } from '../pause.ts'
 import { isWithin, type Times } from '../ranges.ts'
-import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
+import { hasErrorCode, mayPass, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
 
 export interface Span extends TopicPartition {
@@ -104,6 +104,7 @@ export async function* readSpans(
           if (result.records.length > 0) read.push(result)
         }
       }
+      if (answered.some(each => mayPass(each.error))) await pause(PAUSE_MS)
       // Sends the next fetch before yielding the current records, so that the fetch is in flight while the caller
       // works.
       if (read.length > 0 && left.size > 0) await fetches.send(left)
@@ -236,13 +237,13 @@ async function fetchFrom(
   let response: ResponseOf<typeof fetch>
   let topicIds: ReadonlyMap<string | null, Uuid>
   try {
-    response = await remote.to(leader, fetch, request, { upTo: FETCH_BY_NAME })
+    response = await remote.to(leader, fetch, request, { upTo: FETCH_BY_NAME, partitions: asked, waitMs: MAX_WAIT_MS })
+    if (response.errorCode !== ErrorCode.NONE) throw new ResponseError(response.errorCode, `broker ${leader}`)
     topicIds = await idsOfDamaged(remote, response)
   } catch (error) {
     if (!isFailure(error)) throw error
     return asked.map(progress => ({ progress, result: null, error }))
   }
-  if (response.errorCode !== ErrorCode.NONE) throw new ResponseError(response.errorCode, `broker ${leader}`)
   return response.responses.flatMap(({ topic, partitions }) =>
     partitions.flatMap(fetched => {
       const progress = asked.find(each => each.topic === topic && each.partition === fetched.partitionIndex)
@@ -326,7 +327,7 @@ function recordsOf(
   return { records, nextOffset, compression }
 }
 
-/** Waits until reading can be tried again. Throws if another attempt cannot help. */
+/** Prepares the next attempt. Throws if that cannot help. */
 async function recover(remote: Remote, progress: Progress, error: Error, options: ReadOptions): Promise<void> {
   const { onGap, storageWaitMs = Number.POSITIVE_INFINITY } = options
   if (hasErrorCode(error, ErrorCode.KAFKA_STORAGE_ERROR)) {
@@ -343,7 +344,7 @@ async function recover(remote: Remote, progress: Progress, error: Error, options
     progress.offset = start.offset
     return
   }
-  if (isFailure(error, 'ERR_CORRUPT_BATCH')) throw error
-  if (error instanceof ResponseError && !isRetriable(error.errorCode)) throw error
-  await pause(PAUSE_MS)
+  if (!mayPass(error)) throw error
+  // The reader retries without a time limit, and this error need not end by itself.
+  if (hasErrorCode(error, ErrorCode.UNKNOWN_SERVER_ERROR)) remote.noteWait(error.message)
 }

@@ -127,7 +127,7 @@ export async function listedOffsets(
     const byLeader = groupedBy(queries, query => leaderOf(infos, query))
     const answers = await Promise.all(
       [...byLeader].map(([leader, asked]) =>
-        askInParts(asked, topics => askLeader(remote, leader, { ...fields, topics }))
+        askInParts(asked, topics => askLeader(remote, leader, { ...fields, topics }, asked))
       )
     )
     return answers.flat()
@@ -173,9 +173,15 @@ export async function askInParts<T>(
 async function askLeader(
   remote: Remote,
   leader: BrokerId,
-  fields: RequestFields & { readonly topics: AskedTopics }
+  fields: RequestFields & { readonly topics: AskedTopics },
+  partitions: readonly TopicPartition[]
 ): Promise<readonly ListedOffset[]> {
-  const { topics } = await remote.to(leader, listOffsets, { replicaId: -1, ...fields, timeoutMs: 30_000 })
+  const { topics } = await remote.to(
+    leader,
+    listOffsets,
+    { replicaId: -1, ...fields, timeoutMs: 30_000 },
+    { partitions }
+  )
   return topics.flatMap(({ name, partitions }) =>
     partitions.map(entry => {
       const { partitionIndex, errorCode } = entry

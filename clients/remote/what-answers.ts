@@ -2,7 +2,7 @@
 import { isIP, Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import tls from 'node:tls'
-import { type Address, type ByteStream, type Network, nodeNetwork, systemCode } from '../../broker/net/network.ts'
+import { type Address, type ByteStream, nodeNetwork, systemCode } from '../../broker/net/network.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 
@@ -48,30 +48,28 @@ export function afterWaiting(limitMs: number, onLate: () => void): () => void {
   return () => clearTimeout(timer)
 }
 
-/** Watches the first connection through `network`, to tell a silent address from a slow login. */
-export function watchedForSilence(network: Network) {
-  let first: ByteStream | undefined
-  let waitedFor = (): Listener => 'unreachable'
-  let isSilent = false
-  /** Calls `onSilence` if nothing was received after `limitMs`. Returns a function that cancels the call. */
-  const afterSilence = (limitMs: number, onSilence: () => void) =>
-    afterWaiting(limitMs, () => {
-      isSilent = first instanceof Socket && first.bytesRead === 0
-      if (isSilent) onSilence()
-    })
-  const watched: Network = {
-    listen: (...all) => network.listen(...all),
-    ...(network.loginAt && { loginAt: network.loginAt.bind(network) }),
-    connect(host, port) {
-      const stream = network.connect(host, port)
-      first ??= stream
-      if (stream === first) waitedFor = watchSteps(stream, host)
-      return stream
-    }
+/** A new connection has received nothing in time. */
+export class Silence extends Error {
+  readonly listener: Listener
+
+  constructor(listener: Listener) {
+    super(listenerProblem(listener))
+    this.listener = listener
   }
-  /** Null if the connection has not failed by silence. */
-  const silence = (hasTimedOut: boolean): Listener | null => (isSilent || hasTimedOut ? waitedFor() : null)
-  return { network: watched, silence, afterSilence }
+}
+
+/** Destroys a new connection unless it begins to receive a Kafka response within `limitMs`. A slow login does not count. */
+export function expectResponse(stream: ByteStream, host: string, limitMs: number): void {
+  const waitedFor = watchSteps(stream, host)
+  const cancel = afterWaiting(limitMs, () => stream.destroy(new Silence(waitedFor())))
+  const onData = (chunk: Buffer): void => {
+    cancel()
+    stream.off('data', onData)
+    // The response to ApiVersions is far below 16 MiB, so its size begins with a zero.
+    if (chunk[0] !== 0) stream.destroy(new Error(listenerProblem('unknown')))
+  }
+  stream.on('data', onData)
+  stream.once('close', cancel)
 }
 
 /** Returns a function that tells at which step a new connection has stopped. */

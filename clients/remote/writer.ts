@@ -1,13 +1,15 @@
 // Writes records to a cluster, in batches for each partition. All in-sync replicas acknowledge each batch. The producer
-// is idempotent, so a batch that is sent again after a lost connection is not stored twice. Each partition has one
-// batch in flight, which keeps the order of its records.
-import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+// is idempotent, so a batch that is sent again after a lost connection is not stored twice. For that, the
+// producer id never changes: a gap in the sequence fails the writer. Each partition has one batch in flight, which keeps
+// the order of its records.
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import type { Codec } from '../../protocol/records/batch.ts'
 import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { mayPass, meaningOf } from '../cluster/errors.ts'
 import { partitionOfKey } from './partitioner.ts'
 import { type Remote, ResponseError } from './remote.ts'
 import { leaderOf, partitionOf, type TopicInfo, topicsOf } from './topics.ts'
@@ -216,7 +218,7 @@ export class RecordWriter {
     })
     const origins = records.map(each => each.origin)
     const code = await this.#appendBatch(topic, partition, batch, origins)
-    if (code === ErrorCode.MESSAGE_TOO_LARGE || code === ErrorCode.RECORD_LIST_TOO_LARGE) {
+    if (meaningOf(code) === 'too-large') {
       const { length } = records
       if (length === 1) {
         const refusal = new ResponseError(code, `topic ${topic}: a record of ${batch.length} bytes`)
@@ -251,19 +253,21 @@ export class RecordWriter {
         topicData: [{ name: topic, partitionData: [{ index: partition, records: batch }] }]
       }
       try {
-        const response = await this.#remote.to(leader, produce, request, { upTo: PRODUCE_BY_NAME })
+        const response = await this.#remote.to(leader, produce, request, {
+          upTo: PRODUCE_BY_NAME,
+          partitions: [{ topic, partition }]
+        })
         const answer = response.responses[0]?.partitionResponses[0]
         if (answer === undefined) throw new MoldauError('ERR_MALFORMED', 'the Produce response lacks the partition')
         const { errorCode, errorMessage, recordErrors } = answer
-        const { NONE, DUPLICATE_SEQUENCE_NUMBER, MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE } = ErrorCode
+        const { NONE, DUPLICATE_SEQUENCE_NUMBER } = ErrorCode
         if (errorCode === NONE || errorCode === DUPLICATE_SEQUENCE_NUMBER) return NONE
-        if (errorCode === MESSAGE_TOO_LARGE || errorCode === RECORD_LIST_TOO_LARGE) return errorCode
+        if (meaningOf(errorCode) === 'too-large') return errorCode
         refused = recordErrors[0]?.batchIndex ?? 0
         const why = recordErrors[0]?.batchIndexErrorMessage ?? errorMessage
         throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`, why, 'WRITE')
       } catch (error) {
-        const mayHaveMoved = isFailure(error) && (!(error instanceof ResponseError) || isRetriable(error.errorCode))
-        if (mayHaveMoved) this.#topics.delete(topic)
+        if (mayPass(error)) this.#topics.delete(topic)
         throw error
       }
     }

@@ -12,9 +12,10 @@ import {
 import type { BrokerKey } from '../../config/settings/table.ts'
 import { readSettingsFile } from '../../config/sources/file-text.ts'
 import { systemCode } from '../../net/network.ts'
-import { type ClientTls, connectTlsTo, tlsReason } from '../../net/tls.ts'
+import { type ClientTls, connectTlsTo, isTlsRefusal, tlsReason } from '../../net/tls.ts'
 import type { LoginModule } from '../sasl/jaas.ts'
 import { loadTlsMaterial, readTlsSources } from '../tls/material.ts'
+import { ProviderOutage } from './provider-outage.ts'
 
 export interface ProviderRequest {
   readonly method?: string
@@ -25,6 +26,8 @@ export interface ProviderRequest {
 const HTTPS_PORT = 443
 const TIMEOUT_MS = 5000
 const DOCUMENT_BYTES_MAX = 1024 * 1024
+/** Besides the server errors: Request Timeout and Too Many Requests. */
+const TRANSIENT_STATUSES = [408, 429]
 
 export class ProviderEndpoint {
   readonly #key: string
@@ -74,10 +77,17 @@ export class ProviderEndpoint {
     }
     const tls = await this.loadTls()
     const signal = AbortSignal.timeout(this.#timeoutMs)
+    let status = 0
     try {
-      return await bodyOf(await this.#send(request, tls, signal))
+      const response = await this.#send(request, tls, signal)
+      status = response.statusCode ?? 0
+      return await bodyOf(response)
     } catch (error) {
-      throw this.failure(signal.aborted ? `no response within ${this.#timeoutMs} ms` : reasonOf(error as Error))
+      const failure = this.failure(
+        signal.aborted ? `no response within ${this.#timeoutMs} ms` : reasonOf(error as Error)
+      )
+      const isRefused = status >= 300 && status < 500 && !TRANSIENT_STATUSES.includes(status)
+      throw isRefused || isTlsRefusal(error) ? failure : new ProviderOutage(failure.message)
     }
   }
 

@@ -1,7 +1,7 @@
 // Adds jobs to a queue, in the order of the calls. The calls that arrive while a write is in flight share the next one.
 // The connections stay open for further calls, but do not keep the process alive.
 import type { Socket } from 'node:net'
-import type { Network } from '../../../broker/net/network.ts'
+import type { Address, Network } from '../../../broker/net/network.ts'
 import { keepingAlive } from '../../../broker/runtime/clock.ts'
 import { Remote } from '../../remote/remote.ts'
 import { type OutgoingRecord, RecordWriter } from '../../remote/writer.ts'
@@ -35,6 +35,8 @@ export class JobWriter {
   #writing: readonly Call[] = []
   #lastWork: Promise<void> = Promise.resolve()
   #producer: Producer | null = null
+  /** The brokers that the previous producer knew, in case the bootstrap broker has failed. */
+  #knownAddresses: readonly Address[] = []
 
   constructor(options: QueueOptions) {
     this.#o = options
@@ -88,7 +90,8 @@ export class JobWriter {
 
   async #connect(): Promise<Producer> {
     const connection = await connectionOf(this.#o)
-    const remote = await Remote.connect({ ...connection, network: unreferenced(connection.network) })
+    const addresses = [...connection.addresses, ...this.#knownAddresses]
+    const remote = await Remote.connect({ ...connection, addresses, network: unreferenced(connection.network) })
     try {
       const writer = await RecordWriter.open(remote, {
         batchBytes: BATCH_BYTES,
@@ -108,6 +111,7 @@ export class JobWriter {
   }
 
   #disconnect(): void {
+    this.#knownAddresses = this.#producer?.remote.cluster.latest?.brokers ?? this.#knownAddresses
     this.#producer?.remote.close()
     this.#producer = null
   }

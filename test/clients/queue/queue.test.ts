@@ -186,6 +186,7 @@ test("a worker's share session requests no records from a broker until that brok
       onDelivery: ignore,
       onChange: ignore,
       onFailure: ignore,
+      onSilence: ignore,
       onWarning: ignore
     }
   )
