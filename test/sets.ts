@@ -104,6 +104,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/console/sizes',
     'clients/console/subjects',
     'clients/kafka-scripts',
+    'clients/kafkajs/admin/admin',
     'clients/kafkajs/consumer',
     'clients/kafkajs/equivalence',
     'clients/kafkajs/failover',

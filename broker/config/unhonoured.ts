@@ -1,10 +1,11 @@
 // Stops the start if a value has no effect, and the broker would therefore admit more than the value asks for: a
 // misspelt ssl.client.auth, a setting of Confluent's authorizer, a policy in Java. Other values without effect only
 // cause warnings (sources/sources.ts). Messages never quote a value, because it may be secret.
+
+import { editDistance } from '../../protocol/edit-distance.ts'
 import type { Settings } from './consistency.ts'
 import { type Listener, PROTOCOLS, usesSasl, usesTls } from './endpoints.ts'
 import { failSetting } from './security-properties.ts'
-import { editDistance } from './settings/edit-distance.ts'
 import { differsByListener, namesFor } from './settings/of-listener.ts'
 import type { BrokerKey, ValueOf } from './settings/table.ts'
 import { BUILT_IN, type Given, keyOfListener, shownKey, type Unused, withOrigin } from './sources/sources.ts'

@@ -2,14 +2,12 @@
 // the dead-letter topic.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { groupedBy } from '../../protocol/grouped.ts'
-import { deleteGroups } from '../../protocol/messages/delete-groups.ts'
 import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
-import { offsetDelete } from '../../protocol/messages/offset-delete.ts'
 import { alterSettings, ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
+import { removeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
-import { type Position, positionsOf } from '../remote/groups.ts'
+import { type Position, positionsOf, requestGroupDeletion } from '../remote/groups.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { topicsOf } from '../remote/topics.ts'
 import { DEAD_LETTER_TOPIC } from './dead-letters.ts'
@@ -34,10 +32,7 @@ const TOPIC_SETTINGS = [{ name: 'errors.deadletterqueue.group.enable', value: 't
 const REPLICAS = 3
 
 export async function deleteGroup(remote: Remote, { group, members }: GroupInfo): Promise<void> {
-  const { results } = await remote.toCoordinator(group, deleteGroups, { groupsNames: [group] }, response => {
-    return response.results[0]?.errorCode ?? ErrorCode.NONE
-  })
-  const { errorCode = ErrorCode.NONE, errorMessage = null } = results[0] ?? {}
+  const { errorCode, errorMessage } = await requestGroupDeletion(remote, group)
   if (errorCode === ErrorCode.NONE) return
   const error = new ResponseError(errorCode, `group ${group}`, errorMessage, 'DELETE')
   if (errorCode === ErrorCode.NON_EMPTY_GROUP) {
@@ -75,7 +70,7 @@ export async function deleteOffsets(
   { group: groupId, type }: GroupInfo,
   chosen: readonly Position[]
 ): Promise<void> {
-  const remove = type === 'share' ? removeShareOffsets : removeCommittedOffsets
+  const remove = type === 'share' ? removeShareOffsets : removeOffsets
   for (const { topic, errorCode } of await remove(remote, groupId, chosen)) {
     if (errorCode === ErrorCode.NONE) continue
     const subject = topic === null ? `group ${groupId}` : `group ${groupId}, topic ${topic}`
@@ -87,20 +82,6 @@ export async function deleteOffsets(
 
 /** The error codes of a response; the topic is null for that of the whole group. */
 type Outcomes = readonly { readonly topic: string | null; readonly errorCode: number }[]
-
-async function removeCommittedOffsets(remote: Remote, groupId: string, chosen: readonly Position[]): Promise<Outcomes> {
-  const topics = [...groupedBy(chosen, each => each.topic)].map(([name, list]) => ({
-    name,
-    partitions: list.map(each => ({ partitionIndex: each.partition }))
-  }))
-  const response = await remote.toCoordinator(groupId, offsetDelete, { groupId, topics }, each => each.errorCode)
-  return [
-    { topic: null, errorCode: response.errorCode },
-    ...response.topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ errorCode }) => ({ topic: name, errorCode }))
-    )
-  ]
-}
 
 async function removeShareOffsets(remote: Remote, groupId: string, chosen: readonly Position[]): Promise<Outcomes> {
   const request = { groupId, topics: [...new Set(chosen.map(each => each.topic))].map(topicName => ({ topicName })) }

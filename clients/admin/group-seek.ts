@@ -4,14 +4,14 @@ import { parseAge } from '../../broker/config/units.ts'
 import { EARLIEST_LOCAL } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { Bounds, Place } from '../ranges.ts'
+import { storeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { positionsOf } from '../remote/groups.ts'
 import { boundsOf, offsetsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
-import { hasErrorCode, type Remote, ResponseError } from '../remote/remote.ts'
+import { hasErrorCode, type Remote } from '../remote/remote.ts'
 import { setShareOffsets } from '../remote/share-offsets.ts'
 import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
@@ -36,8 +36,6 @@ export interface Move extends TopicPartition {
   readonly to: Offset
 }
 
-/** The versions of OffsetCommit that have tagged fields and topic names. */
-const COMMIT = { from: 8, upTo: 9 }
 /** In ListOffsets, this timestamp stands for the record with the largest timestamp. */
 const NEWEST = -3
 const STORAGE_WAIT_MS = 30_000
@@ -125,29 +123,12 @@ export async function applySeek(remote: Remote, info: GroupInfo, moves: readonly
 /** Commits the new offsets. moldau then removes all members of the group, so that they join again and continue at the
  *  new offsets. Apache Kafka refuses the request while the group has members. */
 async function commitMoves(remote: Remote, info: GroupInfo, moves: readonly Move[]): Promise<void> {
-  const { group } = info
-  const topics = [...new Set(moves.map(each => each.topic))].map(name => ({
-    name,
-    partitions: moves
-      .filter(each => each.topic === name)
-      .map(({ partition, to }) => ({ partitionIndex: partition, committedOffset: to, committedMetadata: '' }))
-  }))
-  const request = { groupId: group, topics, removeMembers: true }
-  const response = await remote.toCoordinator(
-    group,
-    offsetCommit,
-    request,
-    ({ topics: [first] }) => first?.partitions[0]?.errorCode ?? ErrorCode.NONE,
-    COMMIT
-  )
-  for (const { name, partitions } of response.topics) {
-    for (const { partitionIndex, errorCode } of partitions) {
-      if (errorCode === ErrorCode.NONE) continue
-      // Apache Kafka does not know the field `removeMembers`, and returns this error while the group has members.
-      if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID)
-        throw stillRuns(info, 'only moldau brokers can move a group with running members')
-      throw new ResponseError(errorCode, `group ${group}, topic ${name}, partition ${partitionIndex}`, null, 'READ')
-    }
+  const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: BigInt(to), metadata: '' }))
+  try {
+    await storeOffsets(remote, info.group, offsets, { removeMembers: true })
+  } catch (error) {
+    if (!hasErrorCode(error, ErrorCode.UNKNOWN_MEMBER_ID)) throw error
+    throw stillRuns(info, 'only moldau brokers can move a group with running members')
   }
 }
 

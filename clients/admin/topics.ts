@@ -1,12 +1,10 @@
 // Creates, enlarges and deletes topics.
 import type { Operation } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { createPartitions } from '../../protocol/messages/create-partitions.ts'
-import { createTopics } from '../../protocol/messages/create-topics.ts'
-import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
+import { requestCreation, requestDeletion, requestPartitions } from '../remote/topic-changes.ts'
 import { type TopicInfo, topicsOf } from '../remote/topics.ts'
 
 export interface TopicDraft {
@@ -27,8 +25,6 @@ export interface TopicOutcome {
 }
 
 const TIMEOUT_MS = 30_000
-/** DeleteTopics contains topic names up to this version. Later versions may contain topic ids instead. */
-const DELETE_BY_NAME = 5
 /** These settings depend on the number, the ids or the racks of a cluster's brokers. */
 const BROKER_DEPENDENT = [
   'min.insync.replicas',
@@ -45,8 +41,8 @@ export async function createEach(
   const topics = drafts.map(({ name, partitions = -1, replicas = -1, settings = [] }) => {
     return { name, numPartitions: partitions, replicationFactor: replicas, configs: settings }
   })
-  const response = await remote.any(createTopics, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
-  return response.topics.map(({ name, errorCode, errorMessage, numPartitions }) => {
+  const results = await requestCreation(remote, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
+  return results.map(({ name, errorCode, errorMessage, numPartitions }) => {
     return { name, partitions: numPartitions, error: errorOf(name, errorCode, errorMessage, 'CREATE') }
   })
 }
@@ -128,7 +124,7 @@ export async function addPartitions(
   { validateOnly = false } = {}
 ): Promise<void> {
   const topics = [{ name, count, assignments: null }]
-  const { results } = await remote.any(createPartitions, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
+  const results = await requestPartitions(remote, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
   for (const { errorCode, errorMessage } of results) {
     const error = errorOf(name, errorCode, errorMessage, 'ALTER')
     if (error !== null) throw error
@@ -136,10 +132,9 @@ export async function addPartitions(
 }
 
 export async function deleteEach(remote: Remote, names: readonly string[]): Promise<readonly TopicOutcome[]> {
-  const request = { topicNames: names, timeoutMs: TIMEOUT_MS }
-  const { responses } = await remote.any(deleteTopics, request, { upTo: DELETE_BY_NAME })
-  return responses.map(({ name, errorCode, errorMessage }) => {
-    return { name: name ?? '', partitions: -1, error: errorOf(name ?? '', errorCode, errorMessage, 'DELETE') }
+  const results = await requestDeletion(remote, { topicNames: names, timeoutMs: TIMEOUT_MS })
+  return results.map(({ name, errorCode, errorMessage }) => {
+    return { name, partitions: -1, error: errorOf(name, errorCode, errorMessage, 'DELETE') }
   })
 }
 

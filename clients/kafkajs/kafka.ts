@@ -1,6 +1,6 @@
 // The client: kafkajs's class, whose producers, consumers and admins work on the cluster of this folder.
 import type { Admin, AdminConfig, Consumer, KafkaConfig, Producer } from 'kafkajs'
-import { createAdmin } from './admin.ts'
+import { createAdmin } from './admin/admin.ts'
 import { Cluster } from './cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
 import { hookedConsumer, hookedProducer } from './hooks/inner-hooks.ts'

@@ -25,7 +25,7 @@ const CONNECTING_MS = 15_000
 /** kafkajs's default retries end after 9 s, which is when Apache Kafka begins to replace a dead broker. */
 const FAILOVER_MS = 30_000
 /** How long retries may delay stop() and disconnect(). */
-const ENDING_MS = 5000
+export const ENDING_MS = 5000
 
 export interface Failures {
   count: number

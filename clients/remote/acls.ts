@@ -12,11 +12,8 @@ import {
   WILDCARD
 } from '../../protocol/acls.ts'
 import { addressOf } from '../../protocol/address-ranges.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { createAcls } from '../../protocol/messages/create-acls.ts'
-import { deleteAcls } from '../../protocol/messages/delete-acls.ts'
-import { describeAcls } from '../../protocol/messages/describe-acls.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { deleteMatchingAcls, findAcls, storeAcls } from './acl-requests.ts'
+import type { Remote } from './remote.ts'
 
 export interface NamedAcl {
   readonly principal: string
@@ -33,31 +30,22 @@ export type AclSelection = Partial<Omit<NamedAcl, 'patternType'> & { readonly pa
 
 /** Returns the ACLs ordered by principal and resource. Rejects with SECURITY_DISABLED if there is no authorizer. */
 export async function listAcls(remote: Remote, selection: AclSelection = {}): Promise<NamedAcl[]> {
-  return await remote.persist(async () => {
-    const response = await remote.any(describeAcls, filterOf(selection))
-    check(response, 'DESCRIBE')
-    return sorted(response.resources.flatMap(resource => resource.acls.map(acl => named({ ...resource, ...acl }))))
-  })
+  const resources = await findAcls(remote, filterOf(selection))
+  return sorted(resources.flatMap(resource => resource.acls.map(acl => named({ ...resource, ...acl }))))
 }
 
 /** An ACL that exists already is not an error. */
 export async function addAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<void> {
-  const creations = acls
-    .map(coded)
-    .map(({ patternType, ...rest }) => ({ ...rest, host: javaHost(rest.host), resourcePatternType: patternType }))
-  await remote.persist(async () => {
-    for (const result of (await remote.any(createAcls, { creations })).results) check(result, 'ALTER')
-  })
+  await storeAcls(
+    remote,
+    acls.map(each => ({ ...coded(each), host: javaHost(each.host) }))
+  )
 }
 
 /** Returns the ACLs that were removed. */
 export async function removeAcls(remote: Remote, selections: readonly AclSelection[]): Promise<NamedAcl[]> {
-  return await remote.persist(async () => {
-    const { filterResults } = await remote.any(deleteAcls, { filters: selections.map(filterOf) })
-    const removed = filterResults.flatMap(each => each.matchingAcls)
-    for (const result of [...filterResults, ...removed]) check(result, 'ALTER')
-    return sorted(removed.map(named))
-  })
+  const results = await deleteMatchingAcls(remote, selections.map(filterOf))
+  return sorted(results.flatMap(each => each.matchingAcls).map(named))
 }
 
 /** Spells an IPv6 address as Java does, such as 0:0:0:0:0:0:0:1, because Kafka may compare the host of an ACL as text. */
@@ -133,18 +121,4 @@ function filterOf(selection: AclSelection): AclFilter {
     resourceNameFilter: selection.resourceName ?? null,
     hostFilter: selection.host ?? null
   }
-}
-
-function check(
-  { errorCode, errorMessage }: { errorCode: number; errorMessage: string | null },
-  needed: Operation
-): void {
-  if (errorCode === ErrorCode.NONE) return
-  const disabled = "the cluster checks no permissions; set authorizer.class.name, or run 'moldau secure'"
-  throw new ResponseError(
-    errorCode,
-    'ACLs',
-    errorCode === ErrorCode.SECURITY_DISABLED ? disabled : errorMessage,
-    needed
-  )
 }

@@ -1,12 +1,16 @@
 // Reads and changes the settings of topics, brokers and groups, with DescribeConfigs and IncrementalAlterConfigs.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { type Requests, ResponseError } from './remote.ts'
+import { ResponseError } from '../cluster/errors.ts'
+import type { Requests } from './remote.ts'
 
 /** ConfigResource.Type in Kafka. */
 export const RESOURCE_TYPES = { topic: 2, broker: 4, group: 32 } as const
+const BROKER_LOGGER = 8
 
 export interface Resource {
   readonly type: keyof typeof RESOURCE_TYPES
@@ -44,14 +48,31 @@ const SOURCES = [
 const SET_HERE: Readonly<Record<Resource['type'], readonly number[]>> = { topic: [1], broker: [2, 3], group: [8] }
 /** The maximum number of resources in one request. Larger requests would delay other clients of the broker. */
 const ASKED_MAX = 100
-const SET = 0
-const DELETE = 1
-const LIST_OPERATIONS = { append: 2, subtract: 3 } as const
+/** AlterConfigOp.OpType in Kafka. */
+export const CONFIG_OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
-/** A request about one broker goes to that broker, because only that broker knows the settings in its own properties
- *  file. */
-function receiverOf(resource: Resource | undefined): BrokerId | null {
-  return resource?.type === 'broker' && resource.name !== '' ? Number(resource.name) : null
+export interface CodedResource {
+  readonly resourceType: number
+  readonly resourceName: string
+}
+
+/** A request about one broker goes to that broker, because only that broker knows its properties file and its loggers. */
+export function receiverOf({ resourceType, resourceName }: CodedResource): BrokerId | null {
+  const isOfBroker = resourceType === RESOURCE_TYPES.broker || resourceType === BROKER_LOGGER
+  return isOfBroker && /^\d+$/.test(resourceName) ? Number(resourceName) : null
+}
+
+/** Divides a request among the brokers that are responsible for its resources, and returns their responses. One attempt. */
+export function askAboutResources<A extends Api>(
+  remote: Requests,
+  api: A,
+  request: RequestDraft<A> & { readonly resources: readonly CodedResource[] }
+): Promise<ResponseOf<A>[]> {
+  const responses = Array.from(groupedBy(request.resources, receiverOf), ([nodeId, resources]) => {
+    const part = { ...request, resources }
+    return nodeId === null ? remote.any(api, part) : remote.to(nodeId, api, part)
+  })
+  return Promise.all(responses)
 }
 
 /** Returns the settings of each resource, ordered by name: all of them, or only those in `names`. */
@@ -74,9 +95,7 @@ export async function settingsOf(
       })),
       includeSynonyms: false
     }
-    const nodeId = receiverOf(resources[0])
-    const { results } =
-      nodeId === null ? await remote.any(describeConfigs, request) : await remote.to(nodeId, describeConfigs, request)
+    const results = (await askAboutResources(remote, describeConfigs, request)).flatMap(each => each.results)
     return resources.map(({ type, name }) => {
       const found = results.find(each => each.resourceType === RESOURCE_TYPES[type] && each.resourceName === name)
       if (found === undefined) return []
@@ -103,8 +122,8 @@ export async function alterSettings(
   { validateOnly = false } = {}
 ): Promise<void> {
   const configs = [
-    ...set.map(({ name, value }) => ({ name, value, configOperation: SET })),
-    ...unset.map(name => ({ name, value: null, configOperation: DELETE }))
+    ...set.map(({ name, value }) => ({ name, value, configOperation: CONFIG_OPERATIONS.set })),
+    ...unset.map(name => ({ name, value: null, configOperation: CONFIG_OPERATIONS.delete }))
   ]
   await alter(remote, resource, configs, validateOnly)
 }
@@ -114,14 +133,14 @@ export async function alterList(
   remote: Requests,
   resource: Resource,
   name: string,
-  operation: keyof typeof LIST_OPERATIONS,
+  operation: 'append' | 'subtract',
   entries: readonly string[]
 ): Promise<void> {
   if (entries.length === 0) return
   await alter(
     remote,
     resource,
-    [{ name, value: entries.join(','), configOperation: LIST_OPERATIONS[operation] }],
+    [{ name, value: entries.join(','), configOperation: CONFIG_OPERATIONS[operation] }],
     false
   )
 }
@@ -132,15 +151,10 @@ async function alter(
   configs: readonly { name: string; value: string | null; configOperation: number }[],
   validateOnly: boolean
 ): Promise<void> {
-  const nodeId = receiverOf(resource)
   const resources = [{ resourceType: RESOURCE_TYPES[resource.type], resourceName: resource.name, configs }]
   await remote.persist(async () => {
-    const request = { resources, validateOnly }
-    const { responses } =
-      nodeId === null
-        ? await remote.any(incrementalAlterConfigs, request)
-        : await remote.to(nodeId, incrementalAlterConfigs, request)
-    for (const { errorCode, errorMessage } of responses) {
+    const parts = await askAboutResources(remote, incrementalAlterConfigs, { resources, validateOnly })
+    for (const { errorCode, errorMessage } of parts.flatMap(each => each.responses)) {
       if (errorCode !== ErrorCode.NONE)
         throw new ResponseError(errorCode, titleOf(resource), errorMessage, 'ALTER_CONFIGS')
     }

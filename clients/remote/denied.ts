@@ -1,5 +1,5 @@
 // Recognizes responses which say that the user lacks a right.
-import { DENIED_RESOURCES, ResponseError } from './remote.ts'
+import { DENIED_RESOURCES, ResponseError } from '../cluster/errors.ts'
 
 export function isDenied(error: unknown): boolean {
   return error instanceof ResponseError && error.errorCode in DENIED_RESOURCES

@@ -1,11 +1,16 @@
 // Groups of all types with their members and positions, as their coordinators describe them.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { deleteGroups } from '../../protocol/messages/delete-groups.ts'
 import { listGroups } from '../../protocol/messages/list-groups.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../protocol/types.ts'
+import { Coordinator } from '../cluster/coordinator.ts'
+import { isTransient, ResponseError } from '../cluster/errors.ts'
+import type { Requests } from '../cluster/requests.ts'
 import { unlessDenied } from './denied.ts'
+import { storedOffsets } from './group-offsets.ts'
 import {
   type Described,
   describeAs,
@@ -14,7 +19,6 @@ import {
   type GroupType,
   type SendDescribe
 } from './group-types.ts'
-import { type Remote, ResponseError } from './remote.ts'
 import { shareOffsets } from './share-offsets.ts'
 import { hintFor } from './topics.ts'
 
@@ -46,19 +50,13 @@ const OFFSETS_BY_NAME = { from: 8, upTo: 9 }
 const NOT_OF_THIS_TYPE: readonly number[] = [ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
 const NONE = { groups: [] }
 
-export async function committedOffsets(remote: Remote, groupId: string): Promise<readonly CommittedOffset[]> {
-  // requireStable is off, because it would hide the committed offset of each partition with a pending transactional
-  // commit.
-  const request = { groups: [{ groupId, topics: null }], requireStable: false }
-  const { groups } = await remote.toCoordinator(groupId, offsetFetch, request, firstCode, OFFSETS_BY_NAME)
-  const [found] = groups
-  if (found === undefined) return []
-  if (found.errorCode !== ErrorCode.NONE) throw new ResponseError(found.errorCode, `group ${groupId}`)
-  return offsetsIn(found)
+export async function committedOffsets(remote: Requests, groupId: string): Promise<readonly CommittedOffset[]> {
+  const stored = await storedOffsets(remote, groupId)
+  return stored.filter(each => each.offset >= 0).map(each => ({ ...each, offset: Number(each.offset) }))
 }
 
 export async function positionsOf(
-  remote: Remote,
+  remote: Requests,
   { group, type }: Pick<GroupInfo, 'group' | 'type'>
 ): Promise<readonly Position[]> {
   if (type !== 'share') return await committedOffsets(remote, group)
@@ -71,7 +69,7 @@ export function lagOf({ offset, lag }: Position, end: Offset): number {
 }
 
 /** Describes a group of any type. If it does not exist, the result has the state Dead and no members. */
-export async function groupInfo(remote: Remote, groupId: string): Promise<GroupInfo> {
+export async function groupInfo(remote: Requests, groupId: string): Promise<GroupInfo> {
   const send: SendDescribe = (api, request) => remote.toCoordinator(groupId, api, request, firstCode)
   for (const type of GROUP_TYPES) {
     const [found] = await describeAs(type, send, { groupIds: [groupId], includeHistory: true }).catch(noneIfUnsupported)
@@ -92,7 +90,7 @@ function noneIfUnsupported(error: unknown): readonly Described[] {
 /** Like `groupInfo`, but throws if the group does not exist. The message suggests a similar name if a group with a
  *  similar name exists. `withoutGroups` ends the message in a cluster that has no group at all. */
 export async function knownGroup(
-  remote: Remote,
+  remote: Requests,
   groupId: string,
   withoutGroups = '; start a consumer with this group id first'
 ): Promise<GroupInfo> {
@@ -104,7 +102,7 @@ export async function knownGroup(
 }
 
 /** Returns the groups of all brokers, ordered by name. */
-export async function listedGroups(remote: Remote): Promise<readonly ListedGroup[]> {
+export async function listedGroups(remote: Requests): Promise<readonly ListedGroup[]> {
   return await remote.persist(async () => {
     const lists = (await groupsByBroker(remote)).filter(each => each.groups.length > 0)
     const found = await Promise.all(lists.map(({ broker, groups }) => detailsOf(remote, broker, groups)))
@@ -116,13 +114,13 @@ type Listed = ResponseOf<typeof listGroups>['groups'][number]
 
 const typeOf = ({ groupType }: Listed): string => groupType.toLowerCase() || 'classic'
 
-export async function groupNames(remote: Remote, type?: GroupType): Promise<readonly string[]> {
+export async function groupNames(remote: Requests, type?: GroupType): Promise<readonly string[]> {
   const groups = (await groupsByBroker(remote)).flatMap(each => each.groups)
   return groups.filter(each => type === undefined || typeOf(each) === type).map(each => each.groupId)
 }
 
 export async function groupsByBroker(
-  remote: Remote
+  remote: Requests
 ): Promise<readonly { readonly broker: BrokerId; readonly groups: readonly Listed[] }[]> {
   return await remote.persist(async () => {
     const { brokers } = await remote.metadata([])
@@ -138,7 +136,11 @@ export async function groupsByBroker(
 
 /** Describes the given groups of one broker. The requests are batched, except for the offsets of share groups, which
  *  need one request per group. */
-async function detailsOf(remote: Remote, broker: BrokerId, groups: readonly Listed[]): Promise<readonly ListedGroup[]> {
+async function detailsOf(
+  remote: Requests,
+  broker: BrokerId,
+  groups: readonly Listed[]
+): Promise<readonly ListedGroup[]> {
   const idsOf = (type: GroupType): string[] => groups.filter(each => typeOf(each) === type).map(each => each.groupId)
   const send: SendDescribe = (api, request) => remote.to(broker, api, request)
   const types = GROUP_TYPES.filter(type => idsOf(type).length > 0)
@@ -160,6 +162,20 @@ async function detailsOf(remote: Remote, broker: BrokerId, groups: readonly List
     members: members.get(each.groupId) ?? null,
     committed: committed.get(each.groupId) ?? []
   }))
+}
+
+/** If a response was lost, a group that is gone counts as deleted. */
+export function requestGroupDeletion(remote: Requests, groupId: string) {
+  const coordinator = new Coordinator(remote.cluster, 'group', groupId, remote.persist)
+  let unanswered = 0
+  return coordinator.ask(async connection => {
+    unanswered++
+    const result = (await connection.send(deleteGroups, { groupsNames: [groupId] })).results[0]!
+    unanswered--
+    if (isTransient(result.errorCode)) coordinator.check(result.errorCode)
+    const isRepeated = unanswered > 0 && result.errorCode === ErrorCode.GROUP_ID_NOT_FOUND
+    return isRepeated ? { ...result, errorCode: ErrorCode.NONE } : result
+  })
 }
 
 export function firstCode(response: { readonly groups: readonly { readonly errorCode: number }[] }): number {

@@ -4,8 +4,11 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import { alterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { listPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
+import type { RequestDraft } from '../../protocol/schema.ts'
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
-import { type Requests, ResponseError } from './remote.ts'
+import { ResponseError } from '../cluster/errors.ts'
+import { toController } from './controller.ts'
+import type { Requests } from './remote.ts'
 
 export interface Reassignment extends TopicPartition {
   readonly from: readonly BrokerId[]
@@ -19,19 +22,34 @@ const HARMLESS: readonly number[] = [
   ErrorCode.NO_REASSIGNMENT_IN_PROGRESS
 ]
 
-export async function reassignmentsOf(remote: Requests): Promise<readonly Reassignment[]> {
-  return await remote.persist(async () => {
-    const { errorCode, errorMessage, topics } = await remote.any(listPartitionReassignments, { topics: null })
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'DESCRIBE')
-    return topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
-        topic: name,
-        partition: partitionIndex,
-        from: replicas.filter(id => !addingReplicas.includes(id)),
-        to: replicas.filter(id => !removingReplicas.includes(id))
-      }))
+export function listReassignments(remote: Requests, request: RequestDraft<typeof listPartitionReassignments>) {
+  return remote.persist(async () => {
+    const { errorCode, errorMessage, topics } = await toController(
+      remote,
+      listPartitionReassignments,
+      request,
+      each => [each]
     )
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'DESCRIBE')
+    return topics
   })
+}
+
+/** One attempt. */
+export function requestReassignments(remote: Requests, request: RequestDraft<typeof alterPartitionReassignments>) {
+  return toController(remote, alterPartitionReassignments, request, each => [each])
+}
+
+export async function reassignmentsOf(remote: Requests): Promise<readonly Reassignment[]> {
+  const topics = await listReassignments(remote, { topics: null })
+  return topics.flatMap(({ name, partitions }) =>
+    partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
+      topic: name,
+      partition: partitionIndex,
+      from: replicas.filter(id => !addingReplicas.includes(id)),
+      to: replicas.filter(id => !removingReplicas.includes(id))
+    }))
+  )
 }
 
 /** `to` is null to cancel the reassignment of a partition. */
@@ -45,7 +63,7 @@ export async function reassign(
     partitions: list.map(({ partition, to }) => ({ partitionIndex: partition, replicas: to }))
   }))
   await remote.persist(async () => {
-    const { errorCode, errorMessage, responses } = await remote.any(alterPartitionReassignments, { topics })
+    const { errorCode, errorMessage, responses } = await requestReassignments(remote, { topics })
     if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'ALTER')
     for (const { name, partitions } of responses) {
       const failed = partitions.find(each => !HARMLESS.includes(each.errorCode))

@@ -4,7 +4,8 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { ResponseError } from '../cluster/errors.ts'
+import type { Requests } from '../cluster/requests.ts'
 
 export interface ShareOffset extends TopicPartition {
   readonly errorCode: number
@@ -16,7 +17,7 @@ export interface ShareOffset extends TopicPartition {
 
 /** By default, returns all partitions that the group reads. A missing group is not an error. */
 export async function shareOffsets(
-  remote: Remote,
+  remote: Requests,
   groupId: string,
   topics: readonly { topicName: string; partitions: readonly number[] }[] | null = null
 ): Promise<readonly ShareOffset[]> {
@@ -40,7 +41,7 @@ export async function shareOffsets(
  *  records are finished. Fails with NON_EMPTY_GROUP while the group has members, unless `isInitial` is set and the
  *  coordinator knows that field. */
 export async function setShareOffsets(
-  remote: Remote,
+  remote: Requests,
   groupId: string,
   offsets: readonly (TopicPartition & { readonly offset: Offset })[],
   { isInitial = false } = {}

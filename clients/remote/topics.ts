@@ -1,14 +1,16 @@
 // The partitions of topics, their leaders, and the offsets for timestamps.
 
-import { editDistance } from '../../broker/config/settings/edit-distance.ts'
 import { CONSUMER_OFFSETS, METADATA_TOPIC, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../protocol/constants.ts'
+import { editDistance } from '../../protocol/edit-distance.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
-import { type Remote, type Requests, ResponseError } from './remote.ts'
+import { withBigint } from '../cluster/bigints.ts'
+import { ResponseError } from '../cluster/errors.ts'
+import type { Requests } from './remote.ts'
 
 export interface PartitionInfo {
   readonly partition: number
@@ -31,6 +33,8 @@ const INTERNAL = new Set([CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE
 /** The maximum number of partitions in one ListOffsets request. A broker handles a request in one turn of its event
  *  loop, so larger requests would delay other clients. */
 const ASKED_MAX = 250
+/** Some producers write timestamps in nanoseconds. */
+const wideListOffsets = withBigint(listOffsets, 'timestamp')
 
 /** Special timestamps of ListOffsets. */
 export const END = -1
@@ -103,7 +107,7 @@ export interface OffsetQuery extends TopicPartition {
 
 /** Asks the leader of each partition for the first offset at or after a timestamp. */
 export async function offsetsAt(
-  remote: Remote,
+  remote: Requests,
   queries: readonly OffsetQuery[],
   isolation: Isolation = 'read_uncommitted'
 ): Promise<readonly FoundOffset[]> {
@@ -116,22 +120,25 @@ type RequestFields = Pick<RequestDraft<typeof listOffsets>, 'isolationLevel' | '
 
 /** Sends ListOffsets with these fields to the leader of each partition, and returns the entries of the responses. */
 export async function listedOffsets(
-  remote: Remote,
+  remote: Requests,
   queries: readonly OffsetQuery[],
   fields: RequestFields
 ): Promise<readonly ListedOffset[]> {
   if (queries.length === 0) return []
   return await remote.persist(async () => {
-    const topics = await topicsOf(remote, [...new Set(queries.map(each => each.topic))])
-    const infos = new Map(topics.map(each => [each.name, each]))
-    const byLeader = groupedBy(queries, query => leaderOf(infos, query))
     const answers = await Promise.all(
-      [...byLeader].map(([leader, asked]) =>
-        askInParts(asked, topics => askLeader(remote, leader, { ...fields, topics }, asked))
+      Array.from(await byLeader(remote, queries), ([leader, asked]) =>
+        askInParts(asked, topics => askLeader(remote, leader, asked, { ...fields, topics }))
       )
     )
     return answers.flat()
   })
+}
+
+export async function byLeader<T extends TopicPartition>(remote: Requests, partitions: readonly T[]) {
+  const topics = await topicsOf(remote, [...new Set(partitions.map(each => each.topic))])
+  const infos = new Map(topics.map(each => [each.name, each]))
+  return groupedBy(partitions, each => leaderOf(infos, each))
 }
 
 /** Throws ERR_UNKNOWN_NAME if the topic has no such partition. */
@@ -171,22 +178,25 @@ export async function askInParts<T>(
 }
 
 async function askLeader(
-  remote: Remote,
+  remote: Requests,
   leader: BrokerId,
-  fields: RequestFields & { readonly topics: AskedTopics },
-  partitions: readonly TopicPartition[]
+  led: readonly TopicPartition[],
+  fields: RequestFields & { readonly topics: AskedTopics }
 ): Promise<readonly ListedOffset[]> {
-  const { topics } = await remote.to(
-    leader,
-    listOffsets,
-    { replicaId: -1, ...fields, timeoutMs: 30_000 },
-    { partitions }
-  )
+  const asked = fields.topics.map(({ name = '', partitions = [] }) => ({
+    name,
+    partitions: partitions.map(({ partitionIndex = 0, timestamp = END }) => ({
+      partitionIndex,
+      timestamp: BigInt(Math.floor(timestamp))
+    }))
+  }))
+  const request = { replicaId: -1, ...fields, topics: asked, timeoutMs: 30_000 }
+  const { topics } = await remote.to(leader, wideListOffsets, request, { partitions: led })
   return topics.flatMap(({ name, partitions }) =>
     partitions.map(entry => {
       const { partitionIndex, errorCode } = entry
       if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${name}, partition ${partitionIndex}`)
-      return { ...entry, topic: name, partition: partitionIndex }
+      return { ...entry, topic: name, partition: partitionIndex, timestamp: Number(entry.timestamp) }
     })
   )
 }

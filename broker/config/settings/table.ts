@@ -1,9 +1,9 @@
 // The table of all known settings, whether they come from a file, the environment, a flag or an admin request.
 
+import { editDistance } from '../../../protocol/edit-distance.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { connectionsSettings } from './connections.ts'
 import { consumerGroupsSettings } from './consumer-groups.ts'
-import { editDistance } from './edit-distance.ts'
 import { groupsSettings } from './groups.ts'
 import { logSettings } from './log.ts'
 import { ownSettings } from './moldau.ts'

@@ -2,8 +2,6 @@
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
-import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import type { Place } from '../../ranges.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
@@ -11,7 +9,8 @@ import { unlessDenied } from '../../remote/denied.ts'
 import { listedGroups } from '../../remote/groups.ts'
 import { boundsOf, offsetsOf } from '../../remote/places.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
-import { checkWritable, keyOf, leaderOf, topicsOf } from '../../remote/topics.ts'
+import { requestTrim } from '../../remote/topic-changes.ts'
+import { checkWritable, keyOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
 import { mirrorsOfTopics } from '../mirror/requests.ts'
 import { partitionsIn, type TopicChoice } from './choice.ts'
@@ -74,23 +73,13 @@ export async function unreadBy(remote: Remote, trims: readonly Trim[]): Promise<
 
 /** Can be repeated, because a log start offset never moves back. */
 export async function applyTrim(remote: Remote, trims: readonly Trim[]): Promise<void> {
-  const due = trims.filter(each => each.to > each.from)
+  const due = trims.filter(each => each.to > each.from).map(each => ({ ...each, offset: each.to }))
   if (due.length === 0) return
   await remote.persist(async () => {
-    const infos = await topicsOf(remote, [...new Set(due.map(each => each.topic))])
-    const byName = new Map(infos.map(each => [each.name, each]))
-    for (const [leader, led] of groupedBy(due, each => leaderOf(byName, each))) {
-      const topics = [...groupedBy(led, each => each.topic)].map(([name, list]) => ({
-        name,
-        partitions: list.map(({ partition, to }) => ({ partitionIndex: partition, offset: to }))
-      }))
-      const response = await remote.to(leader, deleteRecords, { topics, timeoutMs: 20_000 })
-      for (const { name, partitions } of response.topics) {
-        const failed = partitions.find(each => each.errorCode !== ErrorCode.NONE)
-        if (failed === undefined) continue
-        if (failed.errorCode === ErrorCode.POLICY_VIOLATION) throw await policyRefusal(remote, name)
-        throw new ResponseError(failed.errorCode, `topic ${name}, partition ${failed.partitionIndex}`, null, 'DELETE')
-      }
+    for (const { topic, partition, errorCode } of await requestTrim(remote, due, 20_000)) {
+      if (errorCode === ErrorCode.NONE) continue
+      if (errorCode === ErrorCode.POLICY_VIOLATION) throw await policyRefusal(remote, topic)
+      throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`, null, 'DELETE')
     }
   })
 }

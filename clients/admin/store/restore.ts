@@ -11,12 +11,11 @@ import type {
 } from '../../../broker/backup/reports.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
-import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { pause } from '../../pause.ts'
-import { hasErrorCode, mayPass, type Remote, ResponseError } from '../../remote/remote.ts'
+import { storeOffsets } from '../../remote/group-offsets.ts'
+import { hasErrorCode, mayPass, type Remote } from '../../remote/remote.ts'
 import { setShareOffsets } from '../../remote/share-offsets.ts'
 import { END, keyOf, offsetsAt } from '../../remote/topics.ts'
 import { brokerReports, checkGoesOn, storeJob, type Watch } from './jobs.ts'
@@ -166,26 +165,6 @@ export async function setOffsets(remote: Remote, group: Commit, ends = NO_ENDS):
 
 /** Members that have joined too early are removed, and begin again at these offsets. */
 async function commit(remote: Remote, groupId: string, offsets: Commit['offsets']): Promise<void> {
-  const topics = Array.from(
-    groupedBy(offsets, each => each.topic),
-    ([name, some]) => ({
-      name,
-      partitions: some.map(each => ({
-        partitionIndex: each.partition,
-        committedOffset: each.offset,
-        committedMetadata: each.metadata
-      }))
-    })
-  )
-  const response = await remote.toCoordinator(
-    groupId,
-    offsetCommit,
-    { groupId, topics, removeMembers: true },
-    ({ topics: [first] }) => first?.partitions[0]?.errorCode ?? ErrorCode.NONE,
-    { from: 8, upTo: 9 }
-  )
-  for (const { name, partitions } of response.topics) {
-    const failed = partitions.find(each => each.errorCode !== ErrorCode.NONE)
-    if (failed) throw new ResponseError(failed.errorCode, `group ${groupId}, topic ${name}`, null, 'READ')
-  }
+  const stored = offsets.map(each => ({ ...each, offset: BigInt(each.offset) }))
+  await storeOffsets(remote, groupId, stored, { removeMembers: true })
 }

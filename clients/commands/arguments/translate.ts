@@ -2,7 +2,7 @@
 // moldau's own commands and flags mean is never changed.
 import { existsSync } from 'node:fs'
 import type { Command, Option } from 'commander'
-import { editDistance } from '../../../broker/config/settings/edit-distance.ts'
+import { editDistance } from '../../../protocol/edit-distance.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import {
   ACTION_HABITS,

@@ -1,11 +1,11 @@
 // The connection flags shared by all commands that talk to a cluster, and the code that connects with these flags.
 import { type Command, Option } from 'commander'
-import { editDistance } from '../../../broker/config/settings/edit-distance.ts'
 import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
 import { readProperties } from '../../../broker/config/sources/properties.ts'
 import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
 import type { Network } from '../../../broker/net/network.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
+import { editDistance } from '../../../protocol/edit-distance.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { readInputFile } from '../../input-file.ts'
 import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'

@@ -3,6 +3,8 @@
 import { types } from 'node:util'
 import type { Consumer, ConsumerEvents, TopicPartitionOffset, ValueOf } from 'kafkajs'
 import { EARLIEST } from '../../../protocol/constants.ts'
+import type { Requests } from '../../cluster/requests.ts'
+import { describeGroups } from '../admin/groups.ts'
 import { byTopic } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { nonRetriable } from '../errors.ts'
@@ -25,6 +27,7 @@ export function createConsumer(options: GivenOptions): Consumer {
   })
   const subscription = new Subscription(settings)
   const lifecycle = new Lifecycle(settings, subscription, stock.logger())
+  let requests: Requests | undefined
   const pausing =
     (method: 'pause' | 'resume'): Consumer['pause'] =>
     (topics = []) => {
@@ -40,6 +43,10 @@ export function createConsumer(options: GivenOptions): Consumer {
     run: (config = {}) => lifecycle.run(config),
     stop: () => lifecycle.stop(),
     disconnect: () => lifecycle.disconnect(),
+    async describeGroup() {
+      requests ??= options.cluster.requests(options.retry)
+      return (await describeGroups(requests, [options.groupId])).groups[0]!
+    },
     pause: pausing('pause'),
     resume: pausing('resume'),
     paused: () => lifecycle.member?.paused() ?? [],

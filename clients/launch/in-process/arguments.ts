@@ -1,7 +1,7 @@
 // Checks the arguments of the test kit at run time. Tests are often run without a check of types, and a misspelt name
 // that is ignored lets a test pass for the wrong reason.
 import { inspect } from 'node:util'
-import { editDistance } from '../../../broker/config/settings/edit-distance.ts'
+import { editDistance } from '../../../protocol/edit-distance.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 
 /** What a value must be, in words, and the test for it. */

@@ -1,6 +1,6 @@
 // Watches one condition while records are read, to explain a result that the user may not expect: no record has the
 // field, its content cannot be compared, or it differs from the operand only in how it is written.
-import { editDistance } from '../../../broker/config/settings/edit-distance.ts'
+import { editDistance } from '../../../protocol/edit-distance.ts'
 import { type Comparison, isAmount } from './comparisons.ts'
 import { type Content, type RecordFields, unlessTooDeep, valuesAt } from './fields.ts'
 import { compareNumbers, timeOf } from './quantities.ts'

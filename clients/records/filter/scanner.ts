@@ -1,5 +1,5 @@
 // Reads the pieces of a filter from left to right: words, fields and operands.
-import { editDistance } from '../../../broker/config/settings/edit-distance.ts'
+import { editDistance } from '../../../protocol/edit-distance.ts'
 import { cited, type Field, FilterRefusal, type Operand } from './syntax.ts'
 
 const ROOTS = ['key', 'value', 'header', 'any', 'partition', 'offset', 'timestamp'] as const

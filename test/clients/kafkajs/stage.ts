@@ -9,7 +9,19 @@ import { Kafka } from '../../../clients/kafkajs/index.ts'
 import type { Kafka as Client, ConsumerConfig, ProducerConfig } from '../../../clients/kafkajs/types.ts'
 
 const HOUR_MS = 3_600_000
-const KEYS = { Produce: 0, Fetch: 1, Metadata: 3, JoinGroup: 11, Heartbeat: 12, EndTxn: 26, SaslAuthenticate: 36 }
+const KEYS = {
+  Produce: 0,
+  Fetch: 1,
+  Metadata: 3,
+  JoinGroup: 11,
+  Heartbeat: 12,
+  EndTxn: 26,
+  CreateTopics: 19,
+  DeleteTopics: 20,
+  SaslAuthenticate: 36,
+  CreatePartitions: 37,
+  DeleteGroups: 42
+}
 
 export const numbers = (count: number, from = 0): string[] =>
   Array.from({ length: count }, (_, index) => `${from + index}`)

@@ -73,6 +73,12 @@ export async function use(config: KafkaConfig, options: QueueOptions): Promise<R
   return producer.send({ topic: 'orders', compression: CompressionTypes.ZSTD, messages: [{ value: 'tea' }] })
 }
 
+export function replaceAdmin(fake: import('kafkajs').Admin, kafka = new Kafka({ brokers: [] })) {
+  let admin = kafka.admin()
+  admin = fake
+  kafka.admin = () => fake
+}
+
 export async function replaceInTest(kafka = new Kafka({ brokers: [] })) {
   const { startBroker, startCluster } = await import('moldau')
   const ofBroker = (await startBroker()).kafka()

@@ -1,0 +1,40 @@
+// Lists, creates and deletes ACLs.
+import type { AclFilter, DeleteAclResponse, DescribeAclResponse } from 'kafkajs'
+import type { Requests } from '../../cluster/requests.ts'
+import { deleteMatchingAcls, findAcls, storeAcls } from '../../remote/acl-requests.ts'
+import type { OptionsOf } from './arguments.ts'
+
+export async function describeAcls(requests: Requests, filter: AclFilter) {
+  const resources = await findAcls(requests, filterOf(filter))
+  return { resources: resources.map(renamed) } as DescribeAclResponse
+}
+
+export async function createAcls(requests: Requests, { acl }: OptionsOf<'createAcls'>): Promise<boolean> {
+  await storeAcls(
+    requests,
+    acl.map(each => ({ ...each, patternType: each.resourcePatternType }))
+  )
+  return true
+}
+
+export async function deleteAcls(requests: Requests, { filters }: OptionsOf<'deleteAcls'>) {
+  const results = await deleteMatchingAcls(requests, filters.map(filterOf))
+  const filterResponses = results.map(each => ({ ...each, matchingAcls: each.matchingAcls.map(renamed) }))
+  return { filterResponses } as DeleteAclResponse
+}
+
+function filterOf(filter: AclFilter) {
+  return {
+    resourceTypeFilter: filter.resourceType,
+    resourceNameFilter: filter.resourceName ?? null,
+    patternTypeFilter: filter.resourcePatternType,
+    principalFilter: filter.principal ?? null,
+    hostFilter: filter.host ?? null,
+    operation: filter.operation,
+    permissionType: filter.permissionType
+  }
+}
+
+function renamed<T extends { patternType: number }>({ patternType, ...rest }: T) {
+  return { ...rest, resourcePatternType: patternType }
+}
