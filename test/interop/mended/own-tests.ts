@@ -1,4 +1,4 @@
-// kafkajs's own tests, with the cluster, producer and consumer of `moldau/kafkajs` in place of its own. They run on three
+// kafkajs's own tests, with the cluster, producer, consumer and admin of `moldau/kafkajs` in place of its own. They run on three
 // brokers with the listeners and users of its compose file. A test that fails runs again on plain kafkajs.
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -10,14 +10,14 @@ import { freePorts } from '../../harness/ports.ts'
 import { missingTool } from '../../missing-tools.ts'
 import { repository } from '../frame/cache.ts'
 import type { Suite } from '../frame/suite.ts'
-import { DIFFERENCES } from './differences.ts'
+import { DIFFERENCES, ON_STOCK_CLUSTER, RELAXED } from './differences.ts'
 import { installed, succeed } from './tools.ts'
 
 const TOOLS =
   'jest@25.5.4 jest-circus@25.5.4 jest-extended@0.11.5 execa@2.1.0 uuid@3.4.0 semver@6.3.1 jsonwebtoken@9.0.2 glob@7.2.3'
 /** The tests of the other folders create no cluster, producer or consumer. */
 const FOLDERS = ['producer', 'consumer', 'admin', 'cluster']
-const REPLACED = { cluster: 'Cluster', producer: 'createProducer', consumer: 'createConsumer' }
+const REPLACED = { cluster: 'Cluster', producer: 'createProducer', consumer: 'createConsumer', admin: 'createAdmin' }
 const LIMIT = { limitMs: 1_800_000 }
 /** The tests have a password for each mechanism, and `moldau user add` sets one for both. */
 const SCRAM_PASSWORD = 'testtestscram=256'
@@ -36,11 +36,8 @@ async function prepare(clone: string, folder: string, ports: number[]): Promise<
   await succeed(clone, 'git', ['archive', '-o', join(folder, 'all.tar'), 'v2.2.4'])
   await succeed(folder, 'tar', ['-xf', 'all.tar', '--exclude=website'])
   symlinkSync(await installed('kafkajs-tests', TOOLS), join(folder, 'node_modules'))
-  const contents = Object.keys(REPLACED)
-    .map(each => `export * from './${each}/${each}.ts'`)
-    .join('\n')
   const { outputFiles } = await build({
-    stdin: { contents, resolveDir: join(repository, 'clients/kafkajs') },
+    entryPoints: [join(repository, 'test/interop/mended/bridge.ts')],
     bundle: true,
     write: false,
     platform: 'node',
@@ -51,7 +48,10 @@ async function prepare(clone: string, folder: string, ports: number[]): Promise<
   // This version of jest does not know the prefix node:.
   writeFileSync(
     join(folder, 'mended.js'),
-    outputFiles![0]!.text.replaceAll('"kafkajs/', '"./').replaceAll('"node:', '"')
+    outputFiles![0]!.text
+      .replaceAll('"kafkajs/', '"./')
+      .replaceAll('require("kafkajs")', 'require("./index.js")')
+      .replaceAll('"node:', '"')
   )
   const specs = readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' }).filter(each =>
     each.endsWith('.spec.js')
@@ -62,7 +62,7 @@ async function prepare(clone: string, folder: string, ports: number[]): Promise<
         REPLACED[relative(join(folder, 'src'), resolve(dirname(file), path.replace(/index$/, ''))) as 'cluster']
       return name ? `(process.env.PLAIN ? ${call} : require('${folder}/mended.js').${name})` : call
     }
-    const text = readFileSync(file, 'utf8')
+    const text = adapted(file)
       .replace(/require\('(\.[^']*)'\)/g, redirect)
       .replace('testtestscram=512', SCRAM_PASSWORD)
       .replace(/\b(909[2-9]|9100)\b/g, port => String(ports[Number(port) - FIRST_PORT]))
@@ -79,6 +79,17 @@ async function prepare(clone: string, folder: string, ports: number[]): Promise<
     '-c',
     'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost -keyout - >broker.pem'
   ])
+}
+
+function adapted(file: string): string {
+  let text = readFileSync(file, 'utf8')
+  for (const each of RELAXED.filter(each => each.file.test(file))) text = text.replace(each.text, each.replacement)
+  return ON_STOCK_CLUSTER.test(file) ? `process.env.PLAIN = '1'\n${text}` : text
+}
+
+/** The other files test private modules of kafkajs. */
+function usesOurClient({ file }: Result): boolean {
+  return !ON_STOCK_CLUSTER.test(file) && readFileSync(file, 'utf8').includes('createCluster')
 }
 
 function settingsOf(nodeId: number, folder: string, ports: number[]): Record<string, string | number | boolean> {
@@ -134,9 +145,10 @@ async function compare(folder: string, part: string): Promise<void> {
   const plain =
     names === '' ? [] : await jest(folder, [...unexpected.map(each => each.file), '-t', names], { PLAIN: '1' })
   const alsoPlain = plain.filter(each => each.status === 'failed').map(each => each.fullName)
-  const passed = results.filter(each => each.status === 'passed').length
+  const passed = results.filter(each => each.status === 'passed')
+  const onlyStock = passed.filter(each => !usesOurClient(each))
   console.log(
-    `# ${part}: ${passed} pass, ${failed.length - unexpected.length} are known to differ, ${alsoPlain.length} fail on plain kafkajs too`
+    `# ${part}: ${passed.length} pass (${onlyStock.length} of them run only stock code), ${failed.length - unexpected.length} are known to differ, ${alsoPlain.length} fail on plain kafkajs too`
   )
   for (const { fullName, failureMessages } of unexpected) {
     console.log(
