@@ -1,4 +1,7 @@
 // The cells in which the client differs on purpose from stock kafkajs or from the release.
+import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
+
+const RETRIABLE = Object.entries(ErrorCode).flatMap(([name, code]) => (isRetriable(code) ? name : []))
 
 interface Difference {
   /** Matches `CELL: RESPECT`, as a failed check prints it. */
@@ -8,8 +11,8 @@ interface Difference {
 
 export const INTENDED: readonly Difference[] = [
   {
-    cells: /(UNKNOWN_SERVER_ERROR|(tokenProvider|plugIn\w+), throws), lasting: (slower|wrapped error)$/,
-    reason: 'An error that is not known to be permanent is retried. If it lasts, it is the cause of the rejection.'
+    cells: /(UNKNOWN_SERVER_ERROR|(tokenProvider|plugIn\w+), throws), lasting: (rejected later|wrapped error)$/,
+    reason: 'An error that is not known to be permanent is retried. If it lasts, the rejection names it.'
   },
   {
     cells: /^producer: Produce, UNKNOWN_SERVER_ERROR after, once: duplicated$/,
@@ -29,7 +32,8 @@ export const INTENDED: readonly Difference[] = [
     reason: 'The partition has no leader. Stock kafkajs uses one from its request for all topics, which gets no error.'
   },
   {
-    cells: /^first transaction: Metadata, (TOPIC_AUTHORIZATION_FAILED|INVALID_\w+), once: rejected$/,
+    cells:
+      /^(first transaction|admin.(deleteTopicRecords|fetchOffsets)): Metadata, (\w*TOPIC_\w+|INVALID_\w+), once: rejected$/,
     reason: 'The error is permanent, as for stock kafkajs. 0.5.0 happens to ask twice, and fails only if it lasts.'
   },
   {
@@ -48,5 +52,42 @@ export const INTENDED: readonly Difference[] = [
   {
     cells: /^manual commits: OffsetCommit, closed after, lasting: slower$/,
     reason: 'A commit is retried for 30 s to outlast a failover, as in 0.5.0. Stock kafkajs gives up after about 10 s.'
+  },
+  {
+    cells: /(silence|^admin.*closed after), lasting: wrapped error$/,
+    reason: 'A request without a response is repeated, so the call ends with KafkaJSNumberOfRetriesExceeded.'
+  },
+  {
+    cells: new RegExp(`^admin.*, (closed after|${RETRIABLE.join('|')}), lasting: rejected later$`),
+    reason: 'An admin call retries for 30 s to outlast a failover. The others retry few errors.'
+  },
+  {
+    cells: /THROTTLING_QUOTA_EXCEEDED, lasting: other error$/,
+    reason: 'kafkajs has no name for this code.'
+  },
+  {
+    cells: /^admin.connect: ApiVersions, silence, lasting: rejected$/,
+    reason: 'Stock kafkajs resolves although no broker has responded.'
+  },
+  {
+    cells: /^admin.fetchTopicMetadata: Metadata, (LISTENER_NOT_FOUND|REPLICA_NOT_AVAILABLE), \w+: wrong result$/,
+    reason: "The result reports the partition's error, as in 0.5.0."
+  },
+  {
+    cells: /^admin.createTopics: Metadata, [A-Z_]+, lasting: other error$/,
+    reason: 'A broker may learn of a new topic late, so the wait for its leaders goes on until KafkaJSTimeout.'
+  },
+  {
+    cells: /^admin.setOffsets: OffsetCommit, closed after, lasting: rejected$/,
+    reason: 'No commit was confirmed. The others resolve whether or not it was stored.'
+  },
+  {
+    cells:
+      /^admin.resetOffsets: (ListOffsets, .*, lasting: rejected|Metadata, LISTENER_NOT_FOUND, lasting: other error)$/,
+    reason: 'The call commits real offsets, for which it needs the leaders. The others commit -2 or -1.'
+  },
+  {
+    cells: /^admin.deleteAcls: DeleteAcls, (closed after|reset in response|late response), once: wrong result$/,
+    reason: 'The ACLs are deleted, but only the lost response has listed them. The others reject.'
   }
 ]

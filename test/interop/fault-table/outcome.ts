@@ -37,10 +37,12 @@ export function describe({ end, error, message, seconds, defects, isHit }: Outco
 export const isFlawless = ({ end, defects, seconds, isHit }: Outcome): boolean =>
   isHit && end === 'resolved' && defects.size === 0 && seconds <= TOLERATED_SECONDS
 
-/** The retries have ended, and the error names the fault as its cause. kafkajs has its own names for some codes. */
-function isWrapped({ error }: Outcome, fault: Fault): boolean {
-  const type = fault.error?.replace('_SERVER_ERROR', '').replace('OR_FOLLOWER', 'FOR_PARTITION') ?? 'APPLICATION'
-  return error === `KafkaJSNumberOfRetriesExceeded ${type}`
+/** The retries have ended, and the error names the fault. kafkajs has its own names for some codes. */
+function isWrapped({ error, message = '' }: Outcome, fault: Fault): boolean {
+  const name = 'KafkaJSNumberOfRetriesExceeded'
+  if (fault.kind === 'throws') return error === name && message.includes(`${fault.target} failed`)
+  const type = fault.error?.replace('_SERVER_ERROR', '').replace('OR_FOLLOWER', 'FOR_PARTITION')
+  return error === (type === undefined ? name : `${name} ${type}`)
 }
 
 /** The respects in which `own` is worse. A consumer `shouldWait` for the end of a fault, whereas a call should reject. */
@@ -54,7 +56,8 @@ export function regressionsOf(own: Outcome, others: readonly Outcome[], fault: F
   const found = [...own.defects].filter(
     defect => NEVER_ALLOWED.includes(defect) || compared.some(each => !each.defects.has(defect))
   )
-  if (own.end === 'hangs' || (own.end !== 'resolved' && some('resolved'))) return [own.end, ...found]
+  const hasSuccess = compared.some(each => each.end === 'resolved' && !each.defects.has('wrong result'))
+  if (own.end === 'hangs' || (own.end !== 'resolved' && hasSuccess)) return [own.end, ...found]
   if (own.end === 'waited' && some('rejected') && (!shouldWait || (isPermanent(fault) && !some('waited'))))
     found.push('waited')
   if (own.end === 'rejected' && shouldWait && some('waited')) found.push('rejected')
@@ -64,7 +67,7 @@ export function regressionsOf(own: Outcome, others: readonly Outcome[], fault: F
   // Retries before a rejection are a matter of defaults, in which the other two differ.
   const peers = met.filter(each => each.end === own.end)
   const isFaster = (each: Outcome): boolean => own.seconds > 2 * each.seconds + TOLERATED_SECONDS
-  if (own.end === 'rejected' ? peers.length === others.length && peers.every(isFaster) : peers.some(isFaster))
-    found.push('slower')
+  if (own.end !== 'rejected' && peers.some(isFaster)) found.push('slower')
+  if (own.end === 'rejected' && peers.length === others.length && peers.every(isFaster)) found.push('rejected later')
   return found
 }

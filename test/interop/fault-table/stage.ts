@@ -45,8 +45,6 @@ const UNCAUGHT = ['uncaughtException', 'unhandledRejection', 'rejectionHandled']
 
 export class ApplicationError extends Error {
   override readonly name = 'ApplicationError'
-  /** Shows in the outcome if a client passes this error on as a cause. */
-  readonly type = 'APPLICATION'
 }
 
 export class Stage {
