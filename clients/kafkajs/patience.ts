@@ -5,7 +5,7 @@ import { pauseMsAfter } from '../cluster/waiting.ts'
 import { pause } from '../pause.ts'
 import type { Failure } from './errors.ts'
 import { isRetriable, kafkajsErrorOf } from './errors.ts'
-import { kafkajs } from './hooks/stock.ts'
+import { BrokerNotFound, kafkajs } from './hooks/stock.ts'
 
 export type Backoff = Required<Omit<RetryOptions, 'restartOnFailure'>>
 
@@ -70,7 +70,9 @@ export class Patience {
     const retryCount = failures.count++
     if (retryCount === 0) failures.sinceMs = nowMs
     const limitMs = error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.limitMs
-    const retries = error instanceof kafkajs.KafkaJSRequestTimeoutError ? this.#timeoutRetries : this.#retries
+    // A question to any broker reports their silence as BrokerNotFound.
+    const isSilence = error instanceof kafkajs.KafkaJSRequestTimeoutError || error instanceof BrokerNotFound
+    const retries = isSilence ? this.#timeoutRetries : this.#retries
     if (nowMs < this.#endMs && (retryCount < retries || nowMs < failures.sinceMs + limitMs)) return undefined
     return new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime: pauseMsAfter(failures.count) })
   }
@@ -109,13 +111,16 @@ export async function withBackoff<T>(retry: RetryOptions | undefined, attempt: (
   const backoff = backoffOf(retry ?? {})
   const connectingUntilMs = retry?.retries === undefined ? performance.now() + CONNECTING_MS : Number.POSITIVE_INFINITY
   for (let retryCount = 0; ; retryCount++) {
+    const beganMs = performance.now()
     try {
       return await attempt()
     } catch (thrown) {
       const error = kafkajsErrorOf(thrown)
       if (!isRetriable(error) || error.type === 'UNKNOWN_TOPIC_OR_PARTITION') throw error
       const retryTime = retryTimeOf(backoff, retryCount)
-      const isUnreachable = isFailure(thrown, 'ERR_TIMEOUT') && retryCount > 0 && performance.now() > connectingUntilMs
+      // A broker can close a stalled login before the client's own timeout.
+      const hasStalled = isFailure(thrown, 'ERR_TIMEOUT') || performance.now() > beganMs + CONNECTING_MS
+      const isUnreachable = hasStalled && retryCount > 0 && performance.now() > connectingUntilMs
       if (retryCount >= backoff.retries || isUnreachable)
         throw new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime })
       await pause(retryTime)

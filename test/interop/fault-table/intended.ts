@@ -62,6 +62,14 @@ export const INTENDED: readonly Difference[] = [
     reason: 'An admin call retries for 30 s to outlast a failover. The others retry few errors.'
   },
   {
+    cells: /^new consumer: (ApiVersions|Metadata), silence, lasting: rejected$/,
+    reason: 'connect() and subscribe() reject, as in stock kafkajs. 0.5.0 takes minutes to do so.'
+  },
+  {
+    cells: /^admin.deleteTopicRecords: DeleteRecords, UNKNOWN_SERVER_ERROR, lasting: other error$/,
+    reason: 'The error is retried, and then reported as kafkajs reports the other retried errors of this call.'
+  },
+  {
     cells: /THROTTLING_QUOTA_EXCEEDED, lasting: other error$/,
     reason: 'kafkajs has no name for this code.'
   },

@@ -12,8 +12,8 @@ import { errorResponse, needsResponse, type Request, withoutTransactionVersion }
 /** Below and above the default `requestTimeout`. */
 const SLOW_MS = 8000
 const LATE_MS = 35_000
-/** A client that repeats a refused request without a pause would otherwise take most of the table's time. */
-const ERROR_MS = 50
+/** A client that repeats a failed step without a pause would otherwise take most of the table's time. */
+export const ERROR_MS = 50
 
 export interface ProxyOptions {
   readonly clock: Clock

@@ -10,7 +10,7 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { ErrorsByApi, Fault } from './faults.ts'
 import { Injector } from './injector.ts'
 import { classOf, type Outcome } from './outcome.ts'
-import { ProxySocket } from './proxy.ts'
+import { ERROR_MS, ProxySocket } from './proxy.ts'
 import { Witness } from './witness.ts'
 
 export interface Program {
@@ -116,7 +116,14 @@ export class Stage {
     name: string,
     body: (...values: A) => R | Promise<R>
   ): (...values: A) => Promise<R> {
-    return async (...values) => await this.callback(name, body)(...values)
+    return async (...values) => {
+      try {
+        return await this.callback(name, body)(...values)
+      } catch (error) {
+        await this.pause(ERROR_MS)
+        throw error
+      }
+    }
   }
 
   listenTo(client: KafkaJs.Producer | KafkaJs.Consumer | KafkaJs.Admin): void {
