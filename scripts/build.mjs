@@ -159,7 +159,7 @@ async function buildEntries(build) {
   const lazyQueue = replacing(/queue[\\/]queue\.js$/, () => ({
     contents: "export const queue = (topics, options) => require('./queue.cjs').queue(topics, options)"
   }))
-  await build(entryOptions('clients/kafkajs/index.js', 'kafkajs', [zstd]))
+  await build(entryOptions('clients/kafkajs/index.js', 'kafkajs', [zstd, onlyUsedApis]))
   writeKafkajsTypes()
   await build(entryOptions('clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire]))
   writeExports('queue', 'clients/queue/index.js', ['queue'])
@@ -193,6 +193,16 @@ const ownUrl = (process.getBuiltinModule?.('node:url') ?? require('node:url')).p
 
 function replacing(filter, load) {
   return { name: filter.source, setup: ({ onLoad }) => onLoad({ filter }, load) }
+}
+
+/** Only brokers use the table of all APIs, which would bring the definition of each into the bundle. */
+const onlyUsedApis = {
+  name: 'only-used-apis',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /\/apis\.js$/ }, ({ resolveDir, path }) => ({
+      path: join(resolveDir, path),
+      sideEffects: false
+    }))
 }
 
 /** An application that is bundled as an ES module has no `require`. */

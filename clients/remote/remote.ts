@@ -242,6 +242,6 @@ const excludedError = (nodeId: BrokerId) => new MoldauError('ERR_DISCONNECTED', 
 /** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
 export type Requests = Pick<Remote, 'any' | 'to' | 'metadata' | 'persist'>
 
-export { DENIED_RESOURCES, hasErrorCode, mayPass, ResponseError } from '../cluster/errors.ts'
+export { hasErrorCode, mayPass, ResponseError } from '../cluster/errors.ts'
 export type { ClusterMetadata, SendOptions }
 export { NoBrokerError }
