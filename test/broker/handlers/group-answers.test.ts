@@ -39,8 +39,8 @@ const APIS = new Map<string, Api>(
 )
 const MEMBER_ID = /[\w.]*-[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g
 
-/** Response fields that are not compared. Only moldau has the fields `history` and `verdict`. */
-const LEFT_OUT = ['throttleTimeMs', 'history', 'verdict']
+/** Response fields that are not compared. Only moldau has the fields `history`, `verdict` and `metadataVersion`. */
+const LEFT_OUT = ['throttleTimeMs', 'history', 'verdict', 'metadataVersion']
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 
