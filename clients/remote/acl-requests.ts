@@ -22,13 +22,11 @@ export async function storeAcls(remote: Requests, acls: readonly Acl[]): Promise
   })
 }
 
-/** Returns what the last attempt has deleted for each filter. */
-export function deleteMatchingAcls(remote: Requests, filters: readonly AclFilter[]) {
-  return remote.persist(async () => {
-    const { filterResults } = await remote.any(deleteAcls, { filters })
-    for (const result of [...filterResults, ...filterResults.flatMap(each => each.matchingAcls)]) check(result, 'ALTER')
-    return filterResults
-  })
+/** One attempt. Returns what it has deleted for each filter. */
+export async function deleteMatchingAcls(remote: Requests, filters: readonly AclFilter[]) {
+  const { filterResults } = await remote.any(deleteAcls, { filters })
+  for (const result of [...filterResults, ...filterResults.flatMap(each => each.matchingAcls)]) check(result, 'ALTER')
+  return filterResults
 }
 
 function check(

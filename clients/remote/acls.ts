@@ -44,7 +44,7 @@ export async function addAcls(remote: Remote, acls: readonly NamedAcl[]): Promis
 
 /** Returns the ACLs that were removed. */
 export async function removeAcls(remote: Remote, selections: readonly AclSelection[]): Promise<NamedAcl[]> {
-  const results = await deleteMatchingAcls(remote, selections.map(filterOf))
+  const results = await remote.persist(() => deleteMatchingAcls(remote, selections.map(filterOf)))
   return sorted(results.flatMap(each => each.matchingAcls).map(named))
 }
 

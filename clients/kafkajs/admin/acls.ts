@@ -1,5 +1,6 @@
 // Lists, creates and deletes ACLs.
 import type { AclFilter, DeleteAclResponse, DescribeAclResponse } from 'kafkajs'
+import { isLost } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import { deleteMatchingAcls, findAcls, storeAcls } from '../../remote/acl-requests.ts'
 import type { OptionsOf } from './arguments.ts'
@@ -17,8 +18,17 @@ export async function createAcls(requests: Requests, { acl }: OptionsOf<'createA
   return true
 }
 
+/** A lost response is not retried, because the next one would not list what has been deleted. */
 export async function deleteAcls(requests: Requests, { filters }: OptionsOf<'deleteAcls'>) {
-  const results = await deleteMatchingAcls(requests, filters.map(filterOf))
+  const results = await requests.persist(async () => {
+    // A broker that is already dead fails this request, which can be retried.
+    await requests.metadata([])
+    return await deleteMatchingAcls(requests, filters.map(filterOf)).catch((error: Error) => {
+      if (isLost(error)) return error
+      throw error
+    })
+  })
+  if (!Array.isArray(results)) throw results
   const filterResponses = results.map(each => ({ ...each, matchingAcls: each.matchingAcls.map(renamed) }))
   return { filterResponses } as DeleteAclResponse
 }

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { isTransient, ResponseError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import { errorOf, kafkajsErrorOf } from '../errors.ts'
-import { kafkajs } from '../hooks/stock.ts'
+import { ConnectionClosed, kafkajs } from '../hooks/stock.ts'
 
 export interface Outcome {
   readonly errorCode: number
@@ -18,6 +18,7 @@ export interface Settled<T> {
 
 /** The codes that the admin of kafkajs retries, and therefore reports as KafkaJSNumberOfRetriesExceeded. */
 const RETRIED_BY_KAFKAJS: readonly number[] = [ErrorCode.NOT_CONTROLLER, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+const wrapped = new WeakSet<Error>()
 
 /** Repeats `attempt` while all errors in its outcomes are transient and not in `finalCodes`. It gets the previous
  *  failures, so that it can omit what has succeeded. */
@@ -51,12 +52,19 @@ export function succeeded<T extends Outcome>({ outcomes, failed, exhausted }: Se
   return outcomes
 }
 
-/** A code that outlasts the retries is reported as kafkajs reports it without retries, so that `error.type` names it. */
+/** Rethrows the error of a request that kafkajs retries for any code. */
+export function keepWrapped(error: unknown): never {
+  if (error instanceof kafkajs.KafkaJSNumberOfRetriesExceeded) wrapped.add(error)
+  throw error
+}
+
+/** An error that outlasts the retries has the class with which kafkajs reports it, mostly without retrying. */
 export function adminErrorOf(thrown: unknown): Error {
   const error: Error = kafkajsErrorOf(thrown)
-  if (!(error instanceof kafkajs.KafkaJSNumberOfRetriesExceeded)) return error
+  if (!(error instanceof kafkajs.KafkaJSNumberOfRetriesExceeded) || wrapped.has(error)) return error
   const { cause } = error
-  return cause instanceof kafkajs.KafkaJSProtocolError && !RETRIED_BY_KAFKAJS.includes(cause.code) ? cause : error
+  if (cause instanceof kafkajs.KafkaJSProtocolError) return RETRIED_BY_KAFKAJS.includes(cause.code) ? error : cause
+  return cause instanceof kafkajs.KafkaJSRequestTimeoutError || cause instanceof ConnectionClosed ? cause : error
 }
 
 /** For the classes whose constructors kafkajs declares wrongly or not at all. */

@@ -6,7 +6,7 @@ import type { Requests } from '../../cluster/requests.ts'
 import { firstCode, groupsByBroker, requestGroupDeletion } from '../../remote/groups.ts'
 import { errorOf, nonRetriable } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
-import { adminErrorOf, newError } from './failures.ts'
+import { adminErrorOf, keepWrapped, newError } from './failures.ts'
 
 /** Later versions report an unknown group as an error, instead of with the state Dead. */
 const DESCRIBE = { upTo: 5 }
@@ -18,7 +18,7 @@ export async function listGroups(requests: Requests) {
 
 /** Rejects with the errors of kafkajs. */
 export async function describeGroups(requests: Requests, groupIds: readonly string[]): Promise<GroupDescriptions> {
-  return { groups: await Promise.all(groupIds.map(groupId => describeGroup(requests, groupId))) }
+  return { groups: await Promise.all(groupIds.map(groupId => describeGroup(requests, groupId))).catch(keepWrapped) }
 }
 
 async function describeGroup(requests: Requests, groupId: string) {

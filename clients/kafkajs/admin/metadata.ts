@@ -5,7 +5,7 @@ import type { Requests } from '../../cluster/requests.ts'
 import type { TopicMetadata } from '../../cluster/topics.ts'
 import { partitionMetadataOf } from '../cluster.ts'
 import type { OptionsOf } from './arguments.ts'
-import { settle, succeeded } from './failures.ts'
+import { keepWrapped, settle, succeeded } from './failures.ts'
 
 export async function describeCluster(requests: Requests) {
   const { brokers, controllerId, clusterId } = await requests.persist(() => requests.metadata([]))
@@ -42,5 +42,6 @@ async function allTopics(requests: Requests): Promise<TopicMetadata[]> {
 
 async function namedTopics(requests: Requests, names: readonly string[], mayAppear = false): Promise<TopicMetadata[]> {
   const finalCodes = mayAppear ? [] : [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
-  return succeeded(await settle(requests, finalCodes, async () => (await requests.metadata(names)).topics))
+  const settled = await settle(requests, finalCodes, async () => (await requests.metadata(names)).topics)
+  return settled.exhausted ? keepWrapped(settled.exhausted) : succeeded(settled)
 }

@@ -30,7 +30,7 @@ export async function alterPartitionReassignments(
     name: topic,
     partitions: partitionAssignment.map(({ partition, replicas }) => ({ partitionIndex: partition, replicas }))
   }))
-  const { failed } = await settle<Result>(requests, [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], async () => {
+  const { failed, exhausted } = await settle<Result>(requests, [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], async () => {
     const { errorCode, responses } = await requestReassignments(requests, {
       topics,
       timeoutMs: options.timeout ?? TIMEOUT_MS
@@ -41,6 +41,7 @@ export async function alterPartitionReassignments(
     )
   })
   if (failed[0] === undefined) return
+  if (exhausted && failed[0].errorCode === ErrorCode.NOT_CONTROLLER) throw exhausted
   const errors = failed.map(({ errorCode, topic, partition }) =>
     newError('KafkaJSAlterPartitionReassignmentsError', errorOf(errorCode), topic, partition)
   )

@@ -95,7 +95,11 @@ export const INTENDED: readonly Difference[] = [
     reason: 'The call commits real offsets, for which it needs the leaders. The others commit -2 or -1.'
   },
   {
-    cells: /^admin.deleteAcls: DeleteAcls, (closed after|reset in response|late response), once: wrong result$/,
-    reason: 'The ACLs are deleted, but only the lost response has listed them. The others reject.'
+    cells: /^admin.deleteTopicRecords: DeleteRecords, (closed after|silence), lasting: other error$/,
+    reason: 'The call reports the lost request. The others report a TypeError of their own error handling.'
+  },
+  {
+    cells: /^admin.(fetchOffsets|deleteGroups): (FindCoordinator, .*|Metadata, closed after), lasting: other error$/,
+    reason: 'A failed lookup of the coordinator has the same class as a failed request to it.'
   }
 ]
