@@ -14,7 +14,50 @@ export interface DeadLetterOptions {
   attempts?: number
 }
 
-export interface ConsumerOptions {
+export interface AssignedPartitions {
+  partitions: { topic: string; partition: number }[]
+}
+
+export interface RevokedPartitions extends AssignedPartitions {
+  /** True if the group may have removed this member, so that another one may already have the partitions. */
+  lost: boolean
+}
+
+/** Options of `kafka.consumer()` that `run()` accepts too. */
+export interface HandlerOptions {
+  /** Awaited before the first handler of these partitions. It may call `seek()`. */
+  onPartitionsAssigned?: ((event: AssignedPartitions) => unknown) | undefined
+  /** Awaited after the last handler of these partitions, before another member gets them. It may commit offsets. */
+  onPartitionsRevoked?: ((event: RevokedPartitions) => unknown) | undefined
+  /** The largest number of messages in a batch of `eachBatch`. Default: no limit. */
+  maxBatchRecords?: number | undefined
+}
+
+export interface PartitionStatus {
+  topic: string
+  partition: number
+  paused: boolean
+  /** The offset of the next record to handle. Null until it is known, like `lag`. */
+  position: string | null
+  lag: number | null
+  /** When a handler last advanced the position, in milliseconds since 1970. */
+  lastProgressAt: number | null
+}
+
+export interface ConsumerStatus {
+  state: 'stopped' | 'joining' | 'running' | 'rebalancing' | 'unreachable' | 'restarting' | 'stopping' | 'crashed'
+  partitions: PartitionStatus[]
+  /** The sum of the lags that are known. */
+  lag: number
+  /** The latest progress in any partition since `run()`. */
+  lastProgressAt: number | null
+}
+
+export interface ConsumerOptions extends HandlerOptions {
+  /** With 'consumer' (KIP-848), a rebalance pauses only the partitions that move. Default: 'classic'. */
+  groupProtocol?: 'classic' | 'consumer' | undefined
+  /** Makes the member static (KIP-345): it keeps its partitions if it restarts within its session timeout. */
+  groupInstanceId?: string | undefined
   /** The consumer leaves its group if a handler neither returns nor calls `heartbeat()` for this long. Default: 5 minutes,
    *  or `sessionTimeout` if that is longer. */
   handlerTimeout?: number

@@ -10,7 +10,12 @@ export interface MemberIdentity {
 }
 
 export interface Claim {
+  /** With KIP-848, its epoch changes while the member keeps the partition. */
   readonly member: MemberIdentity
+  /** True if the member has given the partition up. With KIP-848, its epoch need not show that. */
+  readonly isReleased: boolean
+  /** Repeats a request that has failed only because the epoch has changed meanwhile. */
+  withCurrentEpoch(request: () => Promise<void>): Promise<void>
   /** True if a handler of that generation is running for the partition. */
   readonly isHandling: boolean
   /** The leader epoch of the record before an offset, or -1. */
@@ -29,7 +34,7 @@ export class Siblings {
   claimOf(groupId: string, place: Place): Claim | undefined {
     const claims = [...this.consumers].flatMap(each => each.claimOf(place) ?? [])
     const sorted = oldestFirst(claims.filter(each => each.member.groupId === groupId))
-    return sorted.find(each => each.isHandling) ?? sorted.at(-1)
+    return sorted.find(each => each.isHandling) ?? sorted.findLast(each => !each.isReleased) ?? sorted.at(-1)
   }
 }
 

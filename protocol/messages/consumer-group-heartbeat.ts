@@ -1,6 +1,6 @@
 // ConsumerGroupHeartbeat, API key 68 (KIP-848). Version 1 adds subscription by regular expression.
 
-import { api, array, i16, i32, struct, text, uuid } from '../schema.ts'
+import { api, array, i16, i32, i64, struct, text, uuid } from '../schema.ts'
 
 const topicPartitions = {
   topicId: uuid,
@@ -29,7 +29,9 @@ export const consumerGroupHeartbeat = api({
       partitions: array(i32)
     })
       .orNull()
-      .default(null)
+      .default(null),
+    /** moldau's own, like `metadataVersion`: as in Heartbeat. */
+    maxWaitMs: i32.tag(1000, 0)
   },
   response: {
     throttleTimeMs: i32,
@@ -42,6 +44,7 @@ export const consumerGroupHeartbeat = api({
       topicPartitions: array(topicPartitions)
     })
       .orNull()
-      .default(null)
+      .default(null),
+    metadataVersion: i64.tag(1000, 0).default(-1)
   }
 })

@@ -15,7 +15,7 @@ import { Subscription } from './group/subscription.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { type GivenOptions, settingsOf } from './settings.ts'
 
-export function createConsumer(options: GivenOptions): Consumer {
+export function createConsumer(options: GivenOptions): Consumer & Pick<Lifecycle, 'status'> {
   const settings = settingsOf(options)
   const { heartbeatInterval, emitter: instrumentationEmitter } = settings
   const stock = plainConsumer({
@@ -31,8 +31,7 @@ export function createConsumer(options: GivenOptions): Consumer {
   const pausing =
     (method: 'pause' | 'resume'): Consumer['pause'] =>
     (topics = []) => {
-      if (lifecycle.member && [...topics].every(isTopicSelection))
-        lifecycle.member.setPaused(topics, method === 'pause')
+      if (lifecycle.isRunning && [...topics].every(isTopicSelection)) lifecycle.setPaused(topics, method === 'pause')
       else stock[method](topics)
     }
   return {
@@ -49,7 +48,8 @@ export function createConsumer(options: GivenOptions): Consumer {
     },
     pause: pausing('pause'),
     resume: pausing('resume'),
-    paused: () => lifecycle.member?.paused() ?? [],
+    paused: () => lifecycle.paused(),
+    status: () => lifecycle.status(),
     async subscribe(given) {
       if (lifecycle.member)
         throw new kafkajs.KafkaJSNonRetriableError('Cannot subscribe to topic while consumer is running')
@@ -60,9 +60,9 @@ export function createConsumer(options: GivenOptions): Consumer {
       else await stock.subscribe(given)
     },
     seek(target) {
-      if (!lifecycle.member || !isPosition(target, EARLIEST)) return stock.seek(target)
+      if (!lifecycle.isRunning || !isPosition(target, EARLIEST)) return stock.seek(target)
       const { topic, partition, offset } = target
-      lifecycle.member.seek({ topic, partition: Number(partition) }, Number(longOf(offset)))
+      lifecycle.seek({ topic, partition: Number(partition) }, Number(longOf(offset)))
     },
     async commitOffsets(offsets = []) {
       const areValid = offsets.every(each => isPosition(each, 0) && typeof (each.metadata ?? '') === 'string')

@@ -1,9 +1,13 @@
 // Starts and stops a consumer, and restarts it after a crash, with the events and log messages of kafkajs.
-import type { ConsumerRunConfig, Logger } from 'kafkajs'
+import type { ConsumerRunConfig, Logger, TopicPartitions } from 'kafkajs'
 import { Latch, within } from '../../cluster/waiting.ts'
+import type { Place } from '../by-topic.ts'
+import { keyOf } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { isRetriable } from '../errors.ts'
+import type { ConsumerStatus } from '../options.ts'
 import { RETRY_DEFAULTS } from '../patience.ts'
+import { Controls } from './controls.ts'
 import { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
 import { Member } from './member.ts'
@@ -15,7 +19,13 @@ const HUNG_REMINDER_MS = 60_000
 interface Run {
   readonly settings: RunSettings
   readonly positions: Positions
+  readonly controls: Controls
   readonly cancelled: Latch
+  /** What the members before the current one have left. */
+  assignment: TopicPartitions[]
+  progressAt: number | null
+  /** Set when no restart is promised. */
+  crash?: Failure | undefined
 }
 
 export class Lifecycle {
@@ -32,7 +42,8 @@ export class Lifecycle {
     this.#logger = logger
   }
 
-  /** As in kafkajs, this also resolves if the start fails. The event CRASH reports that. */
+  /** As in kafkajs, this also resolves if the start fails. The event CRASH reports that. Only a cluster without
+   *  the requested protocol makes it reject. */
   async run(config: ConsumerRunConfig): Promise<void> {
     if (this.member !== undefined) {
       this.#logger.warn('consumer#run was called, but the consumer is already running', {
@@ -42,8 +53,51 @@ export class Lifecycle {
     }
     const settings = runSettingsOf(this.#settings, config)
     this.#run?.cancelled.open()
-    this.#run = { settings, positions: new Positions(settings, this.#subscription), cancelled: new Latch() }
-    await this.#start(this.#run)
+    this.#run = {
+      settings,
+      positions: new Positions(settings, this.#subscription),
+      controls: new Controls(),
+      cancelled: new Latch(),
+      assignment: [],
+      progressAt: null
+    }
+    const run = this.#run
+    await this.#start(run)
+    if (settings.isIncremental && run.crash?.name === 'KafkaJSServerDoesNotSupportApiKey') throw run.crash
+  }
+
+  /** Undefined before run() and after stop(). */
+  get #controls(): Controls | undefined {
+    return this.member !== undefined || this.#run?.cancelled.isOpen === false ? this.#run!.controls : undefined
+  }
+
+  get isRunning(): boolean {
+    return this.#controls !== undefined
+  }
+
+  setPaused(topics: Parameters<Member['setPaused']>[0], isPaused: boolean): void {
+    const target = this.member ?? this.#controls
+    target?.setPaused(topics, isPaused)
+  }
+
+  paused(): TopicPartitions[] {
+    return this.#controls?.pausedAmong(this.member?.assignment ?? this.#run!.assignment) ?? []
+  }
+
+  seek(place: Place, offset: number): void {
+    if (this.member === undefined) this.#controls?.seeks.set(keyOf(place), { offset })
+    else this.member.seek(place, offset)
+  }
+
+  status(): ConsumerStatus {
+    const whileAbsent = this.#run?.crash === undefined ? 'restarting' : 'crashed'
+    const {
+      state = this.isRunning ? whileAbsent : 'stopped',
+      partitions = [],
+      lastProgressAt
+    } = this.member?.status() ?? {}
+    const lag = partitions.reduce((sum, each) => sum + (each.lag ?? 0), 0)
+    return { state, partitions, lag, lastProgressAt: lastProgressAt ?? this.#run?.progressAt ?? null }
   }
 
   async stop(): Promise<void> {
@@ -65,7 +119,8 @@ export class Lifecycle {
 
   #start(run: Run): Promise<void> {
     this.#logger.info('Starting', { groupId: this.#settings.groupId })
-    const member = new Member(run.settings, this.#subscription, run.positions)
+    const member = new Member(run.settings, this.#subscription, run.positions, run.controls)
+    run.crash = undefined
     this.member = member
     return Promise.race([member.joined.opened, this.#supervise(run, member)])
   }
@@ -77,6 +132,8 @@ export class Lifecycle {
       const { name, message, retryCount, stack } = error
       this.#logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
     }
+    run.assignment = member.assignment ?? run.assignment
+    run.progressAt = this.status().lastProgressAt
     this.member = undefined
     emitter.emit('consumer.stop')
     this.#logger.info('Stopped', { groupId })
@@ -84,6 +141,7 @@ export class Lifecycle {
     if (!run.cancelled.isOpen) await this.#closeConnections()
     const restart = !run.cancelled.isOpen && (await this.#mayRestart(error)) && !run.cancelled.isOpen
     const { hungHandlers } = member
+    if (!restart || hungHandlers !== undefined) run.crash = error
     if (restart) void this.#restart(run, hungHandlers, error)
     // A handler may never return, and applications exit or raise an alarm only if no restart is promised.
     emitter.emit('consumer.crash', { error, groupId, restart: restart && hungHandlers === undefined })

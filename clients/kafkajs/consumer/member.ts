@@ -2,28 +2,37 @@
 import type { Consumer, Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { Latch, pauseMsAfter } from '../../cluster/waiting.ts'
+import { Latch, pauseMsAfter, within } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
-import { flatten, keyOf, type Place } from '../by-topic.ts'
+import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { errorOf, isRetriable, kafkajsErrorOf } from '../errors.ts'
 import { Fetcher } from '../fetch/fetcher.ts'
 import { findAwaiters } from '../hooks/awaiters.ts'
 import { kafkajs } from '../hooks/stock.ts'
+import type { ConsumerStatus } from '../options.ts'
 import { Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
-import type { Claim, MemberIdentity } from '../siblings.ts'
+import type { Claim } from '../siblings.ts'
+import type { Controls } from './controls.ts'
 import type { AssignedPartition } from './group/assigned-partition.ts'
 import { Generation, type GenerationOwner } from './group/generation.ts'
-import { type Joined, Membership } from './group/membership.ts'
+import type { Membership, Session } from './group/membership.ts'
 import type { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
 import { Runner } from './handlers/runner.ts'
 import { checkHandlers, type Wait } from './handlers/watchdog.ts'
-import { Pauses } from './pauses.ts'
+import { Handover } from './handover.ts'
+import { ClassicMembership } from './protocols/classic.ts'
+import { IncrementalMembership } from './protocols/incremental.ts'
 import type { RunSettings } from './settings.ts'
+import { Lags } from './status.ts'
 
 const CHECK_MS = 125
+/** With KIP-848, partitions follow the join. run() waits this long for the first ones, because a member may get none. */
+const FIRST_PARTITIONS_MS = 5000
+/** The other process may have been killed, and its session then ends by itself. */
+const INSTANCE_RETRY_MS = 2000
 
 export class Member implements GenerationOwner {
   readonly settings: RunSettings
@@ -38,18 +47,20 @@ export class Member implements GenerationOwner {
   readonly #fetcher: Fetcher
   readonly #runner: Runner
   readonly #logger: Logger
-  /** Seeks wait here until their partition is assigned. */
-  readonly #seeks = new Map<string, AssignedPartition['seek']>()
-  readonly #pauses = new Pauses()
-  /** For each partition that the member has lost, its identity when it last had it. */
-  readonly #lost = new Map<string, MemberIdentity>()
+  readonly #controls: Controls
+  readonly #lags: Lags
+  /** The keys of the partitions that the member has had. */
+  readonly #everAssigned = new Set<string>()
   /** The latest generation, which may have ended. */
   #generation: Generation | undefined
+  #handover: Handover | undefined
   #wait: Wait | undefined
   #failure: Failure | undefined
   readonly #ending = new Latch()
 
-  constructor(settings: RunSettings, subscription: Subscription, positions: Positions) {
+  constructor(settings: RunSettings, subscription: Subscription, positions: Positions, controls: Controls) {
+    this.#controls = controls
+    this.#lags = new Lags(settings)
     this.settings = settings
     this.positions = positions
     this.#subscription = subscription
@@ -73,21 +84,58 @@ export class Member implements GenerationOwner {
   }
 
   get isIdle(): boolean {
-    return this.#fetcher.isIdle && this.#runner.running.size === 0
+    return this.joined.isOpen && !this.#handover?.isChanging && this.#fetcher.isIdle && this.#runner.running.size === 0
   }
 
   claimOf(place: Place): Claim | undefined {
     const key = keyOf(place)
     const task = this.#runner.running.get(key)?.task
     const generation = task?.generation ?? this.#generation
-    const partition = generation?.byKey.get(key)
-    const member = partition === undefined ? this.#lost.get(key) : generation!.member
-    const epochBefore = (offset: number): number => partition?.buffer.epochs.before(offset) ?? -1
-    return member && { member, isHandling: task !== undefined, epochBefore }
+    if (generation === undefined || !this.#everAssigned.has(key)) return undefined
+    const partition = task?.partition ?? generation.byKey.get(key)
+    return {
+      get member() {
+        return generation.member
+      },
+      get isReleased() {
+        return partition === undefined || !generation.owns(partition)
+      },
+      isHandling: task !== undefined,
+      withCurrentEpoch: generation.withCurrentEpoch,
+      epochBefore: offset => partition?.buffer.epochs.before(offset) ?? -1
+    }
   }
 
-  paused(): TopicPartitions[] {
-    return this.#pauses.among(this.#generation?.joined.assignment ?? [])
+  /** Of the latest generation. kafkajs reports the partitions in the order of their texts. */
+  get assignment(): TopicPartitions[] | undefined {
+    return (
+      this.#generation &&
+      byTopic([...this.#generation.partitions]).map(({ topic, partitions }) => ({
+        topic,
+        partitions: partitions.map(each => each.partition).sort()
+      }))
+    )
+  }
+
+  status(): Omit<ConsumerStatus, 'lag'> {
+    const generation = this.#generation
+    const held = generation?.heartbeats.isStopped === false ? generation.partitions : []
+    return {
+      state: this.#state(),
+      partitions: held.map(each => this.#lags.statusOf(each)),
+      lastProgressAt: this.#runner.progressAt
+    }
+  }
+
+  #state(): ConsumerStatus['state'] {
+    if (this.#isEnding) return 'stopping'
+    if (!this.joined.isOpen) return 'joining'
+    if (this.#generation!.isEnding) return 'rebalancing'
+    return this.#generation!.heartbeats.mayHaveExpired ? 'unreachable' : 'running'
+  }
+
+  onHeartbeat(): void {
+    if (this.settings.isIncremental) this.#handover?.reconcile()
   }
 
   onLocated(partition: AssignedPartition): void {
@@ -95,7 +143,7 @@ export class Member implements GenerationOwner {
   }
 
   fail(error: Failure): void {
-    this.#failure ??= kafkajsErrorOf(error)
+    this.#failure ??= explained(kafkajsErrorOf(error), this.settings)
     this.#end()
   }
 
@@ -119,13 +167,15 @@ export class Member implements GenerationOwner {
     this.#ending.open()
     this.#wait = { sinceMs: performance.now(), reason: 'stop' }
     this.#patience.setEnding(true)
-    this.#generation?.end()
+    if (this.#generation?.isEnding !== false) return
+    this.#generation.isLeaving = this.settings.isIncremental && this.settings.groupInstanceId === null
+    this.#generation.end()
   }
 
   seek(place: Place, offset: number): void {
     const partition = this.#generation?.byKey.get(keyOf(place))
-    if (partition === undefined) {
-      this.#seeks.set(keyOf(place), { offset })
+    if (partition === undefined || this.#generation!.heartbeats.isStopped) {
+      this.#controls.seeks.set(keyOf(place), { offset })
       return
     }
     partition.seek = { offset }
@@ -136,9 +186,9 @@ export class Member implements GenerationOwner {
   setPaused(topicPartitions: Parameters<Consumer['pause']>[0], isPaused: boolean): void {
     const message = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${topicPartitions.length} topics`
     this.#logger.info(message, { topicPartitions })
-    this.#pauses.set(topicPartitions, isPaused)
+    this.#controls.setPaused(topicPartitions, isPaused)
     for (const each of this.#generation?.partitions ?? []) {
-      if (each.isPaused === this.#pauses.has(each)) continue
+      if (each.isPaused === this.#controls.isPaused(each)) continue
       each.isPaused = !each.isPaused
       this.#runner.update(each)
     }
@@ -149,13 +199,9 @@ export class Member implements GenerationOwner {
     if (this.#generation === undefined)
       throw new kafkajs.KafkaJSNonRetriableError('The consumer has not joined its group')
     const { byKey } = this.#generation
+    const mayRewind = (key: string): boolean => this.#runner.running.has(key) && !byKey.has(key)
     // A handler that has outlasted its generation must not rewind the partition's new owner.
-    if (
-      flatten(topics)
-        .map(keyOf)
-        .some(key => this.#runner.running.has(key) && !byKey.has(key))
-    )
-      throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+    if (flatten(topics).map(keyOf).some(mayRewind)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     await this.#generation.commit(topics)
   }
 
@@ -169,7 +215,10 @@ export class Member implements GenerationOwner {
   }
 
   async #run(): Promise<Failure | undefined> {
-    const membership = new Membership(this.settings, this.coordinator, this.#subscription)
+    const { settings, coordinator } = this
+    const membership: Membership = settings.isIncremental
+      ? new IncrementalMembership(settings, coordinator, this.#subscription)
+      : new ClassicMembership(settings, coordinator, this.#subscription, this.#patience)
     const timer = setInterval(() => this.#check(), CHECK_MS)
     const { consumers } = this.settings.cluster.siblings
     consumers.add(this)
@@ -177,7 +226,7 @@ export class Member implements GenerationOwner {
       await Promise.race([this.#connect(), this.#ending.opened])
       for (let failures = 0; !this.#isEnding; ) {
         const startMs = Date.now()
-        this.positions.beforeJoin()
+        this.positions.noteTopics()
         const joined = await membership.join()
         failures = joined === undefined ? failures + 1 : 0
         await (joined === undefined ? pause(pauseMsAfter(failures)) : this.#consume(joined, startMs))
@@ -187,54 +236,64 @@ export class Member implements GenerationOwner {
     }
     clearInterval(timer)
     this.#fetcher.close()
-    await Promise.all([membership.leave(), this.#runner.close()])
+    // After `handlerTimeout`, other members are to take over.
+    const isHung = this.#failure !== undefined && this.#runner.running.size > 0
+    await Promise.all([membership.leave(settings.groupInstanceId !== null && !isHung), this.#runner.close()])
     this.coordinator.close()
     // A handler that is still running must stay fenced.
     void Promise.resolve(this.hungHandlers).then(() => consumers.delete(this))
     return this.#failure
   }
 
-  async #consume(joined: Joined, startMs: number): Promise<void> {
+  async #consume(session: Session, joinMs: number): Promise<void> {
     if (this.#isEnding) return
-    const generation = this.#open(joined)
+    const generation = new Generation(this, session)
+    let startMs = joinMs
+    let isReported = false
+    const onChanged = (): void => {
+      isReported = true
+      for (const { key } of generation.partitions) this.#everAssigned.add(key)
+      this.#reportJoin(session, startMs)
+    }
+    const onChanging = (): void => {
+      if (!isReported) return
+      startMs = Date.now()
+      this.#reportRebalance(generation)
+    }
+    const handover = new Handover(generation, this.#runner, this.#controls, { onChanging, onChanged })
+    this.#generation = generation
+    this.#handover = handover
     try {
+      handover.reconcile()
       // Before run() resolves, so that the group gets every record that is sent afterwards.
-      await generation.locate()
-      if (!generation.isEnding) {
-        this.#reportJoin(joined, startMs)
-        this.#runner.start(generation)
-        this.joined.open()
-      }
+      const started = Promise.race([handover.started.opened, generation.ending])
+      if (this.settings.isIncremental && session.sizes.size > 0) await within(FIRST_PARTITIONS_MS, started)
+      if (handover.isChanging) await started
+      if (!generation.isEnding && !isReported) onChanged()
+      if (isReported && this.#failure === undefined) this.joined.open()
       await generation.ending
     } finally {
       generation.end()
       this.#wait ??= { sinceMs: performance.now(), reason: 'rebalance' }
-      await this.#runner.drain()
+      await handover.finish()
       await generation.close(!this.#runner.isRunning && this.#failure === undefined)
+      this.#keepSeeks(generation)
     }
     if (this.#isEnding) return
     this.#wait = undefined
-    this.#reportRejoin(generation)
+    this.#reportRebalance(generation)
   }
 
-  #open(joined: Joined): Generation {
-    for (const { key, seek } of this.#generation?.partitions ?? []) {
-      if (seek) this.#seeks.set(key, seek)
-      this.#lost.set(key, this.#generation!.member)
+  #keepSeeks({ partitions }: Generation): void {
+    for (const { key, seek, uncommittedSeek } of partitions) {
+      const kept = seek ?? (this.#failure && uncommittedSeek)
+      if (kept) this.#controls.seeks.set(key, kept)
     }
-    const generation = new Generation(this, joined)
-    this.#generation = generation
-    for (const each of generation.partitions) {
-      each.isPaused = this.#pauses.has(each)
-      each.seek = this.#seeks.get(each.key)
-      if (this.#seeks.delete(each.key)) each.seeks++
-    }
-    return generation
   }
 
-  #reportJoin({ memberId, leaderId, groupProtocol, assignment }: Joined, startMs: number): void {
+  #reportJoin({ member: { memberId }, leaderId, groupProtocol }: Session, startMs: number): void {
     const { groupId, emitter } = this.settings
-    const memberAssignment = Object.fromEntries(assignment.map(each => [each.topic, [...each.partitions]]))
+    const memberAssignment = Object.fromEntries(this.assignment!.map(each => [each.topic, each.partitions]))
     const isLeader = memberId === leaderId
     const duration = Date.now() - startMs
     const payload = { groupId, memberId, leaderId, isLeader, memberAssignment, groupProtocol, duration }
@@ -242,14 +301,14 @@ export class Member implements GenerationOwner {
     this.#logger.info('Consumer has joined the group', payload)
   }
 
-  #reportRejoin({ joined: { memberId }, rejoinCause }: Generation): void {
+  #reportRebalance({ member: { memberId }, rejoinCause }: Generation): void {
     const { groupId, emitter } = this.settings
     const details = { groupId, memberId, error: rejoinCause?.message }
     if (rejoinCause?.type === 'UNKNOWN_MEMBER_ID') {
       this.#runner.logger.error('The coordinator is not aware of this member, re-joining the group', details)
       return
     }
-    this.#runner.logger.warn('The group is rebalancing, re-joining', details)
+    if (rejoinCause !== undefined) this.#runner.logger.warn('The group is rebalancing, re-joining', details)
     emitter.emit('consumer.rebalancing', { groupId, memberId })
   }
 
@@ -267,9 +326,20 @@ export class Member implements GenerationOwner {
       const error = cluster.errorOfTopic(topic)
       if (error !== undefined && !isRetriable(error)) this.fail(error)
     }
-    const before = generation.joined.sizes
+    void this.#lags.poll(generation.partitions)
+    if (this.settings.isIncremental) return
+    const before = generation.session.sizes
     const sizes = this.#subscription.sizes()
     if (sizes.size !== before.size || [...sizes].some(([topic, size]) => before.get(topic) !== size))
       generation.fail(errorOf(ErrorCode.REBALANCE_IN_PROGRESS))
   }
+}
+
+function explained(error: Failure, { groupId, groupInstanceId }: RunSettings): Failure {
+  const inUse = `Another process in the group ${groupId} has the groupInstanceId ${groupInstanceId}`
+  if (error.type === 'FENCED_INSTANCE_ID')
+    return Object.assign(error, { message: `${inUse}, and has replaced this one. Each process needs its own id` })
+  if (error.type !== 'UNRELEASED_INSTANCE_ID') return error
+  const message = `${inUse}. This one can join when the other has stopped, or its session has expired`
+  return Object.assign(error, { message, retriable: true, retryTime: INSTANCE_RETRY_MS })
 }

@@ -7,7 +7,7 @@ import { Emitter } from '../hooks/internals.ts'
 import { plugInCluster } from '../hooks/plug-in-cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
-import type { ConsumerOptions, DeadLetterOptions } from '../options.ts'
+import type { ConsumerOptions, DeadLetterOptions, HandlerOptions } from '../options.ts'
 import type { Backoff } from '../patience.ts'
 import { backoffOf } from '../patience.ts'
 
@@ -27,12 +27,15 @@ export interface GivenOptions extends ConsumerConfig, ConsumerOptions {
   readonly handlerRetry?: RetryOptions
 }
 
-export interface Settings extends FetchSizes {
+export interface Settings extends FetchSizes, HandlerOptions {
   readonly cluster: Cluster
   readonly logger: Logger
   readonly emitter: Emitter
   readonly groupId: string
-  readonly assigners: Assigner[]
+  readonly isIncremental: boolean
+  readonly groupInstanceId: string | null
+  /** Null stands for the default assigners. */
+  readonly assigners: (Assigner | null)[]
   readonly sessionTimeout: number
   readonly rebalanceTimeout: number
   readonly heartbeatInterval: number
@@ -77,7 +80,11 @@ export function settingsOf(given: GivenOptions): Settings {
     logger: given.logger,
     emitter: given.instrumentationEmitter ?? new Emitter(),
     groupId,
-    assigners: partitionAssigners.map(create => create({ groupId, logger, cluster: plugInCluster(cluster) })),
+    ...protocolOf(given),
+    ...handlerOptionsOf(given, {}),
+    assigners: partitionAssigners.map(create =>
+      isDefault(create) ? null : create({ groupId, logger, cluster: plugInCluster(cluster) })
+    ),
     sessionTimeout,
     rebalanceTimeout,
     heartbeatInterval: numberOr(given.heartbeatInterval, HEARTBEAT_MS),
@@ -99,6 +106,32 @@ export function settingsOf(given: GivenOptions): Settings {
   }
 }
 
+const isDefault = (assigner: unknown): boolean => assigner === kafkajs.PartitionAssigners.roundRobin
+
+function protocolOf({ groupProtocol = 'classic', groupInstanceId, partitionAssigners = [] }: GivenOptions) {
+  if (groupProtocol !== 'classic' && groupProtocol !== 'consumer')
+    throw invalidOption('groupProtocol', "'classic' or 'consumer'", groupProtocol)
+  if (groupProtocol === 'consumer' && !partitionAssigners.every(isDefault))
+    throw new kafkajs.KafkaJSNonRetriableError(
+      "With groupProtocol: 'consumer', the broker assigns the partitions. Remove either that option or partitionAssigners"
+    )
+  // An environment variable may be empty, and an ordinal may be a number.
+  return { isIncremental: groupProtocol === 'consumer', groupInstanceId: String(groupInstanceId ?? '') || null }
+}
+
+function handlerOptionsOf(given: HandlerOptions, defaults: HandlerOptions): HandlerOptions {
+  const maxBatchRecords = given.maxBatchRecords ?? defaults.maxBatchRecords
+  if (maxBatchRecords !== undefined && !(maxBatchRecords >= 1 && Math.floor(maxBatchRecords) === maxBatchRecords))
+    throw invalidOption('maxBatchRecords', 'a positive integer', maxBatchRecords)
+  const callbacks = {
+    onPartitionsAssigned: given.onPartitionsAssigned ?? defaults.onPartitionsAssigned,
+    onPartitionsRevoked: given.onPartitionsRevoked ?? defaults.onPartitionsRevoked
+  }
+  for (const [name, value] of Object.entries(callbacks))
+    if (value !== undefined && typeof value !== 'function') throw invalidOption(name, 'a function', value)
+  return { ...callbacks, maxBatchRecords }
+}
+
 function deadLetterOf({ topic, attempts = 5 }: DeadLetterOptions): Required<DeadLetterOptions> {
   if (typeof topic !== 'string' || topic === '') throw invalidOption('deadLetter.topic', 'the name of a topic', topic)
   if (!Number.isInteger(attempts) || attempts < 1)
@@ -106,10 +139,11 @@ function deadLetterOf({ topic, attempts = 5 }: DeadLetterOptions): Required<Dead
   return { topic, attempts }
 }
 
-export function runSettingsOf(settings: Settings, config: ConsumerRunConfig): RunSettings {
+export function runSettingsOf(settings: Settings, config: ConsumerRunConfig & HandlerOptions): RunSettings {
   const { autoCommit = true, eachBatchAutoResolve = true, eachMessage, eachBatch } = config
   return {
     ...settings,
+    ...handlerOptionsOf(config, settings),
     autoCommit,
     autoCommitInterval: numberOr(config.autoCommitInterval, Number.POSITIVE_INFINITY),
     autoCommitThreshold: numberOr(config.autoCommitThreshold, Number.POSITIVE_INFINITY),

@@ -33,8 +33,9 @@ export class Fetcher implements LoopOwner {
 
   /** Replaces the set of partitions. */
   assign(buffers: PartitionBuffer[]): void {
-    for (const [buffer, loop] of this.#routes) loop?.remove(buffer)
-    this.#routes = new Map(buffers.map(each => [each, undefined]))
+    const routes = new Map(buffers.map(each => [each, this.#routes.get(each)]))
+    for (const [buffer, loop] of this.#routes) if (!routes.has(buffer)) loop?.remove(buffer)
+    this.#routes = routes
     this.route()
   }
 

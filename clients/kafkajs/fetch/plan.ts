@@ -56,6 +56,8 @@ export function planFetch(
     const { key, topic, partition, fetchOffset, checkedEpoch: currentLeaderEpoch } = target.buffer
     if (isFetchable(target, sizes)) {
       target.omittedSinceMs = undefined
+      // The first response tells the lag.
+      if (target.buffer.highWatermark < 0 && sizes.minBytes <= 1) maxWaitMs = Math.min(maxWaitMs, LONGEST_WAIT_MS)
       wanted.set(key, {
         topic,
         partition,

@@ -146,12 +146,16 @@ export class Transactions implements Identities {
         const claim = this.#cluster.siblings.claimOf(groupId, each)
         return { ...each, claim, leaderEpoch: claim?.epochBefore(Number(each.offset)) ?? -1 }
       })
-      const member = oldestFirst(offsets.flatMap(each => each.claim ?? []))[0]?.member
+      const claims = oldestFirst(offsets.flatMap(each => each.claim ?? []))
       return async () => {
         if (offsets.length === 0) return
         const identity = this.#write()
         if (identity.transactionVersion === 1) await this.#requests.addGroup(identity, groupId).catch(this.#noteFencing)
-        await this.#requests.commitOffsets(identity, groupId, member, offsets)
+        const commit = async (): Promise<void> => {
+          if (claims.some(each => each.isReleased)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+          await this.#requests.commitOffsets(identity, groupId, claims[0]?.member, offsets)
+        }
+        await (claims[0]?.withCurrentEpoch(commit) ?? commit())
         for (const { topic, partition, offset } of offsets)
           this.#cluster.markOffsetAsCommitted({ groupId, topic, partition, offset })
       }

@@ -1,18 +1,29 @@
-// The state of a partition during one generation of the group.
+// The state of a partition from its assignment until the member gives it up.
 import { keyOf, type Place } from '../../by-topic.ts'
 import { PartitionBuffer } from '../../fetch/partition-buffer.ts'
+
+export interface Seek {
+  /** -1 and -2 stand for the end and the beginning. */
+  readonly offset: number
+  /** For a seek that was applied before a restart: it is repeated only if the partition still starts here. */
+  readonly ifStartsAt?: number
+}
 
 export class AssignedPartition implements Place {
   readonly topic: string
   readonly partition: number
+  /** Only with KIP-848. */
+  readonly topicId: string | undefined
   readonly key: string
   readonly buffer: PartitionBuffer
   /** The offset of the next record to handle, or -1 until it is known. */
   position = -1
   /** Where reading has started, while that is neither committed nor the beginning of the log. */
   uncommittedStart: number | undefined
-  /** The target of a seek that has not been applied. -1 and -2 stand for the end and the beginning. */
-  seek: { readonly offset: number } | undefined
+  /** A seek that has not been applied. */
+  seek: Seek | undefined
+  /** The last seek that was applied without a commit. */
+  uncommittedSeek: Seek | undefined
   /** Counts the seeks, so that a handler can tell that its batch is stale. */
   seeks = 0
   /** True from a commit by the application until the handler next makes progress. Automatic commits leave it alone. */
@@ -20,8 +31,15 @@ export class AssignedPartition implements Place {
   isPaused = false
   /** True between a failure of the handler and the next attempt. */
   isBackingOff = false
+  /** True once `onPartitionsAssigned` has returned. */
+  isReady = false
+  /** When the coordinator asked for the partition (KIP-848). */
+  revokedMs: number | undefined
+  /** When a handler last advanced the position, in milliseconds since 1970. */
+  progressAt: number | null = null
 
-  constructor(place: Place) {
+  constructor(place: Place & { topicId?: string | undefined }) {
+    this.topicId = place.topicId
     this.topic = place.topic
     this.partition = place.partition
     this.key = keyOf(place)
@@ -30,6 +48,10 @@ export class AssignedPartition implements Place {
 
   at(offset: number): Place & { offset: number } {
     return { topic: this.topic, partition: this.partition, offset }
+  }
+
+  get isRevoked(): boolean {
+    return this.revokedMs !== undefined
   }
 
   get isOutOfRange(): boolean {

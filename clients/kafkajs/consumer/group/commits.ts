@@ -5,6 +5,7 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { withBigint } from '../../../cluster/bigints.ts'
+import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { ByKey } from '../../by-topic.ts'
@@ -23,12 +24,17 @@ export interface Position extends Place {
   readonly leaderEpoch?: number
 }
 
+interface Committer {
+  readonly member: MemberIdentity
+  readonly partitions: readonly AssignedPartition[]
+  readonly byKey: ByKey<AssignedPartition>
+  withCurrentEpoch(request: () => Promise<void>): Promise<void>
+}
+
 export class Commits {
   readonly #settings: RunSettings
   readonly #coordinator: Coordinator
-  readonly #member: MemberIdentity
-  readonly #partitions: readonly AssignedPartition[]
-  readonly #byKey: ByKey<AssignedPartition>
+  readonly #owner: Committer
   /** The client's table by topic and partition, to which its transactions also write. */
   readonly #committed: Record<string, Record<number, string>>
   #last: Promise<unknown> = Promise.resolve()
@@ -36,18 +42,11 @@ export class Commits {
   #queued: Promise<void> | undefined
   #committedMs = Date.now()
 
-  constructor(
-    settings: RunSettings,
-    coordinator: Coordinator,
-    member: MemberIdentity,
-    byKey: ByKey<AssignedPartition>
-  ) {
+  constructor(settings: RunSettings, coordinator: Coordinator, owner: Committer) {
     this.#settings = settings
     this.#coordinator = coordinator
-    this.#member = member
-    this.#partitions = [...byKey.values()]
-    this.#byKey = byKey
-    this.#committed = settings.cluster.committedOffsets(member)
+    this.#owner = owner
+    this.#committed = settings.cluster.committedOffsets(settings)
   }
 
   /** Runs `work` after all earlier commits, and before later ones. */
@@ -68,7 +67,7 @@ export class Commits {
 
   setBase({ topic, partition, offset }: Place & { offset: number | string }): void {
     this.#settings.cluster.markOffsetAsCommitted({
-      groupId: this.#member.groupId,
+      groupId: this.#owner.member.groupId,
       topic,
       partition,
       offset: String(offset)
@@ -76,7 +75,7 @@ export class Commits {
   }
 
   /** As in kafkajs, and contrary to its types, the partitions are strings. */
-  uncommitted(among = this.#partitions): OffsetsByTopicPartition {
+  uncommitted(among = this.#owner.partitions): OffsetsByTopicPartition {
     const changed = among.filter(each => each.position >= 0 && each.position !== this.baseOf(each))
     const topics = byTopic(changed).map(({ topic, partitions }) => ({
       topic,
@@ -94,14 +93,18 @@ export class Commits {
     if (Number.isFinite(interval) && Date.now() >= this.#committedMs + interval) return true
     if (!Number.isFinite(threshold)) return false
     let count = 0
-    for (const each of this.#partitions) if (each.position >= 0) count += each.position - this.baseOf(each)
+    for (const each of this.#owner.partitions) if (each.position >= 0) count += each.position - this.baseOf(each)
     return count >= threshold
   }
 
   commitPositions(): Promise<void> {
     this.#queued ??= this.inOrder(() => {
       this.#queued = undefined
-      const { topics } = this.uncommitted(this.#partitions.filter(each => !each.hasManualCommit && !each.seek))
+      const isCurrent = ({ topic, topicId }: AssignedPartition): boolean =>
+        topicId === undefined || topicId === this.#settings.cluster.topics.get(topic)?.topicId
+      const { topics } = this.uncommitted(
+        this.#owner.partitions.filter(each => !each.hasManualCommit && !each.seek && isCurrent(each))
+      )
       // A topic that is deleted in the meantime would fail every retry.
       return this.commit(topics, topic => this.#settings.cluster.partitionsOf(topic).length > 0)
     })
@@ -111,12 +114,12 @@ export class Commits {
   /** Only within `inOrder`. */
   async commit(topics: TopicOffsets[], isWanted?: (topic: string) => boolean): Promise<void> {
     const offsets = flatten(topics).map(each => {
-      const leaderEpoch = this.#byKey.get(keyOf(each))?.buffer.epochs.before(Number(each.offset)) ?? -1
+      const leaderEpoch = this.#owner.byKey.get(keyOf(each))?.buffer.epochs.before(Number(each.offset)) ?? -1
       return Object.assign(each, { leaderEpoch })
     })
     await this.#send(offsets, isWanted)
     this.#committedMs = Date.now()
-    if (topics.length > 0) this.#settings.emitter.emit('consumer.commit_offsets', { ...this.#member, topics })
+    if (topics.length > 0) this.#settings.emitter.emit('consumer.commit_offsets', { ...this.#owner.member, topics })
   }
 
   /** Only within `inOrder`. For a seek, a reset or a starting position, which emit no event. */
@@ -126,12 +129,15 @@ export class Commits {
 
   async #send(offsets: CommittedOffset[], isWanted = (_topic: string) => true): Promise<void> {
     if (offsets.length === 0) return
-    const { groupId, memberId, groupGenerationId: generationIdOrMemberEpoch } = this.#member
-    await this.#coordinator.ask(async connection => {
+    const { groupInstanceId, isIncremental } = this.#settings
+    const attempt = async (connection: Connection): Promise<void> => {
+      const { groupId, memberId, groupGenerationId: generationIdOrMemberEpoch } = this.#owner.member
       const topics = committedTopics(offsets.filter(each => isWanted(each.topic)))
-      const request = { groupId, memberId, generationIdOrMemberEpoch, topics }
-      this.#coordinator.check(codeOfCommit(await connection.send(COMMIT, request, { upTo: 8 })))
-    })
+      const request = { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, topics }
+      const code = codeOfCommit(await connection.send(COMMIT, request, { upTo: isIncremental ? 9 : 8 }))
+      this.#coordinator.check(code === ErrorCode.GROUP_ID_NOT_FOUND ? ErrorCode.UNKNOWN_MEMBER_ID : code)
+    }
+    await this.#owner.withCurrentEpoch(() => this.#coordinator.ask(attempt))
     for (const each of offsets) this.setBase(each)
   }
 
@@ -139,7 +145,7 @@ export class Commits {
   async fetch(places: Place[]): Promise<ByKey<Position>> {
     if (places.length === 0) return new Map()
     const request = {
-      groupId: this.#member.groupId,
+      groupId: this.#owner.member.groupId,
       topics: byTopic(places).map(({ topic, partitions }) => ({
         name: topic,
         partitionIndexes: partitions.map(each => each.partition)

@@ -1,18 +1,19 @@
-// What a member owns from one join to the next: its partitions, their commits, and the heartbeats.
+// What a member owns from one join to the next: its partitions, their commits, and the heartbeats. A classic member
+// joins at each rebalance. With KIP-848, partitions come and go, and a member joins again only if it was removed.
 import type { TopicOffsets } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore, Latch, pauseMsAfter } from '../../../cluster/waiting.ts'
 import { pause } from '../../../pause.ts'
-import { type ByKey, flatten, keyOf } from '../../by-topic.ts'
+import { flatten, keyOf } from '../../by-topic.ts'
 import type { Failure } from '../../errors.ts'
-import { errorOf } from '../../errors.ts'
+import { errorOf, means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import type { RunSettings } from '../settings.ts'
-import { AssignedPartition } from './assigned-partition.ts'
+import type { AssignedPartition } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
 import { Heartbeats } from './heartbeats.ts'
-import { type Joined, requiresRejoin } from './membership.ts'
+import { requiresRejoin, type Session } from './membership.ts'
 import type { Positions } from './positions.ts'
 
 /** The start of a generation waits for this many attempts, about a second, for partitions without a leader. */
@@ -27,42 +28,91 @@ export interface GenerationOwner {
   readonly positions: Positions
   readonly isIdle: boolean
   onLocated(partition: AssignedPartition): void
+  onHeartbeat(): void
   /** Ends the member. */
   fail(error: Failure): void
 }
 
 export class Generation {
-  readonly joined: Joined
-  readonly member: MemberIdentity
-  readonly partitions: readonly AssignedPartition[]
-  readonly byKey: ByKey<AssignedPartition>
+  readonly session: Session
+  partitions: readonly AssignedPartition[] = []
+  readonly byKey = new Map<string, AssignedPartition>()
+  /** With KIP-848, a member that stops gives up each partition as soon as it can. */
+  isLeaving = false
   readonly commits: Commits
   readonly heartbeats: Heartbeats
   /** The error that requires the member to join again. */
   rejoinCause: Failure | undefined
   readonly #owner: GenerationOwner
   readonly #ending = new Latch()
-  #isLocating = false
+  /** Set while positions are being looked up. */
+  #locating: Latch | undefined
+  /** The error that says that the member's partitions may have another owner. */
+  #lossCause: Failure | undefined
   #isClosed = false
   /** True if the coordinator has removed the member during its session, as it does to reset the group's offsets. */
   #wasRemoved = false
   #autoCommitMs = Number.NEGATIVE_INFINITY
   #isCommitDeferred = false
 
-  constructor(owner: GenerationOwner, joined: Joined) {
-    const { settings, coordinator } = owner
-    const member = { groupId: settings.groupId, memberId: joined.memberId, groupGenerationId: joined.generationId }
+  constructor(owner: GenerationOwner, session: Session) {
     this.#owner = owner
-    this.joined = joined
-    this.member = member
-    this.partitions = joined.assignment.flatMap(({ topic, partitions }) =>
-      [...new Set(partitions)]
-        .sort((one, other) => one - other)
-        .map(partition => new AssignedPartition({ topic, partition }))
+    this.session = session
+    this.commits = new Commits(owner.settings, owner.coordinator, this)
+    this.heartbeats = new Heartbeats(owner, this)
+  }
+
+  get member(): MemberIdentity {
+    return this.session.member
+  }
+
+  get isLost(): boolean {
+    return this.#lossCause !== undefined || this.heartbeats.mayHaveExpired
+  }
+
+  /** False once the partition is given up. A classic member's requests are fenced by their generation instead. */
+  owns(partition: AssignedPartition): boolean {
+    return (
+      this.byKey.get(partition.key) === partition && !(this.heartbeats.isStopped && this.#owner.settings.isIncremental)
     )
-    this.byKey = new Map(this.partitions.map(each => [each.key, each]))
-    this.commits = new Commits(settings, coordinator, member, this.byKey)
-    this.heartbeats = new Heartbeats(owner, member, this.fail)
+  }
+
+  onHeartbeat(): void {
+    this.#owner.onHeartbeat()
+  }
+
+  add(partitions: readonly AssignedPartition[]): void {
+    for (const each of partitions) this.byKey.set(each.key, each)
+    this.partitions = [...this.byKey.values()]
+  }
+
+  /** Commits what has been handled, and tells the coordinator that the partitions are free. */
+  async remove(partitions: readonly AssignedPartition[]): Promise<void> {
+    const { positions } = this.#owner
+    await this.#commitLast(partitions)
+    await this.commits.inOrder(async () => {
+      for (const each of partitions) {
+        this.byKey.delete(each.key)
+        positions.forget(each)
+        if (each.buffer.isInUse) positions.noteOverdue(each, this.commits.baseOf(each))
+      }
+      this.partitions = [...this.byKey.values()]
+    })
+    this.heartbeats.sendNow().catch(ignore)
+  }
+
+  /** With KIP-848, a heartbeat can raise the epoch while a commit is on its way. */
+  readonly withCurrentEpoch = async (request: () => Promise<void>): Promise<void> => {
+    for (;;) {
+      const { groupGenerationId } = this.member
+      try {
+        return await request()
+      } catch (error) {
+        if (!this.#owner.settings.isIncremental || !requiresRejoin(error)) throw error
+        await this.heartbeats.sendNow()
+        if (this.member.groupGenerationId === groupGenerationId) throw error
+      }
+    }
   }
 
   /** Once true, no further record is given to a handler. */
@@ -80,6 +130,8 @@ export class Generation {
 
   readonly fail = (error: Failure): void => {
     this.#wasRemoved ||= error.type === 'UNKNOWN_MEMBER_ID' && !this.heartbeats.mayHaveExpired
+    const isReplaced = error.type === 'FENCED_INSTANCE_ID'
+    if (isReplaced || (means(error, 'rejoin') && error.type !== 'REBALANCE_IN_PROGRESS')) this.#lossCause ??= error
     if (requiresRejoin(error)) this.rejoinCause ??= error
     else if (!this.#isClosed) this.#owner.fail(error)
     this.end()
@@ -87,16 +139,17 @@ export class Generation {
 
   /** Finds the missing positions. If that takes long, it resolves earlier and continues in the background. */
   locate(): Promise<void> {
-    return new Promise(resolve => {
-      if (this.#isLocating) resolve()
-      else void this.#locateAll(resolve).catch(this.fail).then(resolve)
-    })
+    if (this.#locating !== undefined) return this.#locating.opened
+    const latch = new Latch()
+    const open = (): void => latch.open()
+    this.#locating = latch
+    void this.#locateAll(open).catch(this.fail).then(open)
+    return latch.opened
   }
 
   async #locateAll(onDelay: () => void): Promise<void> {
     const { positions, settings } = this.#owner
-    const missing = () => this.partitions.filter(each => each.needsPosition && !each.buffer.isInUse)
-    this.#isLocating = true
+    const missing = () => this.partitions.filter(each => each.needsPosition && !each.isRevoked && !each.buffer.isInUse)
     for (let failures = 0; !this.isEnding && missing().length > 0; ) {
       const partitions = missing()
       await this.commits.inOrder(() => positions.locate(partitions, this.commits))
@@ -107,7 +160,7 @@ export class Generation {
       await pause(pauseMsAfter(failures))
       if (!this.isEnding) await settings.cluster.refresh().catch(ignore)
     }
-    this.#isLocating = false
+    this.#locating = undefined
   }
 
   /** Handlers do not wait for this commit. Progress during it is merged into the next one. */
@@ -124,15 +177,15 @@ export class Generation {
 
   /** If this fails, the initial offsets stay, which can only repeat records. */
   withdrawIfDue(isStopped: boolean): void {
-    const { commits, partitions } = this
+    const { commits } = this
     const { initial } = this.#owner.positions
-    if (initial.isWithdrawalDue(partitions, isStopped))
-      commits.inOrder(() => initial.withdraw(partitions, commits)).catch(ignore)
+    if (initial.isWithdrawalDue(this.partitions, isStopped))
+      commits.inOrder(() => initial.withdraw(this.partitions, commits)).catch(ignore)
   }
 
   /** Called when a handler has returned. Its transaction may have made the application's first commit. */
   afterTask(partition: AssignedPartition): void {
-    const { commits, partitions } = this
+    const { commits } = this
     partition.hasManualCommit = false
     this.#isCommitDeferred = true
     if (partition.buffer.highWatermark - partition.position > BACKLOG_OFFSETS) this.commitDeferred()
@@ -141,7 +194,8 @@ export class Generation {
     if (start === undefined || start === commits.baseOf(partition) || this.#isClosed) return
     partition.uncommittedStart = undefined
     // A commit for a partition that another transaction is working on could replace the offset of that transaction.
-    const untouched = () => partitions.filter(each => each.position === each.uncommittedStart && !each.buffer.isInUse)
+    const untouched = () =>
+      this.partitions.filter(each => each.position === each.uncommittedStart && !each.buffer.isInUse)
     commits.inOrder(() => this.#owner.positions.initial.confirm(untouched(), commits)).catch(this.fail)
   }
 
@@ -149,46 +203,63 @@ export class Generation {
   async commit(given?: TopicOffsets[]): Promise<void> {
     const { commits } = this
     const ownedOf = (topics: TopicOffsets[]) => flatten(topics).flatMap(each => this.byKey.get(keyOf(each)) ?? [])
-    for (const each of ownedOf(given ?? [])) each.hasManualCommit = true
+    const named = ownedOf(given ?? [])
+    for (const each of named) each.hasManualCommit = true
     try {
       await commits.inOrder(async () => {
+        if (named.some(each => !this.owns(each))) throw errorOf(ErrorCode.REBALANCE_IN_PROGRESS)
         const topics = given ?? commits.uncommitted().topics
         await commits.commit(topics)
         for (const each of ownedOf(topics)) each.uncommittedStart = undefined
         if (topics.length > 0) await this.#owner.positions.initial.confirm(this.partitions, commits).catch(this.fail)
       })
     } catch (error) {
-      if (requiresRejoin(error)) this.fail(error as Failure)
+      this.noteRefusal(error)
       throw error
     }
   }
 
-  /** The `heartbeat()` of a handler. As in kafkajs, it rejects during a rebalance, which ends a long batch early. */
-  async checkMembership(): Promise<void> {
-    await this.heartbeats.sendIfDue()
-    if (this.rejoinCause !== undefined) throw this.rejoinCause
-    if (this.#isClosed) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+  /** For the errors of the application's commits. With KIP-848, only the coordinator ends a generation. */
+  noteRefusal(error: unknown): void {
+    if (requiresRejoin(error) && !this.#owner.settings.isIncremental) this.fail(error as Failure)
+  }
+
+  /** The `heartbeat()` of a handler. It rejects if the partition is lost. For `eachBatch` it also rejects during a
+   *  rebalance, as in kafkajs, which ends a long batch early. A single record is worth finishing. */
+  async checkMembership(partition: AssignedPartition): Promise<void> {
+    await this.heartbeats.sendIfDue().catch(error => {
+      if (!requiresRejoin(error)) throw error
+    })
+    if (this.#lossCause !== undefined) throw this.#lossCause
+    if (this.#isClosed || !this.owns(partition)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+    if (!this.#owner.settings.eachMessage && (partition.isRevoked || this.rejoinCause !== undefined))
+      throw this.rejoinCause ?? errorOf(ErrorCode.REBALANCE_IN_PROGRESS)
+  }
+
+  async #commitLast(partitions: readonly AssignedPartition[]): Promise<void> {
+    const { positions, settings } = this.#owner
+    const { commits } = this
+    if (!settings.autoCommit) return
+    // A seek that is not applied yet must reach the partition's next owner.
+    const sought = partitions.filter(each => each.seek !== undefined && !each.buffer.isInUse)
+    await commits.inOrder(() => positions.locate(sought, commits)).catch(ignore)
+    await commits.commitPositions().catch(error => {
+      const message = `The last offsets were not committed, so records may be delivered again: ${error.message}`
+      settings.logger.namespace('Consumer').warn(message, { groupId: settings.groupId })
+    })
   }
 
   /** Commits what has been handled. Handlers that are still running cannot add to that. */
   async close(isStopped: boolean): Promise<void> {
-    const { positions, settings } = this.#owner
+    const { positions } = this.#owner
     const { commits, heartbeats } = this
     const overdue = this.partitions.filter(each => heartbeats.mayHaveExpired || each.buffer.isInUse)
     this.#isClosed = true
-    // A seek that is not applied yet must reach the partition's next owner.
-    const sought = this.partitions.filter(each => each.seek !== undefined && !each.buffer.isInUse)
-    if (settings.autoCommit) {
-      await commits.inOrder(() => positions.locate(sought, commits)).catch(ignore)
-      await commits.commitPositions().catch(error => {
-        const message = `The last offsets were not committed, so records may be delivered again: ${error.message}`
-        settings.logger.namespace('Consumer').warn(message, { groupId: settings.groupId })
-      })
-    }
+    await this.#commitLast(this.partitions)
     this.withdrawIfDue(isStopped)
     await commits.idle()
     heartbeats.stop()
-    positions.afterGeneration(this.partitions, this.joined.sizes)
+    positions.afterGeneration(this.partitions, this.session.sizes)
     if (!this.#wasRemoved) for (const each of overdue) positions.noteOverdue(each, commits.baseOf(each))
   }
 }

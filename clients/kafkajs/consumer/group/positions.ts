@@ -2,8 +2,9 @@
 // Without a commit, kafkajs asks for the end again after every rebalance, and so skips what was written in between.
 // One object lasts from run() to stop(), through rebalances and restarts.
 import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
+import { ErrorCode } from '../../../../protocol/errors.ts'
 import { ignore } from '../../../cluster/waiting.ts'
-import { type ByKey, keyOf } from '../../by-topic.ts'
+import { keyOf } from '../../by-topic.ts'
 import { listOffsets } from '../../fetch/list-offsets.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
@@ -18,7 +19,8 @@ export class Positions {
   /** The partition counts when the consumer started. All records of a later partition are newer than the subscription. */
   #originalSizes: Map<string, number> | undefined
   /** The previous generation's positions in partitions without a commit. */
-  #remembered: ByKey<number> = new Map()
+  #remembered = new Map<string, number>()
+  readonly #topicIds = new Map<string, string | undefined>()
   /** Progress that could not be committed because a handler outlasted the generation. */
   readonly #overdue = new Map<string, { fromOffset: number; partition: AssignedPartition }>()
 
@@ -28,13 +30,20 @@ export class Positions {
     this.initial = new InitialOffsets(settings)
   }
 
-  beforeJoin(): void {
-    const sizes = this.#subscription.sizes()
-    this.#originalSizes ??= sizes
+  /** Called repeatedly. All records of a topic that is deleted and created again are newer than the subscription. */
+  noteTopics(): void {
+    this.#originalSizes ??= this.#subscription.sizes()
     for (const topic of this.#originalSizes.keys()) {
-      if (this.#settings.cluster.errorOfTopic(topic)?.type === 'UNKNOWN_TOPIC_OR_PARTITION')
-        this.#originalSizes.delete(topic)
+      const { errorCode, topicId } = this.#settings.cluster.topics.get(topic) ?? {}
+      const isReplaced = errorCode === ErrorCode.NONE && (this.#topicIds.get(topic) ?? topicId) !== topicId
+      if (errorCode === ErrorCode.NONE) this.#topicIds.set(topic, topicId)
+      if (isReplaced || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.#originalSizes.delete(topic)
     }
+  }
+
+  /** Another member may get further meanwhile. */
+  forget({ key }: AssignedPartition): void {
+    this.#remembered.delete(key)
   }
 
   afterGeneration(partitions: readonly AssignedPartition[], sizes: ReadonlyMap<string, number>): void {
@@ -82,6 +91,7 @@ export class Positions {
   async #start(partitions: AssignedPartition[], commits: Commits): Promise<void> {
     const existing = partitions.filter(each => this.#settings.cluster.leaderOf(each) !== undefined)
     const stored = await commits.fetch(existing)
+    this.noteTopics()
     const stable = existing.filter(each => stored.has(each.key))
     // The open transaction may be that of a killed predecessor, and would otherwise last until its timeout.
     if (stable.length < existing.length)
@@ -104,6 +114,7 @@ export class Positions {
       const { offset: storedOffset, leaderEpoch = -1 } = stored.get(each.key)!
       commits.setBase(each.at(offset))
       moveTo(each, offset)
+      if ((each.seek?.ifStartsAt ?? offset) !== offset) each.seek = undefined
       if (offset === storedOffset) each.buffer.epochs.note(leaderEpoch, offset - 1, offset)
     }
   }
@@ -124,6 +135,7 @@ export class Positions {
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
       if (each.buffer.chunks.length === 0) each.buffer.epochs.clear()
+      if (!this.#settings.autoCommit) each.uncommittedSeek = { offset, ifStartsAt: commits.baseOf(each) }
       if (each.seek === seeks.get(each)) each.seek = undefined
     }
   }

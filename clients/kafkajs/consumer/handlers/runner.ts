@@ -19,6 +19,8 @@ import { type HandlerFailure, Task, type TaskOwner } from './task.ts'
 
 /** A handler that resolves no offset gets the same batch again after this time. */
 const REDELIVERY_MS = 5
+/** The same for a handler whose commit the group has refused. */
+const REFUSED_MS = 250
 
 export interface Running {
   readonly task: Task
@@ -48,6 +50,7 @@ export class Runner implements TaskOwner {
   readonly running = new Map<string, Running>()
   isRunning = true
   yieldedMs = 0
+  progressAt: number | null = null
   readonly #fetcher: Fetcher
   readonly #positions: Positions
   readonly #deadLetters: DeadLetters
@@ -68,20 +71,21 @@ export class Runner implements TaskOwner {
     this.#deadLetters = new DeadLetters(settings)
   }
 
-  start(generation: Generation): void {
+  /** Must be called when partitions have become ready or revoked. */
+  follow(generation: Generation): void {
+    if (generation.isEnding) return
     this.#generation = generation
     for (const each of generation.partitions) this.update(each)
-    this.#fetcher.assign(generation.partitions.map(each => each.buffer))
+    this.#fetcher.assign(generation.partitions.filter(each => each.isReady && !each.isRevoked).map(each => each.buffer))
   }
 
-  /** Starts no further task, and waits for the running ones. */
-  async drain(): Promise<void> {
+  /** Starts no further task. */
+  stop(): void {
     this.#generation = undefined
     this.#fetcher.assign([])
     this.#ready.clear()
     for (const timer of this.#timers) clearTimeout(timer)
     this.#timers.clear()
-    await Promise.all(Array.from(this.running.values(), each => each.released.opened))
   }
 
   close(): Promise<void> {
@@ -93,6 +97,10 @@ export class Runner implements TaskOwner {
     const generation = this.#generation
     const partition = generation?.byKey.get(key)
     if (generation === undefined || partition === undefined || generation.isEnding) return
+    if (!partition.isReady || partition.isRevoked) {
+      this.#ready.delete(partition)
+      return
+    }
     const { buffer } = partition
     const isBusy = this.running.has(key)
     if (!isBusy && partition.position >= 0 && partition.seek === undefined) {
@@ -125,6 +133,7 @@ export class Runner implements TaskOwner {
     partition.buffer.isInUse = true
     this.#fetcher.wake(partition.buffer)
     await running.marker(() => this.#attempt(task)).catch(generation.fail)
+    task.stampProgress()
     partition.buffer.isInUse = false
     this.running.delete(partition.key)
     this.#markers.push(running.marker)
@@ -141,7 +150,9 @@ export class Runner implements TaskOwner {
     if (buffer.chunks.length === 0 && buffer.failure) throw buffer.failure
     const earlier = this.#attempts.get(key)
     if (earlier?.finalError) return await this.#writeDeadLetter(partition, earlier, earlier.finalError)
-    const failure = await task.run(earlier?.halved?.limit ?? Number.POSITIVE_INFINITY)
+    const { eachMessage, maxBatchRecords } = this.settings
+    const limit = earlier?.halved?.limit ?? (eachMessage ? undefined : maxBatchRecords)
+    const failure = await task.run(limit ?? Number.POSITIVE_INFINITY)
     if (task.hasCalledHandler) this.#positions.initial.noteHandler(partition, failure !== undefined)
     if (failure !== undefined) await this.#recover(task, failure)
     else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
@@ -152,7 +163,12 @@ export class Runner implements TaskOwner {
   async #recover(task: Task, { error, offsets }: HandlerFailure): Promise<void> {
     const { partition, generation } = task
     const { deadLetter } = this.settings
-    if (requiresRejoin(error)) throw error
+    // The partition's next owner tries the record again.
+    if (partition.isRevoked) return
+    if (requiresRejoin(error)) {
+      generation.noteRefusal(error)
+      return this.#backOff(task, REFUSED_MS)
+    }
     // The record is not at fault if the handler fails because the application is shutting down.
     if (deadLetter && (generation.isEnding || offsets.length === 0)) return
     const earlier = this.#attempts.get(partition.key)

@@ -1,7 +1,9 @@
 // Gives the next batch of one partition to `eachMessage` or `eachBatch`, and advances the partition's position.
 import type { Batch, EachBatchHandler, EachMessageHandler, KafkaMessage, Logger } from 'kafkajs'
+import { ErrorCode } from '../../../../protocol/errors.ts'
 import { afterIo } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
+import { errorOf } from '../../errors.ts'
 import { type Decoded, read } from '../../fetch/read.ts'
 import { PlainBatch } from '../../hooks/internals.ts'
 import { kafkajs } from '../../hooks/stock.ts'
@@ -25,6 +27,7 @@ export interface TaskOwner {
   readonly isRunning: boolean
   /** When a task last let the event loop run. */
   yieldedMs: number
+  progressAt: number | null
   setPaused(partition: AssignedPartition, isPaused: boolean): void
   update(partition: AssignedPartition): void
 }
@@ -35,6 +38,9 @@ export interface HandlerFailure {
   readonly offsets: number[]
 }
 
+/** The messages that a limit has left over, so that a large record batch is decoded only once. */
+const rests = new WeakMap<AssignedPartition, { position: number; seeks: number; decoded: Decoded }>()
+
 export class Task {
   readonly generation: Generation
   readonly partition: AssignedPartition
@@ -43,11 +49,13 @@ export class Task {
   #hasEnded = false
   #progressMs = performance.now()
   #notedPosition = -1
+  #stampedPosition: number
 
   constructor(owner: TaskOwner, generation: Generation, partition: AssignedPartition) {
     this.#owner = owner
     this.generation = generation
     this.partition = partition
+    this.#stampedPosition = partition.position
   }
 
   /** When the handler was last seen to advance the position or call `heartbeat()`. */
@@ -56,8 +64,17 @@ export class Task {
     return this.#progressMs
   }
 
+  /** Updates the time of the partition's last progress. Too slow for each message. */
+  stampProgress(): void {
+    if (this.partition.position === this.#stampedPosition) return
+    this.#stampedPosition = this.partition.position
+    this.partition.progressAt = Date.now()
+    this.#owner.progressAt = this.partition.progressAt
+  }
+
   get #mayContinue(): boolean {
-    return !this.generation.isEnding && !this.partition.isPaused && this.partition.seek === undefined
+    const { isPaused, seek, revokedMs } = this.partition
+    return !this.generation.isEnding && !isPaused && seek === undefined && revokedMs === undefined
   }
 
   /** The batch has at most `limit` messages. Rejects only for errors that are not the handler's. */
@@ -70,7 +87,12 @@ export class Task {
     if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
     // A commit of the starting position must not follow an offset that the handler commits in a transaction.
     if (partition.uncommittedStart === partition.position) await this.generation.commits.idle()
-    const decoded = await read(partition.buffer, partition.position, { maxBytes, maxMessages })
+    const rest = rests.get(partition)
+    rests.delete(partition)
+    const isRestNext = rest?.position === partition.position && rest.seeks === partition.seeks
+    const decoded = await (isRestNext
+      ? rest.decoded
+      : read(partition.buffer, partition.position, { maxBytes, maxMessages }))
     if (!this.#mayContinue) return undefined
     if (decoded.rawMessages.length === 0) {
       partition.position = decoded.endOffset
@@ -78,6 +100,9 @@ export class Task {
     }
     const batch = batchOf(partition, truncated(decoded, limit))
     const lastOffset = Number(batch.messages.at(-1)?.offset)
+    // A shorter rest is decoded again, together with the following records.
+    if (decoded.messages.length >= 2 * limit)
+      rests.set(partition, { position: lastOffset + 1, seeks: partition.seeks, decoded: restOf(decoded, limit) })
     const summary = summaryOf(batch)
     const startMs = Date.now()
     emitter.emit('consumer.start_batch_process', summary)
@@ -109,7 +134,7 @@ export class Task {
 
   readonly heartbeat = async (): Promise<void> => {
     this.#noteProgress()
-    if (!this.#hasEnded) await this.generation.checkMembership()
+    if (!this.#hasEnded) await this.generation.checkMembership(this.partition)
   }
 
   readonly #pause = (): (() => void) => {
@@ -168,6 +193,7 @@ export class Task {
         heartbeat: this.heartbeat,
         pause: this.#pause,
         commitOffsetsIfNecessary: async offsets => {
+          if (!generation.owns(partition)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
           if (offsets || generation.commits.isDue) await generation.commit(offsets?.topics)
         },
         uncommittedOffsets: () => generation.commits.uncommitted(),
@@ -203,6 +229,15 @@ function truncated(decoded: Decoded, limit: number): Decoded {
   if (decoded.messages.length <= limit) return decoded
   const messages = decoded.messages.slice(0, limit)
   return { ...decoded, messagesWithinOffset: [...messages], messages }
+}
+
+function restOf(decoded: Decoded, limit: number): Decoded {
+  const { messages, messagesWithinOffset: within } = decoded
+  return {
+    ...decoded,
+    messages: messages.slice(limit),
+    messagesWithinOffset: within.slice(within.indexOf(messages[limit]!))
+  }
 }
 
 /** The payload of the batch events. */

@@ -14,13 +14,15 @@ export interface Wait {
 }
 
 /** Returns an error if a handler has exceeded `handlerTimeout`. */
-export function checkHandlers({ running, settings, logger }: Runner, wait: Wait | undefined): Failure | undefined {
+export function checkHandlers({ running, settings, logger }: Runner, ofAll: Wait | undefined): Failure | undefined {
   const { groupId, handlerTimeout, sessionTimeout, rebalanceTimeout, heartbeatInterval } = settings
   const nowMs = performance.now()
   let timeout: Failure | undefined
   for (const each of running.values()) {
     const { progressMs } = each.task
-    const { topic, partition, position } = each.task.partition
+    const { topic, partition, position, revokedMs } = each.task.partition
+    const wait: Wait | undefined = revokedMs === undefined ? ofAll : { sinceMs: revokedMs, reason: 'rebalance' }
+    each.task.stampProgress()
     const silentMs = Math.round(nowMs - progressMs)
     const handler = `The handler for offset ${position} of topic ${topic}, partition ${partition}`
     const details = { groupId, topic, partition, offset: String(position) }

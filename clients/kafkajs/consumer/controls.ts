@@ -1,12 +1,21 @@
-// Which partitions the application has paused.
+// The pauses and seeks that the application has asked for. They last from run() to stop(), through restarts.
 import type { TopicPartitions } from 'kafkajs'
 import type { Place } from '../by-topic.ts'
+import type { AssignedPartition, Seek } from './group/assigned-partition.ts'
 
-export class Pauses {
+export class Controls {
+  /** Seeks wait here until their partition is assigned. */
+  readonly seeks = new Map<string, Seek>()
   /** A topic can be paused as a whole, including later partitions, while single ones are resumed. */
   readonly #topics = new Map<string, { isPaused: boolean; partitions: Map<number, boolean> }>()
 
-  set(selections: readonly { topic: string; partitions?: number[] }[], isPaused: boolean): void {
+  applyTo(partition: AssignedPartition): void {
+    partition.isPaused = this.isPaused(partition)
+    partition.seek = this.seeks.get(partition.key)
+    if (this.seeks.delete(partition.key)) partition.seeks++
+  }
+
+  setPaused(selections: readonly { topic: string; partitions?: number[] }[], isPaused: boolean): void {
     for (const { topic, partitions } of selections) {
       if (partitions === undefined || !this.#topics.has(topic))
         this.#topics.set(topic, { isPaused: isPaused && partitions === undefined, partitions: new Map() })
@@ -14,16 +23,16 @@ export class Pauses {
     }
   }
 
-  has({ topic, partition }: Place): boolean {
+  isPaused({ topic, partition }: Place): boolean {
     const state = this.#topics.get(topic)
     return state?.partitions.get(partition) ?? state?.isPaused ?? false
   }
 
-  among(assignment: readonly TopicPartitions[]): TopicPartitions[] {
+  pausedAmong(assignment: readonly TopicPartitions[]): TopicPartitions[] {
     return assignment
       .map(({ topic, partitions }) => ({
         topic,
-        partitions: partitions.filter(partition => this.has({ topic, partition }))
+        partitions: partitions.filter(partition => this.isPaused({ topic, partition }))
       }))
       .filter(each => each.partitions.length > 0)
   }

@@ -1,0 +1,68 @@
+// The default assigners of a classic group, under the names that kafkajs, librdkafka and Kafka's Java client offer.
+import type { Assigner, GroupMember, TopicPartitions } from 'kafkajs'
+import {
+  decodeSubscription,
+  encodeAssignment,
+  encodeSubscription
+} from '../../../../protocol/cluster/consumer-protocol.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
+import type { Cluster } from '../../cluster.ts'
+import type { Patience } from '../../patience.ts'
+import { assignRanges, assignSticky, type Subscriber } from './assignment.ts'
+
+const STRATEGIES = { RoundRobinAssigner: assignSticky, roundrobin: assignSticky, range: assignRanges }
+
+export interface Previous {
+  readonly generationId: number
+  readonly assignment: readonly TopicPartitions[]
+}
+
+type Member = GroupMember & { readonly groupInstanceId?: string | null }
+
+export function defaultAssigners(cluster: Cluster, patience: Patience, previous: () => Previous): Assigner[] {
+  return Object.entries(STRATEGIES).map(([name, strategy]) => ({
+    name,
+    version: 0,
+    protocol: ({ topics }) => ({ name, metadata: encodeSubscription(0, { topics, userData: userDataOf(previous()) }) }),
+    async assign({ members, topics: own }) {
+      const idOf = (member: Member): string => member.groupInstanceId ?? member.memberId
+      const sorted = members.toSorted((one, other) => (idOf(one) < idOf(other) ? -1 : 1))
+      const subscribers = sorted.map(each => subscriberOf(each, own))
+      const topics = [...new Set(subscribers.flatMap(each => [...each.topics]))]
+      const others = topics.filter(each => !own.includes(each))
+      if (others.length > 0) await patience.repeat(() => cluster.load(others))
+      const owners = strategy(subscribers, new Map(topics.map(each => [each, cluster.partitionCount(each)])))
+      return sorted.map(({ memberId }, index) => {
+        const assignedPartitions = Array.from(owners, ([topic, list]) => ({
+          topic,
+          partitions: list.flatMap((owner, partition) => (owner === subscribers[index] ? partition : []))
+        })).filter(each => each.partitions.length > 0)
+        return { memberId, memberAssignment: encodeAssignment(0, { assignedPartitions, userData: Buffer.alloc(0) }) }
+      })
+    }
+  }))
+}
+
+/** The field `ownedPartitions` would tell a coordinator of KIP-848 that the member still has them. The generation makes
+ *  each join differ from the last, so that a follower which has found new partitions starts a rebalance. */
+function userDataOf({ generationId, assignment }: Previous): Buffer {
+  return encodeSubscription(2, { ownedPartitions: assignment, generationId })
+}
+
+/** A custom assigner of the same name may have any format. As in kafkajs, its member gets the leader's topics. */
+function subscriberOf({ memberMetadata }: Member, leaderTopics: string[]): Subscriber {
+  const subscription = subscriptionIn(memberMetadata)
+  const owned = subscriptionIn(subscription?.userData)?.ownedPartitions ?? []
+  return {
+    topics: new Set(subscription?.topics ?? leaderTopics),
+    previous: new Map(owned.map(each => [each.topic, each.partitions.sort((one, other) => one - other)]))
+  }
+}
+
+function subscriptionIn(bytes: Buffer | null | undefined) {
+  try {
+    return bytes?.length ? decodeSubscription(bytes).subscription : null
+  } catch (error) {
+    return ignoreFailure(error)
+  }
+}

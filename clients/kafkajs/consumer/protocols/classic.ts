@@ -1,0 +1,207 @@
+// Joins and leaves a classic consumer group, in which every rebalance stops all members. Other clients can be members too.
+import type { Assigner, GroupMember, GroupMemberAssignment, Logger } from 'kafkajs'
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
+import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
+import { joinGroup } from '../../../../protocol/messages/join-group.ts'
+import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
+import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
+import { ignore } from '../../../cluster/waiting.ts'
+import type { Failure } from '../../errors.ts'
+import { kafkajs } from '../../hooks/stock.ts'
+import type { Patience } from '../../patience.ts'
+import { type Membership, requiresRejoin, type Session } from '../group/membership.ts'
+import type { Subscription } from '../group/subscription.ts'
+import type { Settings } from '../settings.ts'
+import { defaultAssigners, type Previous } from './assigners.ts'
+
+interface JoinResponse {
+  readonly generationId: number
+  readonly leaderId: string
+  readonly memberId: string
+  readonly groupProtocol: string
+  readonly members: GroupMember[]
+  /** A static leader that restarts keeps the group's assignment (KIP-814). */
+  readonly skipAssignment: boolean
+}
+
+/** How much later than `rebalanceTimeout` the response to a join may arrive. */
+const JOIN_MARGIN_MS = 5000
+const NOTHING: Previous = { generationId: -1, assignment: [] }
+/** The first version of JoinGroup with `groupInstanceId`. */
+const STATIC_FROM = 5
+
+const assignedIn = (bytes: Buffer) => kafkajs.AssignerProtocol.MemberAssignment.decode(bytes)?.assignment ?? {}
+
+export class ClassicMembership implements Membership {
+  readonly #settings: Settings
+  readonly #coordinator: Coordinator
+  readonly #subscription: Subscription
+  readonly #logger: Logger
+  readonly #assigners: Assigner[]
+  #memberId = ''
+  #previous = NOTHING
+
+  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, patience: Patience) {
+    const defaults = defaultAssigners(settings.cluster, patience, () => this.#previous)
+    const isFree = ({ name }: Assigner): boolean => !settings.assigners.some(each => each?.name === name)
+    this.#assigners = settings.assigners.flatMap(each => each ?? defaults.filter(isFree))
+    this.#settings = settings
+    this.#coordinator = coordinator
+    this.#subscription = subscription
+    this.#logger = settings.logger.namespace('ConsumerGroup')
+  }
+
+  async join(): Promise<Session | undefined> {
+    try {
+      await this.#subscription.search()
+      const isReturning = this.#settings.groupInstanceId !== null && this.#previous === NOTHING
+      const session = await this.#sync(await this.#join())
+      return isReturning && (await this.#isOutdated(session.member.memberId)) ? undefined : session
+    } catch (error) {
+      if (!requiresRejoin(error)) throw error
+      if ((error as Failure).type === 'UNKNOWN_MEMBER_ID') {
+        this.#memberId = ''
+        this.#previous = NOTHING
+      }
+      return undefined
+    }
+  }
+
+  /** A static member gets its partitions back without a rebalance, even if a deploy has changed its topics. */
+  async #isOutdated(memberId: string): Promise<boolean> {
+    const { members } = await this.#coordinator.ask(async connection => {
+      const { groups } = await connection.send(describeGroups, { groups: [this.#settings.groupId] }, { upTo: 5 })
+      this.#coordinator.check(groups[0]!.errorCode)
+      return groups[0]!
+    })
+    const assigned = members.map(each => ({
+      isOwn: each.memberId === memberId,
+      topics: assignedIn(each.memberAssignment)
+    }))
+    const countOf = (topic: string) => assigned.reduce((sum, each) => sum + (each.topics[topic]?.length ?? 0), 0)
+    const own = Object.keys(assigned.find(each => each.isOwn)?.topics ?? {})
+    if (own.some(each => !this.#subscription.topics.has(each))) return true
+    return [...this.#subscription.sizes()].some(([topic, size]) => countOf(topic) < size)
+  }
+
+  async leave(keepsPartitions: boolean): Promise<void> {
+    const memberId = this.#memberId
+    if (memberId === '' || keepsPartitions) return
+    const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] }
+    await this.#coordinator
+      .ask(async connection =>
+        this.#coordinator.check((await connection.send(leaveGroup, request, { upTo: 4 })).errorCode)
+      )
+      .catch(ignore)
+  }
+
+  async #join(): Promise<JoinResponse> {
+    const {
+      cluster,
+      groupId,
+      sessionTimeout: sessionTimeoutMs,
+      rebalanceTimeout: rebalanceTimeoutMs,
+      groupInstanceId
+    } = this.#settings
+    const protocols = this.#assigners.map(each => each.protocol({ topics: [...this.#subscription.topics.keys()] }))
+    const request = {
+      groupId,
+      groupInstanceId,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      protocolType: 'consumer',
+      protocols
+    }
+    const timeoutMs = Math.max(
+      cluster.transport.requestTimeoutMs,
+      (rebalanceTimeoutMs || sessionTimeoutMs) + JOIN_MARGIN_MS
+    )
+    const versions = groupInstanceId === null ? { upTo: 6 } : { from: STATIC_FROM }
+    const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#coordinator.ask(
+      async connection => {
+        const send = () =>
+          connection.send(joinGroup, { ...request, memberId: this.#memberId }, { ...versions, timeoutMs })
+        let response = await send()
+        if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
+          // A retry keeps this id. Otherwise the group waits for a member that does not exist.
+          this.#memberId = response.memberId
+          response = await send()
+        }
+        this.#coordinator.check(response.errorCode)
+        return response
+      }
+    )
+    this.#memberId = memberId
+    return {
+      generationId,
+      leaderId: leader,
+      skipAssignment,
+      memberId,
+      groupProtocol: protocolName!,
+      members: members.map(({ metadata, ...ids }) => ({ ...ids, memberMetadata: metadata }))
+    }
+  }
+
+  async #sync(response: JoinResponse): Promise<Session> {
+    const { cluster, groupId, groupInstanceId } = this.#settings
+    const { generationId, memberId, leaderId, groupProtocol, skipAssignment } = response
+    const identity = { groupId, generationId, memberId, groupInstanceId }
+    await cluster.refresh().catch(ignore)
+    const sizes = this.#subscription.sizes()
+    const groupAssignment = memberId === leaderId && !skipAssignment ? await this.#assign(response) : []
+    const assignments = groupAssignment.map(each => ({ memberId: each.memberId, assignment: each.memberAssignment }))
+    const memberAssignment = await this.#coordinator.ask(async connection => {
+      const synced = await connection.send(syncGroup, { ...identity, assignments }, { upTo: 4 })
+      this.#coordinator.check(synced.errorCode)
+      return synced.assignment
+    })
+    const assigned = assignedIn(memberAssignment)
+    const topics = this.#subscribedOf(Object.keys(assigned), response)
+    const assignment = topics.map(topic => ({ topic, partitions: assigned[topic]! }))
+    this.#previous = { generationId, assignment }
+    return {
+      member: { groupId, memberId, groupGenerationId: generationId },
+      leaderId,
+      groupProtocol,
+      assignment,
+      sizes,
+      timing: this.#settings,
+      heartbeat: async (connection, { maxWaitMs }) => {
+        const timeoutMs = maxWaitMs + cluster.transport.requestTimeoutMs
+        const { errorCode, metadataVersion } = await connection.send(
+          heartbeat,
+          { ...identity, maxWaitMs },
+          { timeoutMs }
+        )
+        this.#coordinator.check(errorCode)
+        return metadataVersion
+      }
+    }
+  }
+
+  #assign({ groupProtocol, members }: JoinResponse): Promise<GroupMemberAssignment[]> {
+    const assigner = this.#assigners.find(each => each.name === groupProtocol)
+    if (assigner === undefined)
+      throw new kafkajs.KafkaJSNonRetriableError(
+        `The group uses the assigner ${groupProtocol}, which this member lacks`
+      )
+    return assigner.assign({ members, topics: [...this.#subscription.topics.keys()] })
+  }
+
+  /** A leader with stock kafkajs distributes its own topics, whatever the others have subscribed to. */
+  #subscribedOf(assignedTopics: string[], { generationId, memberId }: JoinResponse): string[] {
+    const { groupId, emitter } = this.#settings
+    const { topics } = this.#subscription
+    this.#subscription.follow(assignedTopics)
+    const topicsNotSubscribed = assignedTopics.filter(each => !topics.has(each))
+    if (topicsNotSubscribed.length > 0) {
+      const topicsSubscribed = [...topics.keys()]
+      const payload = { groupId, generationId, memberId, assignedTopics, topicsSubscribed, topicsNotSubscribed }
+      emitter.emit('consumer.received_unsubscribed_topics', payload)
+      this.#logger.warn('Consumer group received unsubscribed topics', payload)
+    }
+    return assignedTopics.filter(each => topics.has(each))
+  }
+}
