@@ -4,6 +4,7 @@ import { LATEST, READ_COMMITTED } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import type { Uuid } from '../../../../protocol/types.ts'
 import { withBigint } from '../../../cluster/bigints.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
@@ -15,6 +16,9 @@ import type { MemberIdentity } from '../../siblings.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 
+/** The newest versions of OffsetCommit with topic names, and with topic ids. */
+const BY_NAME = 9
+const BY_ID = 10
 const COMMIT = withBigint(offsetCommit, 'committedOffset')
 const FETCH = withBigint(offsetFetch, 'committedOffset')
 
@@ -100,11 +104,7 @@ export class Commits {
   commitPositions(): Promise<void> {
     this.#queued ??= this.inOrder(() => {
       this.#queued = undefined
-      const isCurrent = ({ topic, topicId }: AssignedPartition): boolean =>
-        topicId === undefined || topicId === this.#settings.cluster.topics.get(topic)?.topicId
-      const { topics } = this.uncommitted(
-        this.#owner.partitions.filter(each => !each.hasManualCommit && !each.seek && isCurrent(each))
-      )
+      const { topics } = this.uncommitted(this.#owner.partitions.filter(each => !each.hasManualCommit && !each.seek))
       // A topic that is deleted in the meantime would fail every retry.
       return this.commit(topics, topic => this.#settings.cluster.partitionsOf(topic).length > 0)
     })
@@ -132,13 +132,31 @@ export class Commits {
     const { groupInstanceId, isIncremental } = this.#settings
     const attempt = async (connection: Connection): Promise<void> => {
       const { groupId, memberId, groupGenerationId: generationIdOrMemberEpoch } = this.#owner.member
-      const topics = committedTopics(offsets.filter(each => isWanted(each.topic)))
+      const topics = committedTopics(offsets.filter(each => isWanted(each.topic) && !this.#isDeleted(each.topic))).map(
+        each => ({ ...each, topicId: this.#topicIdOf(each.name) })
+      )
+      const upTo = isIncremental && topics.every(each => each.topicId !== undefined) ? BY_ID : BY_NAME
       const request = { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, topics }
-      const code = codeOfCommit(await connection.send(COMMIT, request, { upTo: isIncremental ? 9 : 8 }))
+      const code = codeOfCommit(await connection.send(COMMIT, request, { upTo }))
+      if (code === ErrorCode.UNKNOWN_TOPIC_ID) await this.#settings.cluster.refresh()
       this.#coordinator.check(code === ErrorCode.GROUP_ID_NOT_FOUND ? ErrorCode.UNKNOWN_MEMBER_ID : code)
     }
     await this.#owner.withCurrentEpoch(() => this.#coordinator.ask(attempt))
     for (const each of offsets) this.setBase(each)
+  }
+
+  #topicIdOf(topic: string): Uuid | undefined {
+    return this.#owner.partitions.find(each => each.topic === topic)?.topicId as Uuid | undefined
+  }
+
+  /** The positions in a deleted topic must not be committed for a new one of the same name. */
+  #isDeleted(topic: string): boolean {
+    const assignedId = this.#topicIdOf(topic)
+    const { errorCode, topicId } = this.#settings.cluster.topics.get(topic) ?? {}
+    if (assignedId === undefined) return false
+    return (
+      errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || (errorCode === ErrorCode.NONE && topicId !== assignedId)
+    )
   }
 
   /** The result omits the partitions for which an open transaction has an offset (KIP-447). */

@@ -1,5 +1,5 @@
 import type { Coordinator } from '../../../cluster/coordinator.ts'
-import { afterIo, ignore } from '../../../cluster/waiting.ts'
+import { afterIo, afterRunning, ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import type { Settings } from '../settings.ts'
 import type { Report, Session } from './membership.ts'
