@@ -1,10 +1,10 @@
 // The types that applications see.
 import type * as stock from 'kafkajs'
-import type { ConsumerOptions, ProducerOptions } from './options.ts'
+import type { ConsumerOptions, ConsumerStatus, HandlerOptions, ProducerOptions } from './options.ts'
 import type { Replay, ReplayBatch, ReplayMessage, ReplayOptions } from './replay-types.ts'
 
 export * from 'kafkajs'
-export type { ConsumerOptions, DeadLetterOptions, ProducerOptions } from './options.ts'
+export type * from './options.ts'
 export type * from './replay-types.ts'
 
 export interface ProducerConfig extends stock.ProducerConfig, ProducerOptions {}
@@ -36,10 +36,17 @@ export interface AdminExtensions {
 
 export interface ExtendedAdmin extends stock.Admin, AdminExtensions {}
 
+export interface ExtendedConsumer extends stock.Consumer {
+  run(config?: stock.ConsumerRunConfig & HandlerOptions): Promise<void>
+  /** Sends no request. */
+  status(): ConsumerStatus
+}
+
 /** This client or a stock one. */
 export interface Kafka extends stock.Kafka {
   producer(config?: ProducerConfig): stock.Producer
-  consumer(config: ConsumerConfig): stock.Consumer
+  /** A stock consumer or a fake lacks `status`. Write `kafka.consumer(config) as ExtendedConsumer` to require it. */
+  consumer(config: ConsumerConfig): stock.Consumer & Partial<Pick<ExtendedConsumer, 'status'>>
   /** A stock admin or a fake lacks the extensions. Write `kafka.admin() as ExtendedAdmin` to call them. */
   admin(config?: stock.AdminConfig): stock.Admin & Partial<AdminExtensions>
   /** A stock client lacks this method. Use the type `KafkaWithReplay` to require it. */

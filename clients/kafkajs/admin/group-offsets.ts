@@ -124,7 +124,7 @@ async function storeUnlessRunning(
       return undefined
     } catch (error) {
       if (!means(error as Failure, 'rejoin')) throw error
-      // DescribeGroups reports a group of the consumer protocol (KIP-848) as Dead, even with members.
+      // A streams group is described as Dead, even with members.
       if (isRepeated) return 'Unknown'
     }
   }

@@ -44,6 +44,7 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
       assert.equal(await terminal.run('moldau consume payments-failed --exit'), 'not json\n')
     }
   },
+  'docs/building/deploy.md': INSTALLED,
   'docs/building/replay.md': { prepare: withBilling, after: replayOtherTopics },
   'docs/building/queues.md': INSTALLED,
   'docs/building/schemas.md': {
