@@ -30,6 +30,7 @@ import {
 import { checkHeartbeat } from './classic/sync.ts'
 import { classicHeartbeat, classicJoin, classicSync } from './consumer/classic-members.ts'
 import { ConsumerGroup } from './consumer/group.ts'
+import { type ConsumerRequest, isSettled } from './consumer/heartbeat.ts'
 import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
 import type { DeletedTopic, DeletedTopicId, DeleteRequest, FetchedTopic, TopicCodes } from './offsets.ts'
 import { GroupShard } from './shard.ts'
@@ -165,6 +166,13 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       errorCode: group ? checkHeartbeat(group, request) : ErrorCode.NONE,
       sessionTimeoutMs: group?.members.get(request.memberId)?.sessionTimeoutMs
     }
+  }
+
+  /** True if this heartbeat of KIP-848, which was handled, would tell the member nothing new if it were repeated. */
+  isSettled(request: ConsumerRequest): boolean {
+    const shard = this.#shardOf(request.groupId)
+    const group = typeof shard === 'number' ? undefined : shard.assigned.all.get(request.groupId)
+    return group instanceof ConsumerGroup && isSettled(group, request)
   }
 
   leaveGroup(groupId: string, members: readonly LeavingMember[]): LeaveResponse | Promise<LeaveResponse> {

@@ -1,7 +1,8 @@
-// What a shard does for classic groups with members of kafkajs, so that they skip no record and rebalance only when
+// What a shard does for groups with members of kafkajs, so that they skip no record and rebalance only when
 // their partitions change.
 import type { Uuid } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
+import type { AssignedGroup } from './assigned/group.ts'
 import { AddedPartitions, isAssignmentCurrent, partitionsAddedSince } from './classic/added-partitions.ts'
 import { type ClassicGroup, isLeader, type Now } from './classic/group.ts'
 import type { LiveGroups } from './classic/live-groups.ts'
@@ -15,6 +16,7 @@ export interface KafkajsGroupsOwner {
   readonly state: GroupsState
   readonly topics: Topics
   live(): LiveGroups
+  assigned(): ReadonlyMap<string, AssignedGroup>
   now(): Now
   readonly stalePositions: StalePositions
   /** Does nothing if there is no memory for the records. */
@@ -49,6 +51,8 @@ export class KafkajsGroups {
   memberDisconnected(groupId: string, memberId: string): void {
     const group = this.#owner.live().get(groupId)
     if (group) this.#owner.live().run(group, { kind: 'disconnected', memberId })
+    const assigned = this.#owner.assigned().get(groupId)
+    if (assigned?.members.get(memberId)) assigned.disconnected.set(memberId, this.#owner.now().monotonicMs)
   }
 
   /** Called before a generation is stored. All records of an added partition are newer than the subscription. */
@@ -75,6 +79,7 @@ export class KafkajsGroups {
     for (const { groupId, members } of live().all.values()) {
       if (members.size === 0 && state.offsets.get(groupId)?.has(topic)) this.#store(groupId, starts)
     }
+    for (const groupId of this.#consumerGroupsWith(topic)) this.#store(groupId, starts)
   }
 
   /** Called when a new topic has got the name of a soft-deleted one. All its records are newer than the subscription.
@@ -88,6 +93,13 @@ export class KafkajsGroups {
       if (this.#added.has(group)) stalePositions.removeReaders(groupId, topic)
       this.#store(groupId, starts)
     }
+    for (const groupId of this.#consumerGroupsWith(keptName(deletedId))) this.#store(groupId, starts)
+  }
+
+  /** The stopped groups of KIP-848 that have offsets under this name. Running members find new partitions themselves. */
+  #consumerGroupsWith(topic: string): string[] {
+    const stopped = [...this.#owner.assigned().values()].filter(each => each.type === 'consumer' && each.size === 0)
+    return stopped.map(each => each.groupId).filter(each => this.#owner.state.offsets.get(each)?.has(topic))
   }
 
   /** Whether a transaction has an offset for the partition that OffsetFetch does not show yet. */

@@ -107,6 +107,7 @@ export class GroupShard extends Shard<GroupChange> {
       state,
       topics: parts.surroundings.topics,
       live: () => this.#live,
+      assigned: () => this.assigned.all,
       stalePositions: this.stalePositions,
       now: () => this.#now(),
       append: (groupId, records) => {
@@ -154,7 +155,8 @@ export class GroupShard extends Shard<GroupChange> {
     if (refused !== ErrorCode.NONE) return refuse(refused)
     this.watch.committing(assigned ?? group, request)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
-    if (isFromOutside(request)) return this.write(() => decision)
+    // Only a classic group forgets its starts with its members.
+    if (isFromOutside(request) || assigned) return this.write(() => decision)
     return this.write(() => ({
       ...decision,
       records: decision.records.map(each => withdrawalAsStart(this.#state, each))

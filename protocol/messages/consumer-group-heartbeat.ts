@@ -45,6 +45,8 @@ export const consumerGroupHeartbeat = api({
     })
       .orNull()
       .default(null),
-    metadataVersion: i64.tag(1000, 0).default(-1)
+    metadataVersion: i64.tag(1000, 0).default(-1),
+    /** moldau's own, for `moldau/kafkajs`, which stops its handlers when the session may have ended. */
+    sessionTimeoutMs: i32.tag(1001, 0)
   }
 })

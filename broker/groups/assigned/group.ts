@@ -70,6 +70,8 @@ export abstract class AssignedGroup {
    * members.
    */
   readonly sessions = new Map<string, number>()
+  /** When the connections of members of `moldau/kafkajs` ended, for those that have not been heard from since. */
+  readonly disconnected = new Map<string, number>()
   readonly duties = new Map<string, Duty>()
   /** No session and no rebalance timeout (`duties`) expires before this time. */
   checkAtMs = Infinity

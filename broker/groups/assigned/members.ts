@@ -63,8 +63,9 @@ function join(group: AssignedGroup, context: Context, memberId: string, instance
   if (holder === undefined) checkRoom(group, context, memberId)
   else if (holder !== memberId) {
     // The instance id can be taken over if its holder has left, or if the holder uses the classic protocol. Classic
-    // static members shut down without sending a leave request.
-    if (group.currents.get(holder)?.memberEpoch !== AWAY_EPOCH && group.classicSessionMs(holder) === null) {
+    // static members shut down without sending a leave request, and so does a process that is killed.
+    const hasLeft = group.currents.get(holder)?.memberEpoch === AWAY_EPOCH || group.disconnected.has(holder)
+    if (!hasLeft && group.classicSessionMs(holder) === null) {
       const message = `the instance id ${instanceId} belongs to member ${holder}, which has not left`
       throw new Refusal(ErrorCode.UNRELEASED_INSTANCE_ID, message)
     }
@@ -171,6 +172,7 @@ export function nameOf(group: AssignedGroup, memberId: string): string {
 }
 
 function eraseMember(group: AssignedGroup, memberId: string): void {
+  group.disconnected.delete(memberId)
   group.currents.delete(memberId)
   group.targets.delete(memberId)
   group.members.delete(memberId)

@@ -27,6 +27,7 @@ const NEGLECTED: Readonly<Record<Duty['what'], string>> = {
 export function renewSession(group: AssignedGroup, context: Context, memberId: string): void {
   const atMs = context.now.monotonicMs + sessionMs(group, context, memberId)
   group.sessions.set(memberId, atMs)
+  group.disconnected.delete(memberId)
   group.checkAtMs = Math.min(group.checkAtMs, atMs)
   if (group.classicSessionMs(memberId) !== null) return
   const current = group.currents.get(memberId)
@@ -68,6 +69,7 @@ export function expireMembers(group: AssignedGroup, context: Context): void {
   }
   for (const [memberId, atMs] of group.sessions) {
     if (!group.members.get(memberId)) group.sessions.delete(memberId)
+    else if (group.disconnected.has(memberId)) check(memberId, atMs, () => 'its connection has ended')
     else check(memberId, atMs, () => `no heartbeat for ${sessionMs(group, context, memberId) / 1000} s`)
   }
   removeMembers(group, context, late)

@@ -42,7 +42,7 @@ export const REQUIRES_MEMBER_ID_SINCE = 4
 const SKIPS_ASSIGNMENT_SINCE = 9
 
 /** A live member of kafkajs connects again for its next heartbeat, by default within 5 s. */
-const RECONNECT_MS = 6000
+export const RECONNECT_MS = 6000
 
 export function onJoin(context: StepContext, input: Join): void {
   const { group } = context

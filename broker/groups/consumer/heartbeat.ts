@@ -3,18 +3,19 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Context, invalid, Refusal } from '../assigned/context.ts'
-import { JOIN_EPOCH } from '../assigned/group.ts'
+import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
 import { admit, heartbeatRefusal, leave } from '../assigned/members.ts'
 import { ownsOnly } from '../assigned/ownership.ts'
 import { heartbeatIntervalMs, renewSession } from '../assigned/sessions.ts'
 import { sortedNames } from '../assigned/subscriptions.ts'
 import { isSame } from '../assigned/table.ts'
+import { RECONNECT_MS } from '../classic/join.ts'
 import type { Client } from '../classic/step-context.ts'
 import { reconcile, updateMember, updateTarget } from './reconcile.ts'
 import { type Resolver, resolveIfDue } from './regexes.ts'
 import type { ConsumerState, Member } from './state.ts'
 
-export type ConsumerRequest = RequestOf<typeof consumerGroupHeartbeat>
+export type ConsumerRequest = Omit<RequestOf<typeof consumerGroupHeartbeat>, 'maxWaitMs'>
 export type ConsumerResponse = ResponseDraft<typeof consumerGroupHeartbeat>
 
 /** Validates the heartbeat as far as is possible without looking at the group. */
@@ -45,14 +46,34 @@ export function consumerHeartbeat(
   const hasNewSubscription = updateMember(group, context, memberId, member)
   const isResolving = resolveIfDue(group, context, memberId, resolve)
   updateTarget(group, context)
-  const { memberEpoch, assignedPartitions } = reconcile(group, context, request, hasNewSubscription)
+  const { memberEpoch, assignedPartitions } = reconcile(group, context, request, hasNewSubscription, client.isKafkajs)
   renewSession(group, context, memberId)
+  if (request.memberEpoch === JOIN_EPOCH) expirePredecessors(group, client)
   const needsAssignment = isComplete(request) || !isSame(before, assignedPartitions)
   return {
     memberId,
     memberEpoch,
     heartbeatIntervalMs: heartbeatIntervalMs(group, context, memberId, isResolving),
-    assignment: needsAssignment ? { topicPartitions: assignedPartitions } : null
+    assignment: needsAssignment ? { topicPartitions: assignedPartitions } : null,
+    ...(client.isKafkajs && { sessionTimeoutMs: context.config.get('consumer.session.timeout.ms') })
+  }
+}
+
+/** True if the same heartbeat would tell the member nothing new. */
+export function isSettled(group: ConsumerState, { memberId, memberEpoch, topicPartitions }: ConsumerRequest): boolean {
+  const current = group.currents.get(memberId)
+  if (current?.state !== MemberState.STABLE || current.memberEpoch !== memberEpoch) return false
+  return memberEpoch === group.epoch && ownsOnly(current.assignedPartitions, topicPartitions ?? [])
+}
+
+/** A program that was killed and started again would wait for the whole session of its former self. */
+function expirePredecessors(group: ConsumerState, { clientId }: Client): void {
+  for (const [memberId, sinceMs] of group.disconnected) {
+    const member = group.members.get(memberId)
+    if (member?.clientId !== clientId || member.instanceId !== null) continue
+    const atMs = Math.min(group.sessions.get(memberId) ?? Infinity, sinceMs + RECONNECT_MS)
+    group.sessions.set(memberId, atMs)
+    group.checkAtMs = Math.min(group.checkAtMs, atMs)
   }
 }
 

@@ -3,7 +3,7 @@
 import type { Context } from '../assigned/context.ts'
 import { JOIN_EPOCH, MemberState, type TopicPartitions } from '../assigned/group.ts'
 import { nameOf } from '../assigned/members.ts'
-import { entriesOf, mayOwnAny, ownedOf, type Step, stepTowards } from '../assigned/ownership.ts'
+import { type Entry, entriesOf, mayOwnAny, type Owned, ownedOf, type Step, stepTowards } from '../assigned/ownership.ts'
 import type { Subscription } from '../assigned/subscriptions.ts'
 import { isSame } from '../assigned/table.ts'
 import { assignIfDue, followTopics } from '../assigned/target.ts'
@@ -58,23 +58,27 @@ export interface Report {
   readonly topicPartitions: readonly TopicPartitions[] | null
 }
 
+/** With `movesSingly`, the member reports each partition as soon as it has given it up, and can take new ones meanwhile.
+ *  Otherwise all its changes wait for the last revocation, as in Apache Kafka. */
 export function reconcile(
   group: ConsumerState,
   context: Context,
   report: Report,
-  hasNewSubscription: boolean
+  hasNewSubscription: boolean,
+  movesSingly = false
 ): Current {
   const { memberId, memberEpoch: previousMemberEpoch, topicPartitions: owned } = report
   const current = group.currents.get(memberId) ?? NEW
   const isAtTarget = current.state === MemberState.STABLE && current.memberEpoch === group.assignmentEpoch
   if (isAtTarget && !hasNewSubscription) return current
-  if (mayOwnAny(owned, ownedOf(current.partitionsPendingRevocation))) return current
-  const { kept, revoked, reached, isWaiting } = nextStep(group, context, memberId)
+  if (!movesSingly && mayOwnAny(owned, ownedOf(current.partitionsPendingRevocation))) return current
+  const unrevoked = stillOwned(current.partitionsPendingRevocation, owned)
+  const { kept, revoked, reached, isWaiting } = nextStep(group, context, memberId, unrevoked)
   const next = mayOwnAny(owned, revoked)
     ? {
         memberEpoch: current.memberEpoch,
         state: MemberState.UNREVOKED,
-        assignedPartitions: entriesOf(kept, 'topicId'),
+        assignedPartitions: entriesOf(movesSingly ? notAfter(reached, current.memberEpoch) : kept, 'topicId'),
         partitionsPendingRevocation: entriesOf(revoked, 'topicId')
       }
     : {
@@ -90,7 +94,25 @@ export function reconcile(
   return group.currents.get(memberId) as Current
 }
 
-export function nextStep(group: ConsumerState, { topics }: Context, memberId: string): Step {
+function stillOwned(pending: readonly Entry[], reported: Report['topicPartitions']): readonly Entry[] {
+  if (reported === null || pending.length === 0) return pending
+  return entriesOf(stepTowards(ownedOf(pending), ownedOf(reported), () => false).kept, 'topicId')
+}
+
+/** No partition is assigned in an epoch that its member has not reached. */
+function notAfter(owned: Owned, memberEpoch: number): Owned {
+  for (const epochs of owned.values()) {
+    for (const [partition, epoch] of epochs) epochs.set(partition, Math.min(epoch, memberEpoch))
+  }
+  return owned
+}
+
+export function nextStep(
+  group: ConsumerState,
+  { topics }: Context,
+  memberId: string,
+  unrevoked: readonly Entry[] = []
+): Step {
   const { assignedPartitions, memberEpoch } = group.currents.get(memberId) ?? NEW
   const subscribed = group.topicsOf(group.subscriptions.of(memberId) as Subscription)
   // The target may be older than the subscription, so leave out topics that the member no longer subscribes to.
@@ -98,7 +120,7 @@ export function nextStep(group: ConsumerState, { topics }: Context, memberId: st
     subscribed.has(topics.byId.get(topicId)?.name ?? '')
   )
   return stepTowards(
-    ownedOf(assignedPartitions, memberEpoch),
+    ownedOf([...assignedPartitions, ...unrevoked], memberEpoch),
     ownedOf(target, group.assignmentEpoch),
     (topicId, partition) => group.owners.isFreeFor(memberId, topicId, partition)
   )

@@ -1,6 +1,7 @@
 // What differs for kafkajs in the APIs of groups and transactions.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import type { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Api, RequestOf } from '../../../protocol/schema.ts'
@@ -59,6 +60,12 @@ const onHeartbeat = workaround(ROUTES.heartbeat.api, async (request, { client, s
   return response
 })
 
+/** Only `moldau/kafkajs` gets here. */
+const onConsumerHeartbeat = workaround(consumerGroupHeartbeat, (request, { client, handle }) => {
+  noteMember(client, request)
+  return handle(request)
+})
+
 const onOffsetCommit = workaround(ROUTES.offsetCommit.api, async (request, { client, services, handle }) => {
   const response = await askCoordinator(client, ROUTES.offsetCommit, request, handle)
   await services.kafkajs.startOffsets.store(client)
@@ -113,6 +120,7 @@ export const FOR_COORDINATORS = [
   onJoinGroup,
   onSyncGroup,
   onHeartbeat,
+  onConsumerHeartbeat,
   onLeaveGroup,
   onOffsetCommit,
   onOffsetFetch,

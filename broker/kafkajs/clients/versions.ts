@@ -4,6 +4,7 @@ import type { RequestHeader } from '../../../protocol/frame.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
@@ -45,7 +46,9 @@ const VERSIONS: ReadonlyMap<number, number> = new Map([
 ])
 
 const OF_MEMBERS: ReadonlySet<number> = new Set(
-  [joinGroup, syncGroup, heartbeat, leaveGroup, offsetCommit, offsetFetch, listOffsets].map(api => api.key)
+  [consumerGroupHeartbeat, joinGroup, syncGroup, heartbeat, leaveGroup, offsetCommit, offsetFetch, listOffsets].map(
+    api => api.key
+  )
 )
 
 /** The only requests of `moldau/kafkajs` to which workarounds apply. */

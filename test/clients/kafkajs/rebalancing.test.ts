@@ -1,5 +1,6 @@
 // How the members of `moldau/kafkajs` share and hand over partitions, in both group protocols.
 // Runs alone: its brokers stop when the last test of the process has ended.
+import type { Socket } from 'node:net'
 import plain, { type ConsumerCrashEvent, type ConsumerRunConfig } from 'kafkajs'
 import tap, { test } from 'tap'
 import { Latch } from '../../../clients/cluster/waiting.ts'
@@ -8,7 +9,13 @@ import { startBroker } from '../../harness/brokers.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { nextEvent, numbers, Stage, spread } from './stage.ts'
 
-const broker = await startBroker({ settings: { 'group.consumer.assignment.interval.ms': 0 } })
+const broker = await startBroker({
+  settings: {
+    'group.consumer.assignment.interval.ms': 0,
+    'group.consumer.max.session.timeout.ms': 3_600_000,
+    'group.consumer.session.timeout.ms': 3_600_000
+  }
+})
 tap.teardown(() => broker.stop())
 tap.afterEach(() => broker.faults.clear())
 
@@ -184,6 +191,51 @@ test('a partition that stays keeps running while a revoked one waits for its han
   returned[1]!.open()
   t.strictSame(await untilEachHas(1, [first, await second]), [[0], [1]])
   t.strictSame(await stage.handledWith(['3']), numbers(3, 1))
+})
+
+test('a member that stops gives up its other partitions while one handler runs', async t => {
+  const stage = await new Stage(t, broker).create(4)
+  const returned = new Latch()
+  const config = { ...INCREMENTAL, rebalanceTimeout: 3_600_000 }
+  const first = await start(stage, config, { eachMessage: each => stage.eachMessage(each).then(() => returned.opened) })
+  const second = await start(stage, INCREMENTAL)
+  await untilEachHas(2, [first, second])
+  await broker.produce(stage.topic, [{ partition: ownedBy(first)[0]!, value: '0' }])
+  await stage.handledWith(['0'])
+  const stopped = first.stop()
+  await untilEachHas(3, [second])
+  returned.open()
+  await Promise.all([stopped, untilEachHas(4, [second])])
+  await broker.produce(stage.topic, spread(numbers(4, 1), 4))
+  t.strictSame(await stage.handledWith(numbers(5)), numbers(5))
+})
+
+for (const groupInstanceId of [undefined, 'a']) {
+  test(`a killed member with the instance id ${groupInstanceId} is replaced before its session ends`, async t => {
+    const killed = await new Stage(t, broker).create()
+    const config = { ...INCREMENTAL, groupInstanceId, groupId: killed.topic }
+    await start(killed, config)
+    const socket = await new Promise<Socket>(resolve => killed.atNext('ConsumerGroupHeartbeat', resolve))
+    killed.isDown = true
+    socket.destroy()
+    const successor = await new Stage(t, broker).create()
+    const consumer = await successor.consumer(config)
+    await consumer.subscribe({ topic: killed.topic })
+    await consumer.run(successor)
+    t.strictSame(await untilEachHas(2, [consumer as ExtendedConsumer]), [[0, 0]])
+    killed.isDown = false
+  })
+}
+
+test('a stopped group of KIP-848 reads an added partition from its beginning', async t => {
+  const stage = await new Stage(t, broker).create()
+  const { topic } = stage
+  await (await start(stage, INCREMENTAL)).disconnect()
+  await stage.admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] })
+  await broker.produce(topic, spread(['1'], 2))
+  await start(stage, INCREMENTAL)
+  await broker.produce(topic, spread(['3'], 2))
+  t.strictSame(await stage.handledWith(['3']), ['1', '3'])
 })
 
 test('a group changes its protocol and back by replacing its members', async t => {

@@ -19,6 +19,7 @@ const KEYS = {
   CreateTopics: 19,
   DeleteTopics: 20,
   SaslAuthenticate: 36,
+  ConsumerGroupHeartbeat: 68,
   CreatePartitions: 37,
   DeleteGroups: 42
 }
@@ -53,6 +54,8 @@ export class Stage {
   readonly handled: string[] = []
   joins = 0
   connections = 0
+  /** If true, new connections fail. */
+  isDown = false
   /** Nothing reaches these ports. */
   readonly silent = new Set<number>()
   /** If true, new connections do not learn that the broker has KIP-890. */
@@ -79,6 +82,7 @@ export class Stage {
 
   #watched(socket: Socket, port: number): Socket {
     this.connections++
+    if (this.isDown) socket.destroy()
     socket.once('data', (versions: Buffer) => {
       const at = versions.lastIndexOf('transaction.version')
       if (this.hidesTransactionVersion && at >= 0) versions.write('x', at)

@@ -23,8 +23,8 @@ type Response = ResponseOf<typeof consumerGroupHeartbeat>
 const EPOCHS = { join: 0, leave: -1, leaveStatic: -2 }
 /** Version 0 is the preview of Apache Kafka 3. */
 const FIRST_VERSION = 1
-/** The coordinator does not name its session timeout. By default that is 9 heartbeat intervals. */
-const INTERVALS_PER_SESSION = 3
+/** The default of Apache Kafka, which does not tell its members. */
+const SESSION_TIMEOUT_MS = 45_000
 
 export class IncrementalMembership implements Membership {
   readonly settings: Settings
@@ -135,7 +135,7 @@ class IncrementalSession implements Session {
     this.timing = {
       heartbeatInterval: Math.min(settings.heartbeatInterval, heartbeatIntervalMs),
       idleHeartbeatInterval: Math.min(settings.idleHeartbeatInterval, heartbeatIntervalMs),
-      sessionTimeout: Math.min(settings.sessionTimeout, INTERVALS_PER_SESSION * heartbeatIntervalMs)
+      sessionTimeout: response.sessionTimeoutMs || Math.min(settings.sessionTimeout, SESSION_TIMEOUT_MS)
     }
     return metadataVersion
   }
