@@ -2,11 +2,12 @@
 // at its successor.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
+import type { Broker } from './broker.ts'
 import { closedError, type Node } from './brokers.ts'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { mayPass, meaningOf, ResponseError } from './errors.ts'
-import { Shared, SILENCE_MS, whileSilent } from './waiting.ts'
+import { afterRunning, Shared, SILENCE_MS, whileSilent } from './waiting.ts'
 
 const KEY_TYPES = { group: 0, 'transactional id': 1 }
 /** The last version with a single key. */
@@ -41,17 +42,33 @@ export class Coordinator {
     if (code !== ErrorCode.NONE) throw new ResponseError(code, `${this.#kind} ${this.#key}`)
   }
 
-  /** `waitMs` is how long the coordinator may wait on purpose before it responds. */
-  ask<T>(request: (connection: Connection) => Promise<T>, waitMs = 0): Promise<T> {
-    return this.#persist(() => this.#askOnce(request, waitMs))
+  /** `waitMs` is how long the coordinator may wait on purpose before it responds. If an attempt takes
+   *  `reconnectMs` longer, it is repeated once on a new connection, which then waits for a slow broker. */
+  ask<T>(
+    request: (connection: Connection) => Promise<T>,
+    waitMs = 0,
+    reconnectMs = Number.POSITIVE_INFINITY
+  ): Promise<T> {
+    let isReplaceable = true
+    const replaceOnce = (broker: Broker) =>
+      afterRunning(isReplaceable ? waitMs + reconnectMs : Number.POSITIVE_INFINITY, () => {
+        isReplaceable = false
+        broker.abandon()
+      })
+    return this.#persist(() => this.#askOnce(request, waitMs, replaceOnce))
   }
 
-  async #askOnce<T>(request: (connection: Connection) => Promise<T>, waitMs: number): Promise<T> {
+  async #askOnce<T>(
+    request: (connection: Connection) => Promise<T>,
+    waitMs: number,
+    watch: (broker: Broker) => () => void
+  ): Promise<T> {
     const { brokers } = this.#cluster
     const node = this.#node ?? (await this.#find())
     if (this.#isClosed) throw closedError()
     const broker = brokers.at(node)
     const dueMs = performance.now() + waitMs + SILENCE_MS / 2
+    const cancel = watch(broker)
     this.#node = node
     try {
       return await whileSilent(broker.connection().then(request), async isWaiting => {
@@ -63,6 +80,8 @@ export class Coordinator {
       const isBusy = error instanceof ResponseError && meaningOf(error.errorCode) === 'busy'
       if (mayPass(error) && !isBusy) this.#node = undefined
       throw error
+    } finally {
+      cancel()
     }
   }
 

@@ -28,7 +28,7 @@ export class Siblings {
   /** The running consumers. A claim names the generation in which one has last read a partition. */
   readonly consumers = new Set<{ claimOf(place: Place): Claim | undefined }>()
   /** The connected transactional producers. */
-  readonly producers = new Set<{ initialize(): Promise<void> }>()
+  readonly producers = new Set<{ replacePredecessor(): Promise<void> }>()
 
   /** If handlers of two generations are running, either may be the caller. The older one is assumed, which is fenced. */
   claimOf(groupId: string, place: Place): Claim | undefined {

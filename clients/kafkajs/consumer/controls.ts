@@ -1,11 +1,14 @@
 // The pauses and seeks that the application has asked for. They last from run() to stop(), through restarts.
 import type { TopicPartitions } from 'kafkajs'
+import { ignore } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
 import type { AssignedPartition, Seek } from './group/assigned-partition.ts'
 
 export class Controls {
   /** Seeks wait here until their partition is assigned. */
   readonly seeks = new Map<string, Seek>()
+  /** Set by the current member. The handlers of an earlier one can still resume their partitions. */
+  onPausesChanged: () => void = ignore
   /** A topic can be paused as a whole, including later partitions, while single ones are resumed. */
   readonly #topics = new Map<string, { isPaused: boolean; partitions: Map<number, boolean> }>()
 
@@ -21,6 +24,7 @@ export class Controls {
         this.#topics.set(topic, { isPaused: isPaused && partitions === undefined, partitions: new Map() })
       for (const each of partitions ?? []) this.#topics.get(topic)!.partitions.set(Number(each), isPaused)
     }
+    this.onPausesChanged()
   }
 
   isPaused({ topic, partition }: Place): boolean {

@@ -60,6 +60,7 @@ export class Member implements GenerationOwner {
 
   constructor(settings: RunSettings, subscription: Subscription, positions: Positions, controls: Controls) {
     this.#controls = controls
+    controls.onPausesChanged = () => this.#applyPauses()
     this.#lags = new Lags(settings)
     this.settings = settings
     this.positions = positions
@@ -187,6 +188,9 @@ export class Member implements GenerationOwner {
     const message = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${topicPartitions.length} topics`
     this.#logger.info(message, { topicPartitions })
     this.#controls.setPaused(topicPartitions, isPaused)
+  }
+
+  #applyPauses(): void {
     for (const each of this.#generation?.partitions ?? []) {
       if (each.isPaused === this.#controls.isPaused(each)) continue
       each.isPaused = !each.isPaused

@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
+import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
 import { withBigint } from '../../cluster/bigints.ts'
@@ -22,6 +23,7 @@ import { INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from './identity.ts'
 const ADD_PARTITIONS = withBigint(addPartitionsToTxn, 'v3AndBelowProducerId')
 const ADD_OFFSETS = withBigint(addOffsetsToTxn, 'producerId')
 const COMMIT_OFFSETS = withBigint(withBigint(txnOffsetCommit, 'producerId'), 'committedOffset')
+const DESCRIBE = withBigint(describeTransactions, 'producerId')
 const END = withBigint(endTxn, 'producerId')
 /** Brokers tell the two protocols apart by the versions of TxnOffsetCommit and EndTxn. */
 const VERSIONS = { 1: { upTo: 3 }, 2: { from: 5, upTo: 5 } }
@@ -89,6 +91,13 @@ export class TransactionRequests {
     })
     this.#lastEnd = undefined
     return { producerId, producerEpoch, transactionVersion: level >= 2 ? 2 : 1 }
+  }
+
+  /** On the coordinator's clock. -1 if no transaction is open. */
+  async startOfOpenTransaction(): Promise<number> {
+    const request = { transactionalIds: [this.#options.transactionalId] }
+    const found = await this.#ask(null, async each => (await each.send(DESCRIBE, request)).transactionStates[0]!)
+    return found.transactionState === 'Ongoing' ? found.transactionStartTimeMs : -1
   }
 
   async addPartitions({ producerId, producerEpoch }: Identity, places: Place[]): Promise<void> {

@@ -15,6 +15,8 @@ import { Sender, type SenderOptions } from './sender.ts'
 import { type RequestOptions, TransactionRequests } from './transaction-requests.ts'
 import { type Event, INITIAL, isNothingToAbort, mayWrite, type State, step } from './transaction-state.ts'
 
+const ABANDONED_MS = 2000
+
 const refusal = (message: string): Error => new kafkajs.KafkaJSNonRetriableError(message)
 
 export class Transactions implements Identities {
@@ -22,7 +24,7 @@ export class Transactions implements Identities {
   readonly #sender: Sender
   readonly #cluster: Cluster
   readonly #requests: TransactionRequests
-  readonly #preparing = new Shared<null, void>()
+  readonly #preparing = new Shared<'epoch' | 'predecessor', void>()
   /** Without KIP-890, the partitions of the current transaction. */
   readonly #added = new Set<string>()
   #adding: { places: Place[]; done: Promise<void> } | undefined
@@ -30,6 +32,8 @@ export class Transactions implements Identities {
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<unknown> | undefined
   #current: Transaction | undefined
+  /** The open transaction of another instance, and when it was first seen. */
+  #foreign: { startedAt: number; seenMs: number } | undefined
   #state: State = INITIAL
 
   constructor(options: SenderOptions & RequestOptions) {
@@ -53,9 +57,19 @@ export class Transactions implements Identities {
     this.#requests.close()
   }
 
-  /** Fences the previous instance, and aborts the transaction that it has left open. */
-  async initialize(): Promise<void> {
-    if (this.#state.phase === 'idle') await this.#preparing.run(null, () => this.#prepare())
+  /** Aborts a transaction that a killed instance has left open. One that a live instance runs ends sooner, and this
+   *  producer may be its standby. */
+  replacePredecessor(): Promise<void> {
+    return this.#preparing.run('predecessor', async () => {
+      if (this.#state.identity !== undefined) return
+      const startedAt = await this.#requests.startOfOpenTransaction()
+      if (startedAt !== this.#foreign?.startedAt) this.#foreign = { startedAt, seenMs: performance.now() }
+      else if (startedAt >= 0 && performance.now() > this.#foreign.seenMs + ABANDONED_MS) await this.#initialize()
+    })
+  }
+
+  async #initialize(): Promise<void> {
+    if (this.#state.phase === 'idle') await this.#preparing.run('epoch', () => this.#prepare())
   }
 
   async #prepare(): Promise<void> {
@@ -71,7 +85,7 @@ export class Transactions implements Identities {
 
   async begin(): Promise<Transaction> {
     await this.#closing
-    await this.initialize()
+    await this.#initialize()
     // Applications compare the texts of these refusals, so they are kafkajs's.
     if (this.#state.phase !== 'idle') {
       throw refusal(

@@ -4,15 +4,19 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { type Address, messageOf } from '../../cluster/transport.ts'
 import { kafkajs } from '../hooks/stock.ts'
 
+/** The functions that have returned a list. A discovery service can return none for a moment, as during a deploy. */
+const working = new WeakSet<object>()
+
 export async function seedsOf(brokers: KafkaConfig['brokers']): Promise<Address[]> {
   const list = typeof brokers === 'function' ? await call(brokers) : brokers
-  // A discovery service can return nothing for a moment, for example during a deploy.
-  const failure = (reason: string): Error =>
-    new MoldauError(typeof brokers === 'function' ? 'ERR_DISCONNECTED' : 'ERR_CONFIG', reason, {
-      cause: new kafkajs.KafkaJSNonRetriableError(`Failed to connect: ${reason}`)
-    })
+  const failure = (reason: string): Error => {
+    const message = `Failed to connect: ${reason}`
+    if (working.has(brokers)) return new MoldauError('ERR_DISCONNECTED', message)
+    return new kafkajs.KafkaJSNonRetriableError(message)
+  }
   if (!Array.isArray(list)) throw failure(list ? 'brokers must be an array' : 'brokers should not be null')
   if (list.length === 0) throw failure('brokers array is empty')
+  if (typeof brokers === 'function') working.add(brokers)
   return list.map((each, index) => {
     if (typeof each !== 'string' || each === '') throw failure(`broker at index ${index} is invalid "${typeof each}"`)
     const [host, port] = /^\[(.*)\]:(.*)$/.exec(each.trim())?.slice(1) ?? each.trim().split(':')

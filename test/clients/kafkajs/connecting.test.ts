@@ -35,6 +35,14 @@ test('a seed can be an IPv6 address', async t => {
   ])
 })
 
+test('an empty list of seeds is retried once the function has returned some', async t => {
+  const lists = [[], ['localhost:9092'], []]
+  const brokers = () => lists.shift()!
+  await t.rejects(seedsOf(brokers), plain.KafkaJSNonRetriableError)
+  await seedsOf(brokers)
+  await t.rejects(seedsOf(brokers), { code: 'ERR_DISCONNECTED' })
+})
+
 test('a consumer outlasts a token provider that fails, and tokens with other principals', async t => {
   let calls = 0
   const oauthBearerProvider = async () => {

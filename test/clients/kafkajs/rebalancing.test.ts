@@ -288,6 +288,26 @@ test('pauses and seeks outlast a restart, and can be changed during it', async t
   t.strictSame(consumer.status(), { ...status, state: 'stopped', partitions: [], lag: 0 })
 })
 
+test("the function that a handler's pause() returns also works after a restart", async t => {
+  const stage = await new Stage(t, broker).create()
+  let resume: (() => void) | undefined
+  await start(
+    stage,
+    { retry: { retries: 0 } },
+    {
+      async eachMessage(payload) {
+        if (resume !== undefined) return await stage.eachMessage(payload)
+        resume = payload.pause()
+        throw new Error('down')
+      }
+    }
+  )
+  await broker.produce(stage.topic, ['0'])
+  await stage.until(() => stage.joins === 2)
+  resume!()
+  t.strictSame(await stage.handledWith(['0']), ['0'])
+})
+
 test('maxBatchRecords limits eachBatch, also when a batch is repeated', async t => {
   const stage = await new Stage(t, broker).create()
   const batches: string[] = []

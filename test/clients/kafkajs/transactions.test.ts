@@ -143,11 +143,38 @@ for (const ending of ['commit', 'successor']) {
     await broker.produce(topic, numbers(2))
     const transaction = await producer.transaction()
     await transaction.sendOffsets(offsets('1'))
+    // A standby must leave the id of its idle instance alone.
+    const relay = await stage.producer({ transactionalId: `${topic}-relay` })
+    await (await relay.transaction()).commit()
+    await stage.producer({ transactionalId: `${topic}-relay` })
     if (ending === 'successor') await instance()
     const consumer = await stage.consumer()
     await consumer.subscribe({ topic, fromBeginning: true })
     await consumer.run(stage)
     if (ending === 'commit') await transaction.commit()
     t.strictSame(await stage.handledWith(['1']), ending === 'commit' ? ['1'] : numbers(2))
+    await scene.write(relay, '2')
   })
 }
+
+inBothProtocols(
+  'after an abort and a seek, the offsets are uncommitted again',
+  async (t, { stage, topic, producer }) => {
+    const consumer = await stage.consumer()
+    const sent: unknown[] = []
+    const repeated = new Latch()
+    await consumer.run({
+      autoCommit: false,
+      async eachBatch({ resolveOffset, uncommittedOffsets }) {
+        resolveOffset('0')
+        if (sent.push(uncommittedOffsets()) > 1) return repeated.open()
+        const transaction = await producer.transaction()
+        await transaction.sendOffsets({ consumerGroupId: topic, ...uncommittedOffsets() })
+        await transaction.abort()
+        consumer.seek({ topic, partition: 0, offset: '0' })
+      }
+    })
+    await Promise.all([broker.produce(topic, ['0']), repeated.opened])
+    t.strictSame(sent[1], sent[0])
+  }
+)

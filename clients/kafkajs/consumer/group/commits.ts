@@ -8,6 +8,7 @@ import type { Uuid } from '../../../../protocol/types.ts'
 import { withBigint } from '../../../cluster/bigints.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
+import { isLost } from '../../../cluster/errors.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { ByKey } from '../../by-topic.ts'
 import { byTopic, flatten, keyOf, type Place } from '../../by-topic.ts'
@@ -44,6 +45,8 @@ export class Commits {
   #last: Promise<unknown> = Promise.resolve()
   /** A commit of the positions that has not started yet, and so will include later progress. */
   #queued: Promise<void> | undefined
+  /** The latest offsets of the partitions for which a commit got no response. It may still arrive, and replace them. */
+  readonly #endangered = new Map<string, CommittedOffset>()
   #committedMs = Date.now()
 
   constructor(settings: RunSettings, coordinator: Coordinator, owner: Committer) {
@@ -137,12 +140,27 @@ export class Commits {
       )
       const upTo = isIncremental && topics.every(each => each.topicId !== undefined) ? BY_ID : BY_NAME
       const request = { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, topics }
-      const code = codeOfCommit(await connection.send(COMMIT, request, { upTo }))
+      const response = await connection.send(COMMIT, request, { upTo }).catch(error => {
+        if (isLost(error)) for (const each of offsets) this.#endangered.set(keyOf(each), each)
+        throw error
+      })
+      const code = codeOfCommit(response)
       if (code === ErrorCode.UNKNOWN_TOPIC_ID) await this.#settings.cluster.refresh()
       this.#coordinator.check(code === ErrorCode.GROUP_ID_NOT_FOUND ? ErrorCode.UNKNOWN_MEMBER_ID : code)
     }
     await this.#owner.withCurrentEpoch(() => this.#coordinator.ask(attempt))
-    for (const each of offsets) this.setBase(each)
+    for (const each of offsets) {
+      this.setBase(each)
+      if (this.#endangered.has(keyOf(each))) this.#endangered.set(keyOf(each), each)
+    }
+  }
+
+  /** Only within `inOrder`, before the partitions are given up. */
+  async repeatEndangered(partitions: readonly AssignedPartition[]): Promise<void> {
+    const latest = partitions.flatMap(each => this.#endangered.get(each.key) ?? [])
+    const offsets = latest.filter(each => Number(each.offset) === this.baseOf(each))
+    await this.#send(offsets, topic => this.#settings.cluster.partitionCount(topic) > 0).catch(ignore)
+    for (const { key } of partitions) this.#endangered.delete(key)
   }
 
   #topicIdOf(topic: string): Uuid | undefined {

@@ -239,6 +239,7 @@ export class Generation {
   async #commitLast(partitions: readonly AssignedPartition[]): Promise<void> {
     const { positions, settings } = this.#owner
     const { commits } = this
+    await commits.inOrder(() => commits.repeatEndangered(partitions))
     if (!settings.autoCommit) return
     // A seek that is not applied yet must reach the partition's next owner.
     const sought = partitions.filter(each => each.seek !== undefined && !each.buffer.isInUse)

@@ -1,5 +1,5 @@
 import type { Coordinator } from '../../../cluster/coordinator.ts'
-import { afterIo, afterRunning, ignore } from '../../../cluster/waiting.ts'
+import { ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import type { Settings } from '../settings.ts'
 import type { Report, Session } from './membership.ts'
@@ -20,7 +20,7 @@ export class Heartbeats {
   readonly #owner: Owner
   readonly #sender: Sender
   /** One at a time, because with KIP-848 each needs the epoch of the previous response. */
-  #open: { done: Promise<void>; mayBeHeld: boolean } | undefined
+  #open: { done: Promise<void>; heldUntilMs: number | undefined } | undefined
   #timer: NodeJS.Timeout | undefined
   #dueMs = 0
   /** When the last heartbeat was sent that has extended the session. */
@@ -47,9 +47,10 @@ export class Heartbeats {
   /** For code that may have kept the timer from running, or a response from being read. */
   async sendIfDue(): Promise<void> {
     if (this.#isStopped) return
+    const heldUntilMs = this.#open?.heldUntilMs
     if (this.mayHaveExpired) await this.sendNow()
-    else if (this.#open?.mayBeHeld) await new Promise<void>(afterIo)
-    else if (performance.now() >= this.#dueMs) await this.#send(0)
+    else if (heldUntilMs === undefined && performance.now() >= this.#dueMs) await this.#send(0)
+    else if (heldUntilMs !== undefined && performance.now() >= heldUntilMs) await this.sendNow()
   }
 
   /** Resolves after a heartbeat that was sent after this call. */
@@ -90,26 +91,32 @@ export class Heartbeats {
   }
 
   #send(maxWaitMs: number): Promise<void> {
-    this.#open ??= { done: this.#exchange(maxWaitMs), mayBeHeld: maxWaitMs > 0 }
+    this.#open ??= {
+      done: this.#exchange(maxWaitMs),
+      heldUntilMs: maxWaitMs > 0 ? performance.now() + maxWaitMs : undefined
+    }
     return this.#open.done
   }
 
   async #exchange(maxWaitMs: number): Promise<void> {
     const { coordinator, settings } = this.#owner
     const sender = this.#sender
+    // A connection that has gone silent is replaced while the session lasts.
+    const reconnectMs = sender.session.timing.sessionTimeout / 3
     let sentMs = 0
     try {
-      await coordinator.ask(async connection => {
-        // A retry must not follow the member's next join.
-        if (this.#isStopped) return
-        const { session, partitions, isLeaving } = sender
-        // A connection that has gone silent is replaced while the session lasts. The retry waits for a slow broker.
-        const limitMs = sentMs === 0 ? maxWaitMs + session.timing.sessionTimeout / 3 : Number.POSITIVE_INFINITY
-        const cancel = afterRunning(limitMs, () => this.#isStopped || connection.abandon())
-        sentMs = performance.now()
-        const version = await session.heartbeat(connection, { partitions, isLeaving, maxWaitMs }).finally(cancel)
-        if (maxWaitMs > 0) this.#noteMetadata(version)
-      }, maxWaitMs)
+      await coordinator.ask(
+        async connection => {
+          // A retry must not follow the member's next join.
+          if (this.#isStopped) return
+          const { session, partitions, isLeaving } = sender
+          sentMs = performance.now()
+          const version = await session.heartbeat(connection, { partitions, isLeaving, maxWaitMs })
+          if (maxWaitMs > 0) this.#noteMetadata(version)
+        },
+        maxWaitMs,
+        reconnectMs
+      )
       if (this.#isStopped) return
       this.#confirmedMs = sentMs
       settings.emitter.emit('consumer.heartbeat', { ...sender.session.member })

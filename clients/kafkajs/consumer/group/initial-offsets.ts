@@ -21,7 +21,9 @@ export class InitialOffsets {
 
   constructor(settings: RunSettings) {
     this.#settings = settings
-    this.#application = settings.autoCommit || settings.commitInitialOffsets ? 'commits' : 'unknown'
+    // An application that flushes at the handover may commit only then.
+    const willCommit = settings.onPartitionsRevoked !== undefined
+    this.#application = settings.autoCommit || (settings.commitInitialOffsets ?? willCommit) ? 'commits' : 'unknown'
   }
 
   get areCommitted(): boolean {

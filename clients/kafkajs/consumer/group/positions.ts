@@ -95,7 +95,7 @@ export class Positions {
     const stable = existing.filter(each => stored.has(each.key))
     // The open transaction may be that of a killed predecessor, and would otherwise last until its timeout.
     if (stable.length < existing.length)
-      for (const each of this.#settings.cluster.siblings.producers) each.initialize().catch(ignore)
+      for (const each of this.#settings.cluster.siblings.producers) each.replacePredecessor().catch(ignore)
     const committed = [...stored.values()].filter(each => each.offset >= 0 || each.offset === EARLIEST)
     this.initial.noteFetched(committed)
     const targets = new Map(committed.map(each => [keyOf(each), each.offset]))
@@ -132,11 +132,23 @@ export class Positions {
     const seeks = new Map(partitions.map(each => [each, each.seek!]))
     const offsets = await this.#resolve(partitions, each => seeks.get(each)!.offset)
     if (this.#settings.autoCommit) await commits.store(Array.from(offsets, ([each, offset]) => each.at(offset)))
+    else await this.#reloadBases(offsets, commits)
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
       if (each.buffer.chunks.length === 0) each.buffer.epochs.clear()
       if (!this.#settings.autoCommit) each.uncommittedSeek = { offset, ifStartsAt: commits.baseOf(each) }
       if (each.seek === seeks.get(each)) each.seek = undefined
+    }
+  }
+
+  /** A seek backwards can follow an aborted transaction, whose offsets must count as uncommitted again. */
+  async #reloadBases(seeks: Map<AssignedPartition, number>, commits: Commits): Promise<void> {
+    if (this.#settings.cluster.siblings.producers.size === 0) return
+    const rewound = [...seeks].filter(([each, offset]) => offset < commits.baseOf(each))
+    const stored = await commits.fetch(rewound.map(([each]) => each))
+    for (const [each, offset] of rewound) {
+      const committed = stored.get(each.key)?.offset ?? -1
+      commits.setBase(each.at(committed < 0 ? offset : committed))
     }
   }
 
