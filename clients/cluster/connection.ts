@@ -32,8 +32,16 @@ export interface SendOptions {
 const NAMED_VERSION = 3
 /** In a response to ApiVersions of any version. */
 const ERROR_CODE_AT = 4
-/** Requests that change nothing, and that nobody waits for when the client disconnects. */
-const DISPENSABLE = new Set(['ApiVersions', 'Metadata', 'FindCoordinator', 'Fetch', 'Heartbeat'])
+/** Requests that nobody waits for when the client disconnects. */
+const DISPENSABLE = new Set([
+  'ApiVersions',
+  'Metadata',
+  'FindCoordinator',
+  'ListOffsets',
+  'Fetch',
+  'Heartbeat',
+  'ConsumerGroupHeartbeat'
+])
 
 export class UnsupportedApi extends MoldauError {
   readonly api: Api

@@ -36,7 +36,7 @@ export class Cluster extends BaseCluster implements HookedCluster {
   readonly siblings: Siblings
   readonly onDisconnect = new Set<() => Promise<void>>()
   /** Tracers and assigners read the metadata here. */
-  readonly brokerPool: { metadata: BrokerMetadata | null } = { metadata: null }
+  readonly brokerPool: { readonly metadata: BrokerMetadata | null }
 
   constructor(given: ClusterOptions) {
     const options = withDefaults(given)
@@ -50,9 +50,18 @@ export class Cluster extends BaseCluster implements HookedCluster {
     this.options = options
     this.transport = transport
     this.siblings = options.siblings ?? new Siblings()
-    this.onMetadata.add(() => {
-      this.brokerPool.metadata = metadataOf({ ...this.latest!, topics: this.topics.all() })
-    })
+    const byResponse = new WeakMap<ClusterMetadata, BrokerMetadata>()
+    const current = (): BrokerMetadata | null => {
+      const { latest } = this
+      if (latest === undefined) return null
+      if (!byResponse.has(latest)) byResponse.set(latest, metadataOf({ ...latest, topics: this.topics.all() }))
+      return byResponse.get(latest)!
+    }
+    this.brokerPool = {
+      get metadata() {
+        return current()
+      }
+    }
   }
 
   /** The same cluster, with separate connections. */
@@ -73,7 +82,6 @@ export class Cluster extends BaseCluster implements HookedCluster {
     const listeners = [...this.onDisconnect]
     this.onDisconnect.clear()
     await Promise.all([super.disconnect(awaitsRequests), ...listeners.map(each => each())])
-    if (this.latest === undefined) this.brokerPool.metadata = null
   }
 
   #untilDisconnect<T>(attempt: () => Promise<T>): () => Promise<T> {

@@ -206,7 +206,12 @@ export class Member implements GenerationOwner {
     const mayRewind = (key: string): boolean => this.#runner.running.has(key) && !byKey.has(key)
     // A handler that has outlasted its generation must not rewind the partition's new owner.
     if (flatten(topics).map(keyOf).some(mayRewind)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
-    await this.#generation.commit(topics)
+    const hasMoved = (place: Place): boolean => this.#everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
+    const moved = this.settings.isIncremental ? flatten(topics).filter(hasMoved).map(keyOf) : []
+    if (moved.length === 0) return await this.#generation.commit(topics)
+    // The coordinator would accept these too.
+    this.#logger.warn('The offsets of partitions that have moved to another member are not committed', { moved })
+    await this.#generation.commit(byTopic(flatten(topics).filter(each => !hasMoved(each))))
   }
 
   async #connect(): Promise<void> {

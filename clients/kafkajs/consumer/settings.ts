@@ -120,9 +120,9 @@ function protocolOf({ groupProtocol = 'classic', groupInstanceId, partitionAssig
 }
 
 function handlerOptionsOf(given: HandlerOptions, defaults: HandlerOptions): HandlerOptions {
-  const maxBatchRecords = given.maxBatchRecords ?? defaults.maxBatchRecords
-  if (maxBatchRecords !== undefined && !(maxBatchRecords >= 1 && Math.floor(maxBatchRecords) === maxBatchRecords))
-    throw invalidOption('maxBatchRecords', 'a positive integer', maxBatchRecords)
+  const maxBatchRecords = numberOr(given.maxBatchRecords ?? defaults.maxBatchRecords, Number.POSITIVE_INFINITY)
+  if (!(maxBatchRecords >= 1 && Math.floor(maxBatchRecords) === maxBatchRecords))
+    throw invalidOption('maxBatchRecords', 'a positive integer', given.maxBatchRecords)
   const callbacks = {
     onPartitionsAssigned: given.onPartitionsAssigned ?? defaults.onPartitionsAssigned,
     onPartitionsRevoked: given.onPartitionsRevoked ?? defaults.onPartitionsRevoked

@@ -193,7 +193,9 @@ export class Delivery {
       if (compression === 0) this.#limit.noteAccepted(bytes)
       return result
     } catch (error) {
-      for (const { batch } of entries) if (isLost(error) && ++batch.losses > 1) this.#limit.noteClosed(bytes)
+      if (!isLost(error)) throw error
+      if (identity !== undefined) this.#identities?.noteLost?.(identity)
+      for (const { batch } of entries) if (++batch.losses > 1) this.#limit.noteClosed(bytes)
       throw error
     }
   }

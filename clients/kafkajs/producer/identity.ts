@@ -16,7 +16,7 @@ export const TRANSACTION_TIMEOUT_MS = 60_000
 export interface Identity {
   readonly producerId: bigint
   readonly producerEpoch: number
-  /** 2: a write adds its partition to the transaction, and each transaction has its own epoch (KIP-890). */
+  /** 2: a write adds its partition to the transaction, and each commit changes the epoch (KIP-890). */
   readonly transactionVersion?: 1 | 2
 }
 
@@ -27,6 +27,8 @@ export interface Identities {
   writingTo(places: Place[]): Promise<Identity>
   /** The next sequence number of a partition is not known. A guess could make the leader drop new records as duplicates. */
   retire(identity: Identity, cause: Error): void
+  /** A request with this identity got no response, and may still arrive. */
+  noteLost?(identity: Identity): void
   /** Called before a send is rejected. */
   noteRejected?(cause: Error): void
 }

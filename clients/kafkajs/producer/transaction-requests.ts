@@ -14,7 +14,6 @@ import type { Place } from '../by-topic.ts'
 import { byTopic } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { type CommittedOffset, codeOfCommit, committedTopics } from '../committed-offsets.ts'
-import { means } from '../errors.ts'
 import type { Patience } from '../patience.ts'
 import type { MemberIdentity } from '../siblings.ts'
 import type { Identity } from './identity.ts'
@@ -40,8 +39,6 @@ export class TransactionRequests {
   readonly #onDoubt: () => void
   /** By group id. The transaction's own has the key null. */
   readonly #coordinators = new Map<string | null, Coordinator>()
-  /** With KIP-890, the EndTxn that has issued the current epoch. */
-  #lastEnd: { identity: Identity; committed: boolean } | undefined
   /** True once the coordinator has not known the producer id. Only KIP-360 then tells an expiry from a successor. */
   #wasUnknown = false
 
@@ -89,7 +86,6 @@ export class TransactionRequests {
       level = connection.features.get('transaction.version') ?? 0
       return connection.send(INIT_PRODUCER_ID, request, { from: this.#wasUnknown ? 3 : 0, upTo: 4 })
     })
-    this.#lastEnd = undefined
     return { producerId, producerEpoch, transactionVersion: level >= 2 ? 2 : 1 }
   }
 
@@ -142,23 +138,14 @@ export class TransactionRequests {
     }))
   }
 
-  /** With KIP-890, returns the next identity. */
+  /** A commit with KIP-890 returns the next identity. An abort always uses the older version, which requires the current
+   *  epoch. The newer one takes the previous epoch for a retry, and would give a fenced producer that of its successor. */
   async end(identity: Identity, committed: boolean): Promise<Identity | undefined> {
-    const { producerId, producerEpoch } = await this.#sendEnd(identity, committed).catch(async error => {
-      const last = this.#lastEnd
-      if (committed || last === undefined || !means(error, 'fenced')) throw error
-      // While the markers of the previous transaction are being written, the coordinator calls the current epoch fenced.
-      // A repetition of that EndTxn waits for them, and fails if there is a successor.
-      await this.#sendEnd(last.identity, last.committed)
-      return await this.#sendEnd(identity, committed)
-    })
-    if (identity.transactionVersion !== 2) return undefined
-    this.#lastEnd = { identity, committed }
-    return { ...identity, producerId, producerEpoch }
-  }
-
-  #sendEnd(identity: Identity, committed: boolean): Promise<Identity> {
+    const version = committed ? identity.transactionVersion! : 1
     const request = { ...identity, transactionalId: this.#options.transactionalId, committed }
-    return this.#ask(null, connection => connection.send(END, request, VERSIONS[identity.transactionVersion!]))
+    const { producerId, producerEpoch } = await this.#ask(null, connection =>
+      connection.send(END, request, VERSIONS[version])
+    )
+    return version === 2 ? { ...identity, producerId, producerEpoch } : undefined
   }
 }

@@ -1,7 +1,7 @@
 // The state machine of a transactional producer. It does no I/O.
 //
 // A request whose fate is unknown can still arrive during a later transaction, unless the epoch changes in between.
-// With KIP-890, each EndTxn changes it. Otherwise the producer renews its epoch, in two steps:
+// With KIP-890, each commit changes it. Otherwise the producer renews its epoch, in two steps:
 // 1. It aborts. That proves that it still owns the transactional id: InitProducerId would abort the open transaction of
 //    a successor before it compares the epoch.
 // 2. It sends InitProducerId with its id and epoch (KIP-360), so that it cannot fence a successor.
@@ -29,7 +29,7 @@ export type Event =
   /** A request got no response, or the outcome of an EndTxn is not what was asked for. */
   | { readonly kind: 'doubted' }
   | { readonly kind: 'failed'; readonly error: Error }
-  /** The coordinator has no open transaction. With KIP-890, it names the next identity. */
+  /** The coordinator has no open transaction. After a commit with KIP-890, it names the next identity. */
   | { readonly kind: 'ended'; readonly next: Identity | undefined }
 
 export const INITIAL: State = {

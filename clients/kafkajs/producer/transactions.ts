@@ -137,6 +137,11 @@ export class Transactions implements Identities {
     if (identity === this.#state.identity) this.noteRejected(cause)
   }
 
+  /** With KIP-890, a late write would open a transaction. Otherwise the leader rejects it. */
+  noteLost(identity: Identity): void {
+    if (identity === this.#state.identity && identity.transactionVersion === 2) this.#step({ kind: 'doubted' })
+  }
+
   noteRejected(error: Error): void {
     this.#step({ kind: 'failed', error })
   }
@@ -192,6 +197,8 @@ export class Transactions implements Identities {
     } finally {
       this.#step({ kind: 'closed' })
     }
+    // A transaction that a late write opens would time out, and so fence this producer. A failure is left to `begin`.
+    if (this.#state.identity!.transactionVersion === 2) await this.#initialize().catch(ignore)
   }
 
   async #end(committed: boolean): Promise<void> {
@@ -227,7 +234,7 @@ export class Transactions implements Identities {
     if (this.#state.isFenced) throw errorOf(ErrorCode.PRODUCER_FENCED)
   }
 
-  /** Only for the errors of the transaction's coordinator. Others also reject an epoch that a timeout has ended. */
+  /** Only for the errors of the transaction's coordinator. An outdated leader can be wrong. */
   readonly #noteFencing = (error: Failure): never => {
     if (means(error, 'fenced') && this.#state.identity !== undefined) this.#step({ kind: 'fenced' })
     throw error

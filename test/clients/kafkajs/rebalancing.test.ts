@@ -167,6 +167,7 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
     await start(stage, { groupProtocol, metadataMaxAge: 200 })
     await admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] })
     await broker.produce(topic, spread(numbers(2), 2))
+    await stage.handledWith(numbers(2))
     await broker.caughtUp(topic)
     await admin.deleteTopics({ topics: [topic] })
     await stage.create(2)
@@ -191,6 +192,9 @@ test('a partition that stays keeps running while a revoked one waits for its han
   returned[1]!.open()
   t.strictSame(await untilEachHas(1, [first, await second]), [[0], [1]])
   t.strictSame(await stage.handledWith(['3']), numbers(3, 1))
+  await broker.caughtUp(stage.topic)
+  await first.commitOffsets([{ topic: stage.topic, partition: 1, offset: '0' }])
+  t.strictSame(await stage.committed(), ['1', '2'], 'the former owner cannot rewind the partition')
 })
 
 test('a member that stops gives up its other partitions while one handler runs', async t => {

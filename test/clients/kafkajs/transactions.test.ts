@@ -178,3 +178,18 @@ inBothProtocols(
     t.strictSame(sent[1], sent[0])
   }
 )
+
+test('an abort does not take the epoch of a successor with the older protocol', async t => {
+  const { stage, producer, instance, record, write, readUpTo } = await prepare(t, 2)
+  await write(producer, '0')
+  stage.hidesTransactionVersion = true
+  const successor = await instance()
+  const aborted = await successor.transaction()
+  await aborted.send(record('1'))
+  await aborted.abort()
+  const stale = await producer.transaction()
+  await t.rejects(stale.send(record('2')), FENCED)
+  await t.rejects(stale.abort(), FENCED)
+  await write(successor, '3')
+  t.strictSame(await readUpTo('3'), ['0', '3'])
+})

@@ -225,14 +225,15 @@ export class Generation {
   }
 
   /** The `heartbeat()` of a handler. It rejects if the partition is lost. For `eachBatch` it also rejects during a
-   *  rebalance, as in kafkajs, which ends a long batch early. A single record is worth finishing. */
-  async checkMembership(partition: AssignedPartition): Promise<void> {
+   *  rebalance, as in kafkajs, which ends a long batch early. A single record is worth finishing, and with KIP-848 so
+   *  is a batch that would be repeated as a whole. */
+  async checkMembership(partition: AssignedPartition, isResumable: boolean): Promise<void> {
     await this.heartbeats.sendIfDue().catch(error => {
       if (!requiresRejoin(error)) throw error
     })
     if (this.#lossCause !== undefined) throw this.#lossCause
     if (this.#isClosed || !this.owns(partition)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
-    if (!this.#owner.settings.eachMessage && (partition.isRevoked || this.rejoinCause !== undefined))
+    if (!this.#owner.settings.eachMessage && ((partition.isRevoked && isResumable) || this.rejoinCause !== undefined))
       throw this.rejoinCause ?? errorOf(ErrorCode.REBALANCE_IN_PROGRESS)
   }
 

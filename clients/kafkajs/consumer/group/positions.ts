@@ -183,6 +183,8 @@ export class Positions {
     const [firsts, ends] = await Promise.all([list(EARLIEST), list(LATEST)])
     const offsets = new Map<AssignedPartition, number>()
     for (const each of partitions) {
+      // The coordinator assigns the partitions of a new topic with this name.
+      if (each.topicId !== undefined && each.topicId !== cluster.topics.get(each.topic)?.topicId) continue
       const first = firsts.get(each.key)
       const end = ends.get(each.key)
       if (first !== undefined && end !== undefined) offsets.set(each, this.#offsetWithin(each, first, end))

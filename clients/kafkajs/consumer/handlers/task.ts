@@ -47,6 +47,7 @@ export class Task {
   hasCalledHandler = false
   readonly #owner: TaskOwner
   #hasEnded = false
+  #hasResolved = false
   #progressMs = performance.now()
   #notedPosition = -1
   #stampedPosition: number
@@ -134,7 +135,7 @@ export class Task {
 
   readonly heartbeat = async (): Promise<void> => {
     this.#noteProgress()
-    if (!this.#hasEnded) await this.generation.checkMembership(this.partition)
+    if (!this.#hasEnded) await this.generation.checkMembership(this.partition, this.#hasResolved)
   }
 
   readonly #pause = (): (() => void) => {
@@ -182,6 +183,7 @@ export class Task {
     const resolveOffset = (given: string): void => {
       const offset = Number(BigInt(String(given)))
       if (this.#hasEnded && isStale()) return
+      this.#hasResolved = true
       // Only transaction markers and aborted records follow the last message.
       partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
       if (this.#hasEnded) this.#owner.update(partition)

@@ -1,6 +1,7 @@
 // The consumer group protocol (KIP-848). The coordinator computes the assignment, and each heartbeat exchanges what the
 // member has for what it is to have. Every request is complete, so a lost response needs no special case.
 
+import { createHash } from 'node:crypto'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
@@ -141,9 +142,13 @@ class IncrementalSession implements Session {
   }
 }
 
-/** In the form of Kafka's UUIDs (KIP-1082). */
+let members = 0
+
+/** In the form of Kafka's UUIDs (KIP-1082). Its sources are those that the simulator controls, and a mock of one of them
+ *  does not make two ids equal. */
 function newMemberId(): string {
-  return Buffer.from(Array.from({ length: 16 }, () => Math.floor(256 * Math.random()))).toString('base64url')
+  const sources = [Math.random(), Math.random(), Date.now(), performance.now(), members++]
+  return createHash('sha256').update(sources.join()).digest().toString('base64url', 0, 16)
 }
 
 function unsupported(): Error {
