@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util'
 import { benchCluster } from './bench/cluster.ts'
 import { failWith, listOf, progress, rowsOf, runRows, WARM_OPTIONS, warmOptionsOf } from './bench/command.ts'
 import { restartWithReno } from './bench/congestion-control.ts'
+import { benchDeploy } from './bench/deploy/command.ts'
 import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { benchHeadline } from './bench/headline/command.ts'
@@ -36,6 +37,7 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
 
 if (process.argv[2] === 'headline') process.exit(await benchHeadline(process.argv.slice(3)))
 if (process.argv[2] === 'clients') process.exit(await benchClients(process.argv.slice(3)))
+if (process.argv[2] === 'deploy') process.exit(await benchDeploy(process.argv.slice(3)))
 if (process.argv[2] === 'queues') process.exit(await benchQueues(process.argv.slice(3)))
 if (process.argv[2] === 'half-broken') process.exit(await benchHalfBroken(process.argv.slice(3)))
 if (process.argv[2] === 'rented') process.exit(await benchRented(process.argv.slice(3)))
@@ -72,6 +74,7 @@ npm run bench -- profile ROW [options]  record a CPU profile and count system ca
 npm run bench -- headline [options]     measure the README's table, and draw its chart; see headline --help
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 npm run bench -- clients [options]      compare moldau/kafkajs with other Node.js clients; see clients --help
+npm run bench -- deploy [options]       measure the pauses in a rolling deploy of consumers; see deploy --help
 npm run bench -- queues [options]       measure moldau/queue with order, delays and retries; see queues --help
 npm run bench -- half-broken [options]  measure three brokers of which one has partly failed; see half-broken --help
 npm run bench -- rented [options]       measure three brokers with simulated cloud latency; see rented --help

@@ -59,7 +59,7 @@ Needs Linux. A run with two clients takes about 10 minutes.
 
 ${ROWS.map(({ name, what }) => `  ${name.padEnd(21)} ${what}`).join('\n')}`
 
-function entryOf(name: string, directory: string): string | undefined {
+export function entryOf(name: string, directory: string): string | undefined {
   try {
     return createRequire(resolve(directory, 'package.json')).resolve(name)
   } catch {
