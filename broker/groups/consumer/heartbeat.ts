@@ -18,6 +18,8 @@ import type { ConsumerState, Member } from './state.ts'
 export type ConsumerRequest = Omit<RequestOf<typeof consumerGroupHeartbeat>, 'maxWaitMs'>
 export type ConsumerResponse = ResponseDraft<typeof consumerGroupHeartbeat>
 
+const SMALL_GROUP = 50
+
 /** Validates the heartbeat as far as is possible without looking at the group. */
 export function consumerRefusal(request: ConsumerRequest, assignors: readonly string[]): Refusal | null {
   const refusal = heartbeatRefusal(request)
@@ -38,12 +40,17 @@ export function consumerHeartbeat(
   client: Client,
   resolve: Resolver
 ): ConsumerResponse {
-  if (request.memberEpoch < 0) return leave(group, context, request)
+  if (request.memberEpoch < 0) {
+    const response = leave(group, context, request)
+    if (client.isKafkajs) assignAtOnce(group)
+    return response
+  }
   const { memberId } = request
   const before = group.currents.get(memberId)?.assignedPartitions ?? []
   admit(group, context, request, () => ownsOnly(request.topicPartitions, before))
   const member = memberFrom(request, client, group.members.get(memberId))
   const hasNewSubscription = updateMember(group, context, memberId, member)
+  if (client.isKafkajs && hasNewSubscription && member.subscribedTopicNames.length === 0) assignAtOnce(group)
   const isResolving = resolveIfDue(group, context, memberId, resolve)
   updateTarget(group, context)
   const { memberEpoch, assignedPartitions } = reconcile(group, context, request, hasNewSubscription, client.isKafkajs)
@@ -64,6 +71,14 @@ export function isSettled(group: ConsumerState, { memberId, memberEpoch, topicPa
   const current = group.currents.get(memberId)
   if (current?.state !== MemberState.STABLE || current.memberEpoch !== memberEpoch) return false
   return memberEpoch === group.epoch && ownsOnly(current.assignedPartitions, topicPartitions ?? [])
+}
+
+/** A deploy stops a member right after it has started another. The partitions of the stopped one are not read until the
+ *  next assignment, which in a small group is too cheap to wait for its interval. */
+function assignAtOnce(group: ConsumerState): void {
+  const { size, epoch, assignmentEpoch } = group
+  if (size <= SMALL_GROUP && epoch > assignmentEpoch)
+    group.targetHead.set('', { assignmentEpoch, assignmentTimestamp: 0 })
 }
 
 /** A program that was killed and started again would wait for the whole session of its former self. */
