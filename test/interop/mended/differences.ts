@@ -40,6 +40,12 @@ export const RELAXED: readonly { file: RegExp; text: RegExp; replacement: string
   },
   // A spy on kafkajs's transaction manager. The test goes on to check the committed offsets.
   { file: /producer.index/, text: /expect\(sendOffsetsSpy\)[^)]*\)/, replacement: '' },
+  // Only a leader with the assigner of stock kafkajs gives a member topics to which it does not subscribe.
+  {
+    file: /consumer.*instrumentationEvents/,
+    text: /subscribes to topicNames\s+consumer = createTestConsumer\(\{/,
+    replacement: "$& partitionAssigners: [context => require('../assigners').roundRobin(context)],"
+  },
   // The wording of a warning.
   { file: /deleteTopicRecords/, text: /'The requested offset .*'/, replacement: 'expect.any(String)' },
   // No cached metadata has to be refreshed after a deletion.
