@@ -99,7 +99,7 @@ export class Member implements GenerationOwner {
         return generation.member
       },
       get isReleased() {
-        return partition === undefined || !generation.owns(partition)
+        return partition === undefined || !generation.owns(partition) || generation.heartbeats.isStopped
       },
       isHandling: task !== undefined,
       withCurrentEpoch: generation.withCurrentEpoch,

@@ -1,5 +1,6 @@
 // The consumer of `moldau/kafkajs`: where it begins to read, and what makes it join again.
 // Runs alone: its brokers stop when the last test of the process has ended.
+
 import type { Socket } from 'node:net'
 import plain from 'kafkajs'
 import tap, { test } from 'tap'

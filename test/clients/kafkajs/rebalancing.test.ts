@@ -1,5 +1,6 @@
 // How the members of `moldau/kafkajs` share and hand over partitions, in both group protocols.
 // Runs alone: its brokers stop when the last test of the process has ended.
+
 import type { Socket } from 'node:net'
 import plain, { type ConsumerCrashEvent, type ConsumerRunConfig } from 'kafkajs'
 import tap, { test } from 'tap'

@@ -1,5 +1,6 @@
 // The transactions of `moldau/kafkajs`, with and without KIP-890.
 // Runs alone: its brokers stop when the last test of the process has ended.
+
 import type { Producer } from 'kafkajs'
 import tap, { type Test, test } from 'tap'
 import { Latch } from '../../../clients/cluster/waiting.ts'

@@ -70,7 +70,7 @@ export class Generation {
     return this.#lossCause !== undefined || this.heartbeats.mayHaveExpired
   }
 
-  /** False once the partition is given up. A classic member's requests are fenced by their generation instead. */
+  /** False once the partition is given up. About the commits of a classic member, the coordinator decides. */
   owns(partition: AssignedPartition): boolean {
     return (
       this.byKey.get(partition.key) === partition && !(this.heartbeats.isStopped && this.#owner.settings.isIncremental)

@@ -1,3 +1,5 @@
+// The heartbeats of one generation. They run on a timer, so that membership does not depend on the handlers.
+// An idle member sends few. moldau holds each of them until it has news, so the member still hears of a rebalance at once.
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
