@@ -4,6 +4,7 @@ import { encodeAssignment, encodeSubscription } from '../../../protocol/cluster/
 import { CONSUMER_OFFSETS, KAFKAJS_SOFTWARE, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
@@ -101,6 +102,27 @@ test('moldau/kafkajs', async t => {
     const second = await member.hold()
     await member.leave()
     t.equal((await second.response).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  })
+
+  await t.test('a held heartbeat of KIP-848 asks for the next one at once if the group has changed', async t => {
+    await brokers.create('incremental', SPREAD)
+    await until(() => brokers.state('incremental', 0, coordinator()), 'the topic')
+    const connection = await open()
+    const request = {
+      groupId: 'incremental',
+      memberId: 'first',
+      rebalanceTimeoutMs: LONG_MS,
+      subscribedTopicNames: ['incremental'],
+      topicPartitions: []
+    }
+    const { memberEpoch, assignment } = await connection.send(consumerGroupHeartbeat, 1, request)
+    const beat = (maxWaitMs: number) =>
+      connection.send(consumerGroupHeartbeat, 1, { ...request, ...assignment, memberEpoch, maxWaitMs })
+    t.has(await beat(1), { errorCode: ErrorCode.NONE, heartbeatIntervalMs: 5000, sessionTimeoutMs: 45_000 })
+    const response = beat(LONG_MS)
+    await until(() => brokers.accepted(coordinator()).some(each => each.onNextRequest), 'the held heartbeat')
+    await (await open()).send(consumerGroupHeartbeat, 1, { ...request, memberId: 'second' })
+    t.has(await response, { errorCode: ErrorCode.NONE, memberEpoch, heartbeatIntervalMs: 1 })
   })
 
   await t.test('the next request ends the wait, which is not part of the request time', async t => {
