@@ -11,7 +11,12 @@ import { removeMembers } from './members.ts'
 const MEMBER_EPOCHS_SINCE = 9
 const TRANSACTIONAL_EPOCHS_SINCE = 6
 
-export function checkMemberCommit(group: AssignedGroup, request: CommitRequest, apiVersion: number): number {
+export function checkMemberCommit(
+  group: AssignedGroup,
+  request: CommitRequest,
+  apiVersion: number,
+  isTransactional = false
+): number {
   if (!(group instanceof CommittingGroup)) return ErrorCode.GROUP_ID_NOT_FOUND
   const { generationIdOrMemberEpoch: epoch, memberId } = request
   if (epoch < 0 && group.size === 0) return ErrorCode.NONE
@@ -22,7 +27,9 @@ export function checkMemberCommit(group: AssignedGroup, request: CommitRequest, 
   if (apiVersion < MEMBER_EPOCHS_SINCE && group.classicSessionMs(memberId) === null)
     return ErrorCode.UNSUPPORTED_VERSION
   if (epoch < 0 || epoch > current.memberEpoch) return staleCode(group, memberId)
-  if (epoch === current.memberEpoch) return ErrorCode.NONE
+  // A member that gives up its partitions singly keeps its epoch until the last, so the epoch does not fence the others.
+  const mustOwn = isTransactional && group.type === 'consumer' && current.state === MemberState.UNREVOKED
+  if (epoch === current.memberEpoch && !mustOwn) return ErrorCode.NONE
   // Accept an older member epoch if the member has owned all of the partitions since that epoch (KIP-1251).
   const isOwner = request.topics.every(topic =>
     topic.partitions.every(each => epoch >= (group.ownedSince(memberId, topic, each.partitionIndex) ?? Infinity))
@@ -32,7 +39,7 @@ export function checkMemberCommit(group: AssignedGroup, request: CommitRequest, 
 
 export function checkMemberTransaction(group: AssignedGroup, request: CommitRequest, apiVersion: number): number {
   if (isFromOutside(request) && group instanceof CommittingGroup) return ErrorCode.NONE
-  const errorCode = checkMemberCommit(group, request, MEMBER_EPOCHS_SINCE)
+  const errorCode = checkMemberCommit(group, request, MEMBER_EPOCHS_SINCE, true)
   const isTooNew = errorCode === ErrorCode.STALE_MEMBER_EPOCH && apiVersion < TRANSACTIONAL_EPOCHS_SINCE
   return isTooNew ? ErrorCode.ILLEGAL_GENERATION : errorCode
 }

@@ -87,6 +87,7 @@ export class Scene extends TestCoordinator {
 
 export class Consumer {
   readonly memberId: string
+  isKafkajs = false
   epoch = 0
   owned: TopicPartitions[] = []
   last: ConsumerResponse = {}
@@ -127,7 +128,7 @@ export class Consumer {
       version: 0
     })
     return coordinator.ask(ConsumerGroup, 'g', joins, (group, context) =>
-      consumerHeartbeat(group, context, request, CLIENT, resolve)
+      consumerHeartbeat(group, context, request, { ...CLIENT, isKafkajs: this.isKafkajs }, resolve)
     )
   }
 

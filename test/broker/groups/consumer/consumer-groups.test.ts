@@ -145,6 +145,21 @@ test('a commit with an older epoch is accepted only for partitions that the memb
   t.equal((await scene.coordinator.fetchOffsets(fetch)).errorCode, E.STALE_MEMBER_EPOCH)
 })
 
+test('a transaction cannot commit a partition that its member has given up within its epoch', async t => {
+  const { scene, a, b } = await pair()
+  a.isKafkajs = true
+  await a.beat()
+  await a.beat({ topicPartitions: [{ topicId: scene.topicId, partitions: [0, 1, 2] }] })
+  await b.beat()
+  t.strictSame([a.epoch, b.partitions], [2, [3]])
+  const commit = async (partition: number) => {
+    const request = scene.commitRequest('a', a.epoch, partition)
+    const outcome = scene.coordinator.commitInTransaction(request, { producerId: 1, producerEpoch: 0 }, 6)
+    return (await scene.done(outcome)).errorCode
+  }
+  t.strictSame([await commit(2), await commit(3)], [E.NONE, E.STALE_MEMBER_EPOCH])
+})
+
 test('after a group seek and a coordinator crash, stale commits fail and members regain their partitions', async t => {
   const { scene, a, b } = await pair()
   await scene.converge(a, b)
