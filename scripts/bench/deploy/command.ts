@@ -38,7 +38,7 @@ const HELP = `npm run bench -- deploy [options]
 Needs Linux. A fourth member joins a group with ${PARTITIONS} partitions, and each member is then replaced. A row takes one to two minutes.
 
   steady s              the longest pause between two handlers of a partition, before the first change
-  stays s, moves s      the same during the changes, within one member and between two members
+  stays s, moves s      the same in the whole run, within one member and between two members
   moved                 partitions that the fourth member's join has moved
   repeated, skipped     records that were handled again, or never
   overlapping           handlers that began during another handler of their partition
