@@ -93,9 +93,7 @@ export class Positions {
     const stored = await commits.fetch(existing)
     this.noteTopics()
     const stable = existing.filter(each => stored.has(each.key))
-    // The open transaction may be that of a killed predecessor, and would otherwise last until its timeout.
-    if (stable.length < existing.length)
-      for (const each of this.#settings.cluster.siblings.producers) each.replacePredecessor().catch(ignore)
+    if (stable.length < existing.length) await this.#awaitTransactions(existing.filter(each => !stored.has(each.key)))
     const committed = [...stored.values()].filter(each => each.offset >= 0 || each.offset === EARLIEST)
     this.initial.noteFetched(committed)
     const targets = new Map(committed.map(each => [keyOf(each), each.offset]))
@@ -117,6 +115,15 @@ export class Positions {
       if ((each.seek?.ifStartsAt ?? offset) !== offset) each.seek = undefined
       if (offset === storedOffset) each.buffer.epochs.note(leaderEpoch, offset - 1, offset)
     }
+  }
+
+  /** For partitions whose offsets are part of an open transaction. */
+  async #awaitTransactions(partitions: AssignedPartition[]): Promise<void> {
+    // It may be that of a killed predecessor, and would otherwise last until its timeout.
+    for (const each of this.#settings.cluster.siblings.producers) each.replacePredecessor().catch(ignore)
+    // If it is aborted, the group may have no offset, and must not skip what is written during the wait.
+    const atEnd = partitions.filter(each => this.#defaultOf(each) === LATEST)
+    for (const [{ key }, offset] of await this.#resolve(atEnd, () => LATEST)) this.#remembered.set(key, offset)
   }
 
   #isFromBeginning(topic: string): boolean {
