@@ -1,5 +1,5 @@
 // The partitions in `consumer.status()`.
-import { LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
+import { LATEST, LIST_OFFSETS_FOR_LAG, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import { listOffsets } from '../fetch/list-offsets.ts'
 import type { PartitionStatus } from '../options.ts'
@@ -40,7 +40,7 @@ export class Lags {
       ({ buffer, progressAt }) => (buffer.isSuspended || buffer.bytes > 0) && (progressAt ?? 0) < stalledAt
     )
     this.#dueMs = Number.POSITIVE_INFINITY
-    const ends = await listOffsets(cluster, stalled, LATEST, isolationLevel).catch(ignore)
+    const ends = await listOffsets(cluster, stalled, LATEST, isolationLevel, LIST_OFFSETS_FOR_LAG).catch(ignore)
     for (const each of partitions) this.#ends.set(each, ends?.get(each.key) ?? -1)
     this.#dueMs = performance.now() + END_POLL_MS
   }

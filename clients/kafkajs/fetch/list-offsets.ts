@@ -17,7 +17,8 @@ export async function listOffsets(
   cluster: Cluster,
   places: Place[],
   timestamp: number,
-  isolationLevel: number
+  isolationLevel: number,
+  upTo = 5
 ): Promise<ByKey<number>> {
   const offsets = new Map<string, number>()
   const byLeader = groupedBy(places, each => cluster.leaderOf(each) ?? -1)
@@ -30,7 +31,7 @@ export async function listOffsets(
     const topics = byTopic(led).map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(queryOf) }))
     try {
       const request = { replicaId: -1, isolationLevel, topics }
-      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo: 5, partitions: led })
+      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo, partitions: led })
       const results = response.topics.flatMap(({ name: topic, partitions }) =>
         partitions.map(each => ({ ...each, topic, partition: each.partitionIndex }))
       )

@@ -21,6 +21,7 @@ const QUICK = [
   /^(producer|commit|consumer|admin.createTopics): \w+, TOPIC_AUTHORIZATION_FAILED, lasting/,
   /^(commit|consumer): \w+, (UNKNOWN_SERVER_ERROR|PRODUCER_FENCED), once/,
   /^new consumer: \w+, silence, once/,
+  /^new consumer: OffsetFetch, UNSTABLE_OFFSET_COMMIT, lasting/,
   /^(first transaction: FindCoordinator|new producer with token: SaslAuthenticate), silence, lasting/,
   /^admin\.(create|fetch|set)\w+: (?!Metadata|Find)\w+, closed before, once/
 ]
