@@ -71,6 +71,8 @@ function comparable(message: KafkaMessage) {
     batchContext: {
       ...batchContext,
       producerId: batchContext.producerId !== '-1',
+      // With KIP-890, which stock kafkajs lacks, each transaction has a new epoch and starts at sequence 0.
+      ...(batchContext.inTransaction ? { producerEpoch: null, firstSequence: null } : {}),
       // A test below has the difference for several records.
       firstTimestamp: Number(batchContext.lastOffsetDelta) === 0 && withoutClock(batchContext.firstTimestamp),
       maxTimestamp: withoutClock(batchContext.maxTimestamp)
