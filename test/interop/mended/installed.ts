@@ -92,6 +92,7 @@ async function checkContent(folder: string, checks: Checks): Promise<void> {
       'broker/net',
       'broker/runtime',
       'broker/security',
+      'broker/version',
       'storage/files',
       'storage/store'
     ]
