@@ -37,9 +37,8 @@ export const LOST_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'
 export const KAFKAJS_SOFTWARE = 'moldau-kafkajs'
 /** The metadata of a commit with which `moldau/kafkajs` records where it starts, if the application commits manually. */
 export const INITIAL_COMMIT = 'moldau:initial'
-/** The version of ListOffsets in which `moldau/kafkajs` measures lag. A broker takes the result of an earlier version for the
- *  offset at which a member starts. */
-export const LIST_OFFSETS_FOR_LAG = 6
+/** The metadata with which a broker gives `moldau/kafkajs` a start that it has inferred, in place of a committed offset. */
+export const INFERRED_START = 'moldau:inferred'
 
 /** Of the schema registry. */
 export const COMPATIBILITY_LEVELS = [

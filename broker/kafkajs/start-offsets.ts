@@ -3,7 +3,7 @@
 // whether a consumer begins at the end or at the start. So the coordinator asks the leaders what they have told its
 // member, stores that (groups/start-offsets.ts), and gives it to the members that join later.
 import { findListedOffsets, storeStartOffsets } from '../../protocol/cluster/kafkajs-messages.ts'
-import { EARLIEST, LATEST, READ_COMMITTED } from '../../protocol/constants.ts'
+import { EARLIEST, INFERRED_START, LATEST, READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { listOffsets } from '../../protocol/messages/list-offsets.ts'
@@ -90,10 +90,11 @@ export class StartOffsets {
   /** On the coordinator: puts the stored starts into the response to a member's OffsetFetch. */
   async complete(client: Client, groupId: string, response: ResponseDraft<typeof offsetFetch>): Promise<void> {
     const startOf = this.#broker.groups.startOffsetsOf(groupId)
+    const mark = client.connection.isMoldauKafkajs && { metadata: INFERRED_START }
     const lookups = uncommittedIn(response).map(async each => {
       const start = startOf(each.topic, each.partition)
       if (start && (await isToResume(client, each, start)))
-        Object.assign(each.result, { committedOffset: start.offset })
+        Object.assign(each.result, { committedOffset: start.offset }, mark)
     })
     await Promise.all(lookups)
   }

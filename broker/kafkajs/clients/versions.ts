@@ -1,7 +1,5 @@
 // Recognises kafkajs. It does not name its software, but always uses its highest version of each API. Java's client,
 // librdkafka and franz-go begin each connection with a newer ApiVersions.
-
-import { LIST_OFFSETS_FOR_LAG } from '../../../protocol/constants.ts'
 import type { RequestHeader } from '../../../protocol/frame.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
@@ -48,12 +46,14 @@ const VERSIONS: ReadonlyMap<number, number> = new Map([
 ])
 
 const OF_MEMBERS: ReadonlySet<number> = new Set(
-  [consumerGroupHeartbeat, joinGroup, syncGroup, heartbeat, leaveGroup, offsetCommit, offsetFetch].map(api => api.key)
+  [consumerGroupHeartbeat, joinGroup, syncGroup, heartbeat, leaveGroup, offsetCommit, offsetFetch, listOffsets].map(
+    api => api.key
+  )
 )
 
 /** The only requests of `moldau/kafkajs` to which workarounds apply. */
-export function isOfMember({ apiKey, apiVersion }: RequestHeader): boolean {
-  return apiKey === listOffsets.key ? apiVersion < LIST_OFFSETS_FOR_LAG : OF_MEMBERS.has(apiKey)
+export function isOfMember({ apiKey }: RequestHeader): boolean {
+  return OF_MEMBERS.has(apiKey)
 }
 
 /** The version that kafkajs sends, or the lowest one of an API that the table lacks. */

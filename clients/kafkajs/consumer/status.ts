@@ -1,5 +1,5 @@
 // The partitions in `consumer.status()`.
-import { LATEST, LIST_OFFSETS_FOR_LAG, READ_COMMITTED } from '../../../protocol/constants.ts'
+import { LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import { listOffsets } from '../fetch/list-offsets.ts'
 import type { PartitionStatus } from '../options.ts'
@@ -37,10 +37,11 @@ export class Lags {
     const { cluster, isolationLevel } = this.#settings
     const stalledAt = Date.now() - END_POLL_MS
     const stalled = partitions.filter(
-      ({ buffer, progressAt }) => (buffer.isSuspended || buffer.bytes > 0) && (progressAt ?? 0) < stalledAt
+      ({ position, buffer, progressAt }) =>
+        position >= 0 && (buffer.isSuspended || buffer.bytes > 0) && (progressAt ?? 0) < stalledAt
     )
     this.#dueMs = Number.POSITIVE_INFINITY
-    const ends = await listOffsets(cluster, stalled, LATEST, isolationLevel, LIST_OFFSETS_FOR_LAG).catch(ignore)
+    const ends = await listOffsets(cluster, stalled, LATEST, isolationLevel).catch(ignore)
     for (const each of partitions) this.#ends.set(each, ends?.get(each.key) ?? -1)
     this.#dueMs = performance.now() + END_POLL_MS
   }

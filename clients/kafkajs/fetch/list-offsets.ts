@@ -5,8 +5,7 @@ import { groupedBy } from '../../../protocol/grouped.ts'
 import { listOffsets as api } from '../../../protocol/messages/list-offsets.ts'
 import { withBigint } from '../../cluster/bigints.ts'
 import { decisiveCode, mayPass, ResponseError } from '../../cluster/errors.ts'
-import type { ByKey, Place } from '../by-topic.ts'
-import { byTopic, keyOf } from '../by-topic.ts'
+import { type ByKey, byTopic, keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 
@@ -17,8 +16,7 @@ export async function listOffsets(
   cluster: Cluster,
   places: Place[],
   timestamp: number,
-  isolationLevel: number,
-  upTo = 5
+  isolationLevel: number
 ): Promise<ByKey<number>> {
   const offsets = new Map<string, number>()
   const byLeader = groupedBy(places, each => cluster.leaderOf(each) ?? -1)
@@ -31,7 +29,7 @@ export async function listOffsets(
     const topics = byTopic(led).map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(queryOf) }))
     try {
       const request = { replicaId: -1, isolationLevel, topics }
-      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo, partitions: led })
+      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo: 5, partitions: led })
       const results = response.topics.flatMap(({ name: topic, partitions }) =>
         partitions.map(each => ({ ...each, topic, partition: each.partitionIndex }))
       )

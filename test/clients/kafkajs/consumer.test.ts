@@ -64,6 +64,42 @@ for (const [handler, expected] of [
   })
 }
 
+for (const [fromBeginning, expected] of [
+  [false, ['1', '2']],
+  [true, ['0', '1', '2']]
+] as const) {
+  test(`with fromBeginning ${fromBeginning} and a start that the broker has inferred, a member reads ${expected}`, async t => {
+    const stage = await new Stage(t, broker).create(2)
+    const { topic } = stage
+    await broker.produce(topic, spread(['0']))
+    const first = await stage.member({ commitInitialOffsets: false })
+    await first.commitOffsets([{ topic, partition: 1, offset: '0' }])
+    await first.disconnect()
+    await broker.produce(topic, spread(['1']))
+    const second = await stage.consumer()
+    await second.subscribe({ topic, fromBeginning })
+    await second.run(stage)
+    await broker.produce(topic, spread(['2']))
+    t.strictSame(await stage.handledWith(['2']), expected)
+  })
+}
+
+test('a new group skips nothing while it waits for the offsets of a transaction that is then aborted', async t => {
+  const stage = await new Stage(t, standard).create()
+  const { topic } = stage
+  const transaction = await (await new Stage(t, standard).producer({ transactionalId: topic })).transaction()
+  const topics = [{ topic, partitions: [{ partition: 0, offset: '0' }] }]
+  await transaction.sendOffsets({ consumerGroupId: topic, topics })
+  const askedAgain = new Promise(resolve => stage.atNext('OffsetFetch', () => stage.atNext('OffsetFetch', resolve)))
+  const member = stage.member()
+  await askedAgain
+  await standard.produce(topic, ['0'])
+  await transaction.abort()
+  await member
+  await standard.produce(topic, ['1'])
+  t.strictSame(await stage.handledWith(['1']), ['0', '1'])
+})
+
 test('maxBytes bounds a batch although several responses are buffered', async t => {
   const stage = await new Stage(t, broker).create()
   const { topic } = stage

@@ -22,11 +22,11 @@ export function Cluster({ offsets = new Map(), ...options }: Options): object {
     Reflect.set(visible, name, own[name].bind(own))
     Reflect.set(own, name, (...args: unknown[]) => Reflect.apply(Reflect.get(visible, name), visible, args))
   }
-  // Two tests get the ids of the brokers here.
   // Tests replace the metadata.
   Object.defineProperty(own.brokerPool, 'metadata', {
     set: value => Object.defineProperty(own.brokerPool, 'metadata', { value, writable: true })
   })
+  // Two tests get the ids of the brokers here.
   Object.assign(own.brokerPool, { seedBroker: { metadata: () => own.metadata() } })
   applyMocksOf(visible)
   owners.set(visible, own)

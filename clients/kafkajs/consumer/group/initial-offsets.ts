@@ -2,7 +2,7 @@
 // With `autoCommit: false`, the application may never commit, and would return to those positions at every restart. They
 // are therefore marked, and withdrawn when handlers have returned without a commit. In doubt, they stay.
 
-import { INITIAL_COMMIT, LATEST } from '../../../../protocol/constants.ts'
+import { INFERRED_START, INITIAL_COMMIT, LATEST } from '../../../../protocol/constants.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import type { Commits, Position } from './commits.ts'
@@ -81,7 +81,8 @@ export class InitialOffsets {
     const hasCommit = (each: AssignedPartition): boolean => {
       const found = stored.get(each.key)
       if (found === undefined) return true
-      return found.metadata === INITIAL_COMMIT ? commits.baseOf(each) > found.offset : found.offset > 0
+      const isStart = found.metadata === INITIAL_COMMIT || found.metadata === INFERRED_START
+      return isStart ? commits.baseOf(each) > found.offset : found.offset > 0
     }
     if (existing.some(hasCommit)) this.#application = 'commits'
     if (this.#application === 'commits') return

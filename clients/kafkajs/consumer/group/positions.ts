@@ -1,14 +1,14 @@
 // Finds where a partition is read: at the start of a generation, after a seek, and when its position is out of range.
 // Without a commit, kafkajs asks for the end again after every rebalance, and so skips what was written in between.
 // One object lasts from run() to stop(), through rebalances and restarts.
-import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
+import { EARLIEST, INFERRED_START, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import { keyOf } from '../../by-topic.ts'
 import { listOffsets } from '../../fetch/list-offsets.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
-import type { Commits } from './commits.ts'
+import type { Commits, Position } from './commits.ts'
 import { InitialOffsets } from './initial-offsets.ts'
 import type { Subscription } from './subscription.ts'
 
@@ -93,8 +93,8 @@ export class Positions {
     const stored = await commits.fetch(existing)
     this.noteTopics()
     const stable = existing.filter(each => stored.has(each.key))
-    if (stable.length < existing.length) await this.#awaitTransactions(existing.filter(each => !stored.has(each.key)))
-    const committed = [...stored.values()].filter(each => each.offset >= 0 || each.offset === EARLIEST)
+    if (stable.length < existing.length) await this.#noteUnstable(existing.filter(each => !stored.has(each.key)))
+    const committed = [...stored.values()].filter(each => this.#resumesAt(each))
     this.initial.noteFetched(committed)
     const targets = new Map(committed.map(each => [keyOf(each), each.offset]))
     const offsets = await this.#resolve(stable, each => targets.get(each.key) ?? this.#defaultOf(each))
@@ -118,12 +118,18 @@ export class Positions {
   }
 
   /** For partitions whose offsets are part of an open transaction. */
-  async #awaitTransactions(partitions: AssignedPartition[]): Promise<void> {
+  async #noteUnstable(partitions: AssignedPartition[]): Promise<void> {
     // It may be that of a killed predecessor, and would otherwise last until its timeout.
     for (const each of this.#settings.cluster.siblings.producers) each.replacePredecessor().catch(ignore)
     // If it is aborted, the group may have no offset, and must not skip what is written during the wait.
     const atEnd = partitions.filter(each => this.#defaultOf(each) === LATEST)
     for (const [{ key }, offset] of await this.#resolve(atEnd, () => LATEST)) this.#remembered.set(key, offset)
+  }
+
+  /** A broker infers a start from all ListOffsets with the member's client id, also those of a replay or another group. */
+  #resumesAt({ topic, offset, metadata }: Position): boolean {
+    if (metadata === INFERRED_START) return !this.#isFromBeginning(topic)
+    return offset >= 0 || offset === EARLIEST
   }
 
   #isFromBeginning(topic: string): boolean {
