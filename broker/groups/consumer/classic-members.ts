@@ -2,7 +2,7 @@
 // member is the leader. The generation of a member is its member epoch.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type Context, Refusal } from '../assigned/context.ts'
-import { MemberState } from '../assigned/group.ts'
+import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
 import { checkRoom, memberOf, takeOver } from '../assigned/members.ts'
 import { entriesOf } from '../assigned/ownership.ts'
 import { expect, renewSession } from '../assigned/sessions.ts'
@@ -19,6 +19,7 @@ import {
   type SyncResponse
 } from '../classic/step-context.ts'
 import { assignmentBytes, readMember } from './classic-bytes.ts'
+import { expirePredecessors } from './heartbeat.ts'
 import { allows, downgradeIfDue } from './migration.ts'
 import { nextStep, reconcile, updateMember, updateTarget } from './reconcile.ts'
 import type { ConsumerState, Current, Member } from './state.ts'
@@ -57,6 +58,7 @@ export function classicJoin(
   }
   const { memberEpoch } = reconcile(group, context, report, hasNewSubscription)
   renewSession(group, context, memberId)
+  if (report.memberEpoch === JOIN_EPOCH) expirePredecessors(group, client)
   expect(group, context, memberId, 'sync')
   return {
     errorCode: ErrorCode.NONE,

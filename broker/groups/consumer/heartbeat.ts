@@ -82,7 +82,7 @@ function assignAtOnce(group: ConsumerState): void {
 }
 
 /** A program that was killed and started again would wait for the whole session of its former self. */
-function expirePredecessors(group: ConsumerState, { clientId }: Client): void {
+export function expirePredecessors(group: ConsumerState, { clientId }: Client): void {
   for (const [memberId, sinceMs] of group.disconnected) {
     const member = group.members.get(memberId)
     if (member?.clientId !== clientId || member.instanceId !== null) continue

@@ -9,7 +9,7 @@ import type { Cluster } from '../cluster.ts'
 import type { Failure } from '../errors.ts'
 import { errorOf, means } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
-import { oldestFirst } from '../siblings.ts'
+import { type Claim, oldestFirst } from '../siblings.ts'
 import type { Identities, Identity } from './identity.ts'
 import { Sender, type SenderOptions } from './sender.ts'
 import { type RequestOptions, TransactionRequests } from './transaction-requests.ts'
@@ -171,10 +171,12 @@ export class Transactions implements Identities {
         const identity = this.#write()
         if (identity.transactionVersion === 1) await this.#requests.addGroup(identity, groupId).catch(this.#noteFencing)
         const commit = async (): Promise<void> => {
-          if (claims.some(each => each.isReleased)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+          failIfReleased(claims)
           await this.#requests.commitOffsets(identity, groupId, claims[0]?.member, offsets)
         }
         await (claims[0]?.withCurrentEpoch(commit) ?? commit())
+        // A member that has got the partition again meanwhile may have fetched the old offset, and is not fenced (KIP-1251).
+        failIfReleased(claims)
         for (const { topic, partition, offset } of offsets)
           this.#cluster.markOffsetAsCommitted({ groupId, topic, partition, offset })
       }
@@ -239,4 +241,8 @@ export class Transactions implements Identities {
     if (means(error, 'fenced') && this.#state.identity !== undefined) this.#step({ kind: 'fenced' })
     throw error
   }
+}
+
+function failIfReleased(claims: readonly Claim[]): void {
+  if (claims.some(each => each.isReleased)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
 }

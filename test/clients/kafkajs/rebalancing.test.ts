@@ -8,7 +8,7 @@ import { Latch } from '../../../clients/cluster/waiting.ts'
 import type { ConsumerConfig, ExtendedConsumer } from '../../../clients/kafkajs/types.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { eventually } from '../../harness/waiting.ts'
-import { nextEvent, numbers, Stage, spread } from './stage.ts'
+import { nextEvent, numbers, protocolError, Stage, spread } from './stage.ts'
 
 const broker = await startBroker({
   settings: {
@@ -215,8 +215,12 @@ test('a member that stops gives up its other partitions while one handler runs',
   t.strictSame(await stage.handledWith(numbers(5)), numbers(5))
 })
 
-for (const groupInstanceId of [undefined, 'a']) {
-  test(`a killed member with the instance id ${groupInstanceId} is replaced before its session ends`, async t => {
+for (const [groupInstanceId, groupProtocol] of [
+  [undefined, 'consumer'],
+  ['one', 'consumer'],
+  [undefined, 'classic']
+] as const) {
+  test(`a killed member with the instance id ${groupInstanceId} is replaced by a ${groupProtocol} one before its session ends`, async t => {
     const killed = await new Stage(t, broker).create()
     const config = { ...INCREMENTAL, groupInstanceId, groupId: killed.topic }
     await start(killed, config)
@@ -224,13 +228,32 @@ for (const groupInstanceId of [undefined, 'a']) {
     killed.isDown = true
     socket.destroy()
     const successor = await new Stage(t, broker).create()
-    const consumer = await successor.consumer(config)
+    const consumer = await successor.consumer({ ...config, groupProtocol })
     await consumer.subscribe({ topic: killed.topic })
     await consumer.run(successor)
     t.strictSame(await untilEachHas(2, [consumer as ExtendedConsumer]), [[0, 0]])
     killed.isDown = false
   })
 }
+
+test('offsets that arrive after a classic member of a mixed group has joined again cannot be committed', async t => {
+  const [stage, other] = [await new Stage(t, broker).create(), await new Stage(t, broker).create()]
+  const { topic } = stage
+  await start(other, { ...INCREMENTAL, groupId: topic })
+  const classic = await start(stage, {})
+  await untilEachHas(1, [classic])
+  const transaction = await (await stage.producer({ transactionalId: topic })).transaction()
+  stage.atNext('TxnOffsetCommit', socket => socket.cork())
+  const held = new Promise<Socket>(resolve => stage.atNext('TxnOffsetCommit', resolve))
+  const topics = [{ topic, partitions: [{ partition: 0, offset: '1' }] }]
+  const sent = transaction.sendOffsets({ consumerGroupId: topic, topics })
+  const socket = await held
+  await Promise.all([nextEvent(classic, 'consumer.group_join'), start(other, { ...INCREMENTAL, groupId: topic })])
+  socket.uncork()
+  await t.rejects(sent, protocolError('ILLEGAL_GENERATION'))
+  await t.rejects(transaction.commit())
+  await transaction.abort()
+})
 
 test('a stopped group of KIP-848 reads an added partition from its beginning', async t => {
   const stage = await new Stage(t, broker).create()
