@@ -83,14 +83,18 @@ export class PartitionBuffer implements Place {
   /** Takes the response for `fetchOffset`. */
   append(fetched: Buffer, aborted: Chunk['aborted']): void {
     const fromOffset = this.fetchOffset!
-    const { length, endOffset, isCorrupt } = scan(fetched)
+    const { length, lastAt, isCorrupt } = scan(fetched)
+    const endOffset = length === 0 ? -1 : endOffsetOf(fetched, lastAt)
     if (endOffset > fromOffset) {
       const view = fetched.subarray(0, length)
       const records = length * COPY_RATIO < fetched.buffer.byteLength ? Buffer.from(view) : view
       this.chunks.push({ fromOffset, endOffset, records, aborted })
       this.bytes += length
       this.fetchOffset = endOffset
-      this.#noteEpochs(records, fromOffset)
+      // Epochs never decrease within a log, so most responses need no second pass.
+      const epoch = epochOf(records, lastAt)
+      if (epochOf(records, 0) === epoch) this.epochs.note(epoch, fromOffset, endOffset)
+      else this.#noteEpochs(records, fromOffset)
     }
     if (isCorrupt) this.failure = corruptionAt(this, this.fetchOffset!, 'its checksum or length is wrong')
   }
@@ -99,7 +103,7 @@ export class PartitionBuffer implements Place {
     for (let at = 0, offset = fromOffset; at < records.length; at += sizeInBytes(records, at)) {
       const endOffset = endOffsetOf(records, at)
       if (endOffset <= offset) continue
-      this.epochs.note(magic(records, at) === MAGIC ? partitionLeaderEpoch(records, at) : -1, offset, endOffset)
+      this.epochs.note(epochOf(records, at), offset, endOffset)
       offset = endOffset
     }
   }
@@ -117,20 +121,23 @@ export function endOffsetOf(records: Buffer, at: number): number {
   return (magic(records, at) === MAGIC ? lastOffset(records, at) : baseOffset(records, at)) + 1
 }
 
-/** Finds the end of the intact batches. A broker may end a response within a batch. */
-function scan(records: Buffer): { length: number; endOffset: number; isCorrupt: boolean } {
+function epochOf(records: Buffer, at: number): number {
+  return magic(records, at) === MAGIC ? partitionLeaderEpoch(records, at) : -1
+}
+
+/** Finds the last intact batch, and its end. A broker may end a response within a batch. */
+function scan(records: Buffer): { length: number; lastAt: number; isCorrupt: boolean } {
   let length = 0
-  let endOffset = -1
+  let lastAt = 0
   try {
     for (let end = endOfBatch(records, 0); end >= 0; end = endOfBatch(records, end)) {
-      if (magic(records, length) === MAGIC && !hasRightCrc(records, length))
-        return { length, endOffset, isCorrupt: true }
-      endOffset = endOffsetOf(records, length)
+      if (magic(records, length) === MAGIC && !hasRightCrc(records, length)) return { length, lastAt, isCorrupt: true }
+      lastAt = length
       length = end
     }
   } catch (error) {
     if (!isBadBatch(error)) throw error
-    return { length, endOffset, isCorrupt: true }
+    return { length, lastAt, isCorrupt: true }
   }
-  return { length, endOffset, isCorrupt: false }
+  return { length, lastAt, isCorrupt: false }
 }
